@@ -10,7 +10,7 @@ extension LocalCluster {
     /// of the node to other nodes.
     static let removalSecondsMax = 300
 
-    /// Starts an empty node, and waits until the node is a member.
+    /// Starts an empty node, and waits until the node is a member and answers.
     ///
     /// - Parameter lost: The node that the new node replaces; nil for none. The new node gets the
     ///   locality and the distances of the lost node. The other nodes send to the new node without
@@ -37,6 +37,7 @@ extension LocalCluster {
         node.number = try await cluster.numberOfJoined(node).rawValue
         cluster.layout.nodes[cluster.layout.nodes.count - 1] = node
         try cluster.layout.write(to: LocalCluster.layoutPath(in: directory))
+        try await cluster.awaitAnswer(of: node)
         return (cluster, node)
     }
 
@@ -127,16 +128,31 @@ extension LocalCluster {
         return try await withTenonClient(endpoints: others) { client in
             var number: NodeID?
             try await awaiting("\(node.name) is a member", LocalCluster.joinSecondsMax) {
-                guard process(of: node) != nil else {
-                    throw ClusterError.nodeEnded(
-                        name: node.name, log: LocalFile.tail(logPath(of: node), lines: 5))
-                }
+                try requireRunning(node)
                 let directory = try? await client.describe(timeout: .seconds(1))
                 number = directory?.node(named: node.name)?.id
                 return number != nil
             }
             return number ?? NodeID(0)
         }
+    }
+
+    /// Waits until a member answers. The directory lists a new node before the node has opened its
+    /// log and listens.
+    private func awaitAnswer(of node: Node) async throws {
+        guard let number = layout.number(of: node) else { return }
+        try await ClusterProbe.with(self) { probe in
+            try await awaiting("\(node.name) answers", LocalCluster.joinSecondsMax) {
+                try requireRunning(node)
+                return await probe.status(of: number) != nil
+            }
+        }
+    }
+
+    /// Throws an error with the end of the node's log if the node's process has ended.
+    func requireRunning(_ node: Node) throws(ClusterError) {
+        guard process(of: node) == nil else { return }
+        throw .nodeEnded(name: node.name, log: LocalFile.tail(logPath(of: node), lines: 5))
     }
 
     private func awaiting(

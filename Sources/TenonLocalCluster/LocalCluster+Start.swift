@@ -156,10 +156,7 @@ extension LocalCluster {
         let address = try NetworkAddress(parsing: node.address, setting: node.name)
         let deadline = ContinuousClock.now + .seconds(LocalCluster.startSecondsMax)
         while await !AddressProbe.answers(at: address) {
-            guard process(of: node) != nil else {
-                throw ClusterError.nodeEnded(
-                    name: node.name, log: LocalFile.tail(logPath(of: node), lines: 5))
-            }
+            try requireRunning(node)
             guard ContinuousClock.now < deadline else {
                 throw ClusterError.notServing(
                     seconds: LocalCluster.startSecondsMax,
@@ -181,10 +178,7 @@ extension LocalCluster {
         let deadline = ContinuousClock.now + .seconds(seconds)
         try await ClusterProbe.with(self) { probe in
             while ContinuousClock.now < deadline {
-                for node in watched where process(of: node) == nil {
-                    throw ClusterError.nodeEnded(
-                        name: node.name, log: LocalFile.tail(logPath(of: node), lines: 5))
-                }
+                for node in watched { try requireRunning(node) }
                 guard let problem = await probe.problem() else { return }
                 reason = problem
                 try await Task.sleep(for: .milliseconds(20))
