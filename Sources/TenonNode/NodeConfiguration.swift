@@ -93,6 +93,9 @@ package struct NodeConfiguration: Sendable {
     package var answerBytesPerConnectionMax = 16 << 20
     /// Bytes of unread answers on all connections together. Above this bound, all reads wait.
     package var answerBytesMax = 256 << 20
+    /// Bytes of the memtables and log entries of all tablets. Near this bound, tablets flush early.
+    /// At the bound, their writes wait.
+    package var writeMemoryBytesMax = 1 << 30
     /// Bytes of decoded table blocks that the node caches for all its tablets.
     package var blockCacheBytes = 256 << 20
     /// Bytes of tables that the scrubber reads per second; 0 disables the scrubber. All tablets on

@@ -133,7 +133,8 @@ package struct TenonServer: Service {
     /// Opens the folder, the log and the stores. This may wait for the disk, because the node does
     /// not serve yet.
     private func start(on loop: any EventLoop) throws -> NodeDriver {
-        let inbound = InboundBounds(descriptors: ProcessResources.raiseDescriptorLimit())
+        let inbound = InboundBounds(
+            descriptors: ProcessResources.raiseDescriptorLimit(), memory: settings.memory)
         let machine = Machine(settings)
         let fileSystem = machine.fileSystem
         let clock = machine.clock

@@ -95,6 +95,8 @@ package struct NodeStatus: Hashable, Sendable {
         package var cacheMisses: UInt64 = 0
         /// Writes that wait at the moment until the stores have merged more tables.
         package var writesHeld: UInt64 = 0
+        /// Bytes of all memtables, and of all log entries in memory.
+        package var writeMemoryBytes: UInt64 = 0
 
         package init() {}
 
@@ -111,7 +113,7 @@ package struct NodeStatus: Hashable, Sendable {
                 \.clockStops, \.untimelyEntries, \.entriesRepaired, \.tabletsRepaired,
                 \.storesRebuilt, \.messagesRelayed, \.groupsResting,
                 \.answerBytes, \.longestTurnCPUMicroseconds, \.storeBytesWaiting,
-                \.storeBytesTaken, \.cacheHits, \.cacheMisses, \.writesHeld,
+                \.storeBytesTaken, \.cacheHits, \.cacheMisses, \.writesHeld, \.writeMemoryBytes,
             ]
         }
     }

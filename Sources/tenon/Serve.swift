@@ -56,7 +56,10 @@ struct Serve: AsyncParsableCommand {
     @Option(help: "The number of log segments (default: 8).") var segments: String?
     @Option(help: "The size at which a memtable is written to disk (default: 32MiB).")
     var memtableBytes: String?
-    @Option(help: "The size of the block cache (default: 256MiB).") var cacheBytes: String?
+    @Option(help: "The memory for cache, writes, requests and answers together (default: 2GiB).")
+    var memoryBytes: String?
+    @Option(help: "The size of the block cache (default: an eighth of --memory-bytes).")
+    var cacheBytes: String?
     @Option(help: "The size of the log entries kept for slow followers (default: 32MiB).")
     var retainedLogBytes: String?
     @Option(help: "trace, debug, info, warning or error (default: info).") var logLevel: String?
@@ -131,7 +134,7 @@ struct Serve: AsyncParsableCommand {
             ("segment-bytes", segmentBytes), ("segments", segments),
             ("memtable-bytes", memtableBytes), ("cache-bytes", cacheBytes),
             ("retained-log-bytes", retainedLogBytes), ("log-level", logLevel),
-            ("distances", distances),
+            ("memory-bytes", memoryBytes), ("distances", distances),
             ("witness", witness ? "true" : nil),
             ("insecure", insecure ? "true" : nil),
             ("allow-volatile", allowVolatile ? "true" : nil),

@@ -77,6 +77,31 @@ import Testing
         #expect(cluster.awaitEqualReplicas(within: .seconds(60)))
     }
 
+    /// Returns the most memory that the leader's memtables and entries use under constant writes.
+    private func peakMemory(bound: Int) throws -> Int {
+        var options = slowStores()
+        options.store.memtableBytesMax = 64 << 20
+        options.store.sliceBytes = 256 << 10
+        options.store.tableBytesMax = 4 << 20
+        options.writeMemoryBytesMax = bound
+        let cluster = SimulatedCluster(options)
+        #expect(cluster.form())
+        let leader = try #require(cluster.host(try #require(cluster.leader())).node)
+        let writers = Writers(cluster)
+        var peak = 0
+        while writers.written < 8_000, writers.failures.isEmpty {
+            cluster.run(for: .milliseconds(10))
+            peak = max(peak, leader.allowance.memory.bytes)
+        }
+        #expect(writers.failures.isEmpty, "\(writers.failures.prefix(3))")
+        return peak
+    }
+
+    @Test func `memtables and entries stay near the bound of the node`() throws {
+        #expect(try peakMemory(bound: 1 << 30) > 16 << 20)
+        #expect(try peakMemory(bound: 8 << 20) < 10 << 20)
+    }
+
     @Test func `a log that is short gets room, and one whose node cannot write tables does not`() {
         var shortage = LogShortage()
         func noteRefusal(isShort: Bool, canFlush: Bool, second: Int) -> Bool {

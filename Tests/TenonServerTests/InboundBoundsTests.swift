@@ -21,10 +21,10 @@ import Testing
         let admitted = (0..<40).map { _ in
             bounds.incompleteFrameChanged(from: 0, to: frameBytes)
         }
-        #expect(admitted.count { $0 } == InboundBounds.incompleteBytesMax / frameBytes)
+        #expect(admitted.count { $0 } == bounds.incompleteBytesMax / frameBytes)
         let isSmallAdmitted = bounds.incompleteFrameChanged(from: 0, to: 100)
         #expect(isSmallAdmitted)
-        for _ in 0..<20 { bounds.incompleteFrameChanged(from: frameBytes, to: 0) }
+        for _ in 0..<30 { bounds.incompleteFrameChanged(from: frameBytes, to: 0) }
         let isLargeAdmitted = bounds.incompleteFrameChanged(from: 0, to: frameBytes)
         #expect(isLargeAdmitted)
     }

@@ -45,17 +45,30 @@ struct SettingsTests {
             ("segments", "1025"), ("memtable-bytes", "0"), ("cache-bytes", "-1"),
             ("retained-log-bytes", "-1"), ("cache-bytes", "256MB"), ("cache-bytes", "0MiB"),
             ("memtable-bytes", "99999999999TiB"), ("listen", "7501"), ("cluster", "n1"),
+            ("memory-bytes", "200MiB"), ("memory-bytes", "-1"),
         ] {
             let error = await problem(complete.merging([key: value]) { $1 })
             #expect(error?.setting == key, "\(key)=\(value): \(error.map { "\($0)" } ?? "taken")")
         }
     }
 
+    @Test func `the shares of the memory stay within the budget`() async throws {
+        let flags = complete.merging(["memory-bytes": "512MiB"]) { $1 }
+        let settings = try await ServeSettings.load(flags: flags, file: nil, fileKeys: [])
+        let node = settings.nodeConfiguration
+        let shares = [
+            node.blockCacheBytes, node.writeMemoryBytesMax, node.requestBytesMax,
+            node.answerBytesMax, settings.memory.incompleteFrameBytes,
+        ]
+        #expect(shares.map { $0 >> 20 } == [64, 224, 56, 56, 56])
+        #expect(try MemoryBudget(totalBytes: 2 << 30, cacheBytes: nil) == .standard)
+    }
+
     @Test func `sizes are bytes, or have a unit`() async throws {
         let sizes = ["cache-bytes": "1GiB", "memtable-bytes": "8388608", "segment-bytes": "16MiB"]
         let settings = try await ServeSettings.load(
             flags: complete.merging(sizes) { $1 }, file: nil, fileKeys: [])
-        #expect(settings.cacheBytes == 1 << 30)
+        #expect(settings.memory.cacheBytes == 1 << 30)
         #expect(settings.memtableBytes == 8 << 20)
         #expect(settings.segmentBytes == 16 << 20)
     }

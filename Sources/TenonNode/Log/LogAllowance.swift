@@ -8,11 +8,15 @@ import TenonLog
 /// these entries would ever be committed.
 struct LogAllowance {
     private(set) var shortage = LogShortage()
+    /// The memory that accepted writes use until their tablets have flushed and trimmed.
+    var memory: WriteMemory
     /// Bytes of writes that were accepted since the last turn.
     private var acceptedBytes = 0
     /// Bytes of entries that tablets led here have proposed and not committed, and of these
     /// tablets' ``PendingWrites``.
     private var uncommittedBytes = 0
+
+    init(memoryBytesMax: Int) { memory = WriteMemory(bytesMax: memoryBytesMax) }
 
     /// Counts an accepted write until the turn ends.
     mutating func accept(_ bytes: Int) { acceptedBytes += bytes }

@@ -69,6 +69,32 @@ extension Node {
         }
     }
 
+    // MARK: Memory for writes
+
+    /// Updates the node's sum of memtables and entries, and tells the tablet whether to hold writes.
+    func noteMemory(of tablet: Tablet) {
+        let bytes = tablet.store.memtableBytes + tablet.raft.payloadBytes
+        allowance.memory.note(bytes, before: tablet.logShare.memoryBytes)
+        tablet.logShare.memoryBytes = bytes
+        tablet.logShare.isMemoryFull =
+            allowance.memory.isFull && allowance.memory.isLarge(bytes, among: tablets.count)
+    }
+
+    /// Asks the large tablets to flush and to trim, if all tablets together use too much memory.
+    func wantFlushesForMemory() {
+        let memory = allowance.memory
+        guard memory.wantsFlushes else { return }
+        for tablet in tablets.all
+        where memory.isLarge(tablet.logShare.memoryBytes, among: tablets.count) {
+            // A witness has no memtable, and Rule C7 decides which entries it keeps.
+            guard !tablet.isWitness, tablet.store.canFreeze else { continue }
+            if tablet.trimmer.mode == .usual { tablet.trimmer.mode = .forSpace }
+            if memory.isFull { tablet.trimmer.mode = .everything }
+            tablet.storeWork.wantFlush()
+            tablets.touch(tablet)
+        }
+    }
+
     // MARK: Space for writes
 
     /// Whether a write of `bytes` to `tablet` fits into the log beside all uncommitted entries and

@@ -148,6 +148,7 @@ extension Node {
             forgetIdleState(of: tablet)
             tablets.remove(id)
             allowance.noteUncommitted(0, before: tablet.logShare.uncommittedBytes)
+            allowance.memory.note(0, before: tablet.logShare.memoryBytes)
             snapshots.incoming.removeAll { $0.key.tablet == id }
             snapshots.abandonOutgoing(of: id)
             if let folder = tablet.split.newReplica.folderUnderWay { removeFolder(folder) }

@@ -34,6 +34,7 @@ extension Node {
         status.counters.cacheHits = UInt64(opening.cache.hits)
         status.counters.cacheMisses = UInt64(opening.cache.misses)
         status.counters.answerBytes = UInt64(clients.memory.answerBytes)
+        status.counters.writeMemoryBytes = UInt64(allowance.memory.bytes)
         status.clock = clockStatus(now: now)
         status.peers = peers.links.map { link in
             NodeStatus.Peer(

@@ -74,6 +74,7 @@ extension Node {
         take(output, of: tablet)
         awaitLinks(tablet)
         noteUncommitted(of: tablet)
+        noteMemory(of: tablet)
         noteSpace(of: tablet)
         tellHistoryHoldsToNewMembers(of: tablet, now: now)
         noteRest(tablet, now: now)
@@ -100,6 +101,7 @@ extension Node {
         closeStalledClients(now: now)
         noteStall(now: now)
         wantFlushesForLogSpace()
+        wantFlushesForMemory()
     }
 
     private func updateSnapshots(now: Instant) {

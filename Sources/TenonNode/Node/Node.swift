@@ -31,7 +31,7 @@ package final class Node {
     var tablets = TabletTable()
     var replicas: ReplicaInventory
     var log: LogQueue
-    var allowance = LogAllowance()
+    var allowance: LogAllowance
     var jobs = JobTable()
     var snapshots = SnapshotTransfers()
     var digests = DigestComparisons()
@@ -77,6 +77,7 @@ package final class Node {
         opening = start.opening
         replicas = start.replicas
         log = LogQueue(status: start.logStatus, hasRecords: start.hasEntries)
+        allowance = LogAllowance(memoryBytesMax: start.configuration.writeMemoryBytesMax)
         clients = ClientTable(start.configuration)
         for tablet in start.tablets { tablets.insert(tablet) }
         let me = start.identity.node

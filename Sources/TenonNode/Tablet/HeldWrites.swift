@@ -66,7 +66,10 @@ extension Tablet {
     /// If the store cannot write its files, waiting does not help. Writes then continue while the
     /// log has space (Rule L6).
     private var mayWrite: Bool {
-        (storeWork.isFailing || store.mayWrite) && !logShare.isShort || isPlanted(.writesUnpaced)
+        // Only a flush frees memory, so writes wait for memory only during a flush.
+        let hasMemory = !logShare.isMemoryFull || store.canFreeze
+        return (storeWork.isFailing || store.mayWrite && hasMemory) && !logShare.isShort
+            || isPlanted(.writesUnpaced)
     }
 
     /// Accepts a checked write, or holds the write until the store has merged more. Deletes never

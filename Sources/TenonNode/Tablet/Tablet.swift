@@ -192,6 +192,10 @@ struct LogShare {
     var isShort = false
     /// Bytes of this tablet's uncommitted entries and pending writes, as counted in the node's sum.
     var uncommittedBytes = 0
+    /// Bytes of this tablet's memtables and entries, as counted in the node's ``WriteMemory``.
+    var memoryBytes = 0
+    /// Whether the node's ``WriteMemory`` is full, and this tablet has a large part of it.
+    var isMemoryFull = false
 }
 
 /// Settings from the directory that this replica follows.

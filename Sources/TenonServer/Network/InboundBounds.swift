@@ -13,12 +13,13 @@ struct InboundBounds {
     private var incompleteBytes = 0
 
     /// Bytes of incomplete frames above which only small frames may arrive in parts.
-    static let incompleteBytesMax = 512 << 20
+    let incompleteBytesMax: Int
     /// The size of a small frame's received part, in bytes.
     static let smallFrameBytes = 4_096
 
     /// - Parameter descriptors: the largest number of file descriptors of this process.
-    init(descriptors: Int) {
+    init(descriptors: Int, memory: MemoryBudget = .standard) {
+        incompleteBytesMax = memory.incompleteFrameBytes
         clientsMax = min(10_000, descriptors / 2)
         withoutHelloMax = min(4_096, descriptors / 8)
     }
@@ -43,6 +44,6 @@ struct InboundBounds {
     mutating func incompleteFrameChanged(from before: Int, to bytes: Int) -> Bool {
         incompleteBytes += bytes - before
         return bytes <= InboundBounds.smallFrameBytes
-            || incompleteBytes <= InboundBounds.incompleteBytesMax
+            || incompleteBytes <= incompleteBytesMax
     }
 }

@@ -32,7 +32,7 @@ package struct ServeSettings: Sendable {
     package var segmentBytes = 64 << 20
     package var segments = 8
     package var memtableBytes = 32 << 20
-    package var cacheBytes = 256 << 20
+    var memory = MemoryBudget.standard
     package var retainedLogBytes = 32 << 20
     package var logLevel = "info"
     /// Whether the node accepts requests for fault injection (``FaultOrder``). For tests and drills
@@ -49,7 +49,8 @@ package struct ServeSettings: Sendable {
         ("locality", .text), ("tablets", .integer), ("retention", .text),
         ("scan-retention", .text), ("insecure", .flag),
         ("allow-volatile", .flag), ("segment-bytes", .size), ("segments", .integer),
-        ("memtable-bytes", .size), ("cache-bytes", .size),
+        ("memtable-bytes", .size), ("cache-bytes", .size), ("memory-bytes", .size),
+
         ("retained-log-bytes", .size), ("log-level", .text),
         ("enable-fault-injection", .flag), ("distances", .text),
     ]
@@ -96,7 +97,8 @@ package struct ServeSettings: Sendable {
         try await settings.takeUp(\.segmentBytes, reader.size("segment-bytes"))
         try await settings.takeUp(\.segments, reader.integer("segments"))
         try await settings.takeUp(\.memtableBytes, reader.size("memtable-bytes"))
-        try await settings.takeUp(\.cacheBytes, reader.size("cache-bytes"))
+        settings.memory = try await MemoryBudget(
+            totalBytes: size("memory-bytes", reader), cacheBytes: size("cache-bytes", reader))
         try await settings.takeUp(\.retainedLogBytes, reader.size("retained-log-bytes"))
         try await settings.takeUp(\.logLevel, reader.text("log-level"))
         try await settings.takeUp(\.takesFaults, reader.flag("enable-fault-injection"))
@@ -218,15 +220,24 @@ package struct ServeSettings: Sendable {
             throw SettingError(
                 setting: "segments", problem: "\(segments) is not between 5 and 1024")
         }
-        let sizes = [
-            ("memtable-bytes", memtableBytes, 64 << 10), ("cache-bytes", cacheBytes, 0),
-            ("retained-log-bytes", retainedLogBytes, 0),
-        ]
-        for (setting, bytes, least) in sizes
-        where !(least...ServeSettings.bytesMax).contains(bytes) {
+        try ServeSettings.check("memtable-bytes", memtableBytes, least: 64 << 10)
+        try ServeSettings.check("retained-log-bytes", retainedLogBytes, least: 0)
+    }
+
+    private static func check(_ setting: String, _ bytes: Int, least: Int) throws(SettingError) {
+        guard (least...bytesMax).contains(bytes) else {
             throw SettingError(
                 setting: setting, problem: "\(bytes) is not between \(least) and 2^50")
         }
+    }
+
+    /// Reads and checks a size; nil if the setting is not given.
+    private static func size(_ setting: String, _ reader: SettingReader) async throws(SettingError)
+        -> Int?
+    {
+        guard let bytes = try await reader.size(setting) else { return nil }
+        try check(setting, bytes, least: 0)
+        return bytes
     }
 
     /// The part of the settings that the engine needs.
@@ -240,7 +251,10 @@ package struct ServeSettings: Sendable {
         configuration.retention = .milliseconds(retentionMilliseconds)
         configuration.scanRetention = .milliseconds(scanRetentionMilliseconds)
         configuration.store.memtableBytesMax = memtableBytes
-        configuration.blockCacheBytes = cacheBytes
+        configuration.blockCacheBytes = memory.cacheBytes
+        configuration.writeMemoryBytesMax = memory.writeBytes
+        configuration.requestBytesMax = memory.requestBytes
+        configuration.answerBytesMax = memory.answerBytes
         // At most a quarter of the log's space, not counting four segments. The node would drop
         // more entries anyway as soon as the log fills up.
         configuration.retainedLogBytes = min(

@@ -131,6 +131,7 @@ package final class SimulatedCluster {
         configuration.retention = options.retention
         configuration.store = options.store
         configuration.retainedLogBytes = options.retainedLogBytes
+        configuration.writeMemoryBytesMax = options.writeMemoryBytesMax
         configuration.blockCacheBytes = options.blockCacheBytes
         configuration.sessions = options.sessions
         host.adjust?(&configuration)
@@ -216,6 +217,8 @@ package struct ClusterOptions: Sendable {
     package var tabletCount = 1
     package var retention = TimeSpan.seconds(60)
     package var retainedLogBytes = 32 << 20
+    /// The bound of each node for its memtables and entries, in bytes.
+    package var writeMemoryBytesMax = 1 << 30
     package var blockCacheBytes = 1 << 20
     package var store = StoreConfiguration()
     package var log = LogConfiguration()

@@ -161,6 +161,7 @@ extension StatusReport {
             ("storeBytesWaiting", counters.storeBytesWaiting),
             ("writesHeld", counters.writesHeld), ("cacheHits", counters.cacheHits),
             ("cacheMisses", counters.cacheMisses),
+            ("writeMemoryBytes", counters.writeMemoryBytes),
         ]
         return .object(named.map { .init($0.0, .integer($0.1)) })
     }
