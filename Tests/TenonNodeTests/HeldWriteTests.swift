@@ -1,11 +1,12 @@
 import TenonCore
 import TenonLog
-import TenonSimulator
+
 import TenonStore
 import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonSimulator
 
 /// Clients write faster than the store merges, and do not stop.
 @Suite struct `Writes that never stop` {
@@ -86,7 +87,7 @@ import Testing
         options.writeMemoryBytesMax = bound
         let cluster = SimulatedCluster(options)
         #expect(cluster.form())
-        let leader = try #require(cluster.host(try #require(cluster.leader())).node)
+        let leader = try #require(cluster.leader().flatMap { cluster.host($0).node })
         let writers = Writers(cluster)
         var peak = 0
         while writers.written < 8_000, writers.failures.isEmpty {
@@ -100,6 +101,24 @@ import Testing
     @Test func `memtables and entries stay near the bound of the node`() throws {
         #expect(try peakMemory(bound: 1 << 30) > 16 << 20)
         #expect(try peakMemory(bound: 8 << 20) < 10 << 20)
+    }
+
+    @Test func `other tablets free the log while one tablet holds the oldest segment`() throws {
+        var options = ClusterOptions(seed: 22)
+        (options.nodeCount, options.tabletCount) = (1, 2)
+        options.store.memtableBytesMax = 64 << 20
+        let cluster = SimulatedCluster(options)
+        #expect(cluster.form())
+        let value = Bytes([UInt8](repeating: 7, count: 8_000))
+        for _ in 0..<20 { #expect(cluster.put("0", value) != nil) }
+        // The flush of the first tablet never ends, so its entries stay.
+        let process = try #require(cluster.host(1).process)
+        cluster.holdWritingJobs(of: 1)
+        process.node.scheduleTablet(cluster.tablet(holding: "0"))?.storeWork.wantFlush()
+        #expect(cluster.put("0", "") != nil)
+        #expect(cluster.run(within: .seconds(1)) { process.heldWritingJobs?.count == 1 })
+        process.heldWritingJobs = nil
+        for _ in 0..<100 { try #require(cluster.put(Bytes([0xF0]), value) != nil) }
     }
 
     @Test func `a log that is short gets room, and one whose node cannot write tables does not`() {
