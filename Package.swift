@@ -90,9 +90,25 @@ let package = Package(
         .target(
             name: "TenonHistory", dependencies: ["TenonText", "TenonChecker", "TenonCore"],
             swiftSettings: strict),
+        .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
+        .target(
+            name: "TenonSecurity",
+            dependencies: [
+                "COpenSSL", "TenonCore", "TenonWire", "TenonText",
+                .product(name: "NIOCore", package: "swift-nio"),
+            ], swiftSettings: strict),
+        .target(
+            name: "TenonAudit",
+            dependencies: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"],
+            swiftSettings: strict),
+        .target(
+            name: "TenonAuthority",
+            dependencies: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"],
+            swiftSettings: strict),
         .target(
             name: "TenonServer",
             dependencies: [
+                "TenonSecurity", "TenonClient", "TenonAudit",
                 "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode", "TenonText",
                 "CTenon",
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -105,6 +121,7 @@ let package = Package(
         .target(
             name: "TenonClient",
             dependencies: [
+                "TenonSecurity", "TenonText",
                 "TenonCore", "TenonWire",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
@@ -112,18 +129,22 @@ let package = Package(
         .target(
             name: "TenonLocalCluster",
             dependencies: [
+                "TenonAuthority", "TenonSecurity",
                 "TenonServer", "TenonClient", "TenonText", "TenonNode", "TenonRecovery",
                 "TenonWire", "TenonCore", "CTenon",
             ], swiftSettings: strict),
         .target(
             name: "TenonDrills",
             dependencies: [
+                "TenonAuthority", "TenonSecurity",
                 "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
                 "TenonRecovery", "TenonWire", "TenonCore",
+                .product(name: "NIOCore", package: "swift-nio"),
             ], swiftSettings: strict),
         .executableTarget(
             name: "tenon",
             dependencies: [
+                "TenonAudit", "TenonAuthority", "TenonSecurity",
                 "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
                 "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
@@ -186,10 +207,16 @@ let package = Package(
             ],
             swiftSettings: strict),
         .testTarget(
+            name: "TenonSecurityTests",
+            dependencies: [
+                "TenonSecurity", "TenonAudit", "TenonAuthority", "TenonText", "TenonWire",
+                "TenonCore", .product(name: "NIOCore", package: "swift-nio"),
+            ], swiftSettings: strict),
+        .testTarget(
             name: "TenonServerTests",
             dependencies: [
                 "TenonServer", "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode",
-                "TenonDirectory", .product(name: "Logging", package: "swift-log"),
+                "TenonDirectory", "TenonAuthority", .product(name: "Logging", package: "swift-log"),
             ], swiftSettings: strict),
         .testTarget(
             name: "TenonClientTests",
@@ -217,7 +244,10 @@ let package = Package(
         // Real processes of the release binary.
         .testTarget(
             name: "EndToEndTests",
-            dependencies: ["TenonDrills", "TenonClient", "TenonChecker", "TenonCore"],
+            dependencies: [
+                "TenonAuthority", "TenonSecurity", "TenonText", "TenonWire", "TenonDrills",
+                "TenonClient", "TenonChecker", "TenonCore",
+            ],
             swiftSettings: strict),
     ]
 )

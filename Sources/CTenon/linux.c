@@ -3,6 +3,8 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <sys/prctl.h>
+#include <sys/resource.h>
 #include <sys/statfs.h>
 #include <sys/uio.h>
 
@@ -46,3 +48,10 @@ int ctenon_is_volatile(const char *path) {
     unsigned long type = (unsigned long)information.f_type & 0xffffffffUL;
     return type == TENON_TMPFS_MAGIC || type == TENON_RAMFS_MAGIC;
 }
+
+int ctenon_forbid_core_dumps(void) {
+    struct rlimit none = {0, 0};
+    return setrlimit(RLIMIT_CORE, &none) == 0 && prctl(PR_SET_DUMPABLE, 0) == 0 ? 0 : -errno;
+}
+
+int ctenon_allows_core_dumps(void) { return prctl(PR_GET_DUMPABLE) != 0; }

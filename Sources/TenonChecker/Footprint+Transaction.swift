@@ -119,7 +119,7 @@ private struct TransactionRun {
         case .deleteRange(let from, let to):
             done.removeRange(from, to)
             return [done]
-        case .get, .transaction, .raiseHistoryFloor, .contentDigest: return [self]
+        case .get, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: return [self]
         }
         return [done, skipped].filter { $0.footprint.flaw == nil }
     }

@@ -1,7 +1,8 @@
-internal import TenonCore
+internal import TenonWire
+package import TenonCore
 
 extension TenonClient {
-    /// Timeouts and limits of a client. The defaults suit clusters within one region.
+    /// Certificates, timeouts and limits of a client. The defaults suit clusters within one region.
     public struct Configuration: Sendable {
         /// The longest time for a call, including retries, unless the call has its own timeout.
         public var timeout: Duration = .seconds(5)
@@ -22,6 +23,24 @@ extension TenonClient {
         /// The largest total size of the keys and values of concurrent calls, in bytes. More calls
         /// fail as `overloaded`.
         public var bytesInFlightMax = 256 << 20
+
+        /// The folder with `client.pem`, `client.key` and `ca.pem`. If nil, the client uses the
+        /// folder in the environment variable `TENON_CERTS`, or else `./.tenon/certs/admin`.
+        ///
+        /// The client checks the files every 10 s, so a new certificate needs no restart.
+        public var certificates: String?
+        /// Whether the client connects without TLS, to nodes on this machine that run with
+        /// `--insecure`. A client that finds no certificates does the same.
+        public var isInsecure = false
+        /// The token of ``useToken(_:)``; empty for none.
+        package var token = Secret.empty
+
+        /// Returns the time by which certificates are checked; nil for this machine's clock.
+        package var certificateTime: (@Sendable () -> WallTime)?
+
+        /// Makes the client act as the principal of a service token from
+        /// `tenon access token create`. The client still needs a certificate.
+        public mutating func useToken(_ text: String) { token = Secret(Bytes(text)) }
 
         /// Creates the default configuration.
         public init() {}
@@ -44,6 +63,8 @@ extension TenonClient {
             try Configuration.check(
                 bytesInFlightMax >= Limits.frameBytesMax, "bytesInFlightMax",
                 "\(bytesInFlightMax)")
+            try Configuration.check(
+                token.revealed.count <= ClientHello.tokenBytesMax, "token", "\(token)")
             _ = try parsedLocality()
         }
 

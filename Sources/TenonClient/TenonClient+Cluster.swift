@@ -33,17 +33,22 @@ extension TenonClient {
     ///
     /// - Throws: `.invalid` with the necessary correction; `.unavailable` while the directory has
     ///   no leader.
-    package func direct(
-        _ order: DirectoryOrder, timeout: Duration? = nil
-    ) async throws(TenonError) {
+    /// - Returns: the version of tablet 1 at the commit; 0 if nothing had to change.
+    @discardableResult
+    package func direct(_ order: DirectoryOrder, timeout: Duration? = nil) async throws(TenonError)
+        -> Timestamp
+    {
         try order.check()
         let deadline = deadline(after: timeout)
         for _ in 0..<TenonClient.conflictsMax {
             let answer = try await perform(
                 .ask(.direct(order)), .tablet(.directory), deadline: deadline)
             // The transaction fails if another change of the directory was committed first.
-            if case .outcome(.transaction(_, false, _), _) = answer { continue }
-            return
+            guard case .outcome(.transaction(let version, let hasSucceeded, _), _) = answer else {
+                guard answer == .done else { throw answer.unexpectedAnswer }
+                return .zero
+            }
+            if hasSucceeded { return version }
         }
         throw TenonError(
             .unavailable, .notApplied, "the directory changes all the time: try again later")

@@ -10,7 +10,7 @@
 //
 // - Calls of tasks, on any thread, through ``Keyspace`` and ``TenonClient``.
 // - Frames from nodes: welcomes, answers, refusals and directories.
-// - The monotonic clock. The client does not use the wall clock.
+// - The monotonic clock. The wall clock only checks the dates of certificates.
 //
 // ## Outputs
 //
@@ -41,6 +41,7 @@
 // - `Dispatch/Attempts.swift`: the retries, and the outcome of a failed write.
 // - `Shell/ClientLoop.swift`: the event loop with its sockets.
 
+internal import TenonSecurity
 internal import NIOCore
 internal import NIOPosix
 internal import Synchronization
@@ -49,7 +50,8 @@ internal import TenonWire
 
 /// A client of one cluster.
 ///
-/// Most programs use ``withTenonClient(endpoints:configuration:_:)``, which also closes the client:
+/// Most programs use ``withTenonClient(endpoints:certificates:configuration:_:)``, which also
+/// closes the client:
 ///
 /// ```swift
 /// try await withTenonClient(endpoints: ["127.0.0.1:7501"]) { tenon in
@@ -75,7 +77,8 @@ public final class TenonClient: Sendable {
     /// - Parameters:
     ///   - endpoints: The addresses of one or more nodes. One reachable node is enough.
     ///   - configuration: Timeouts and limits.
-    /// - Throws: ``TenonError/Kind/invalid`` for an empty list or an invalid setting.
+    /// - Throws: ``TenonError/Kind/invalid`` for an empty list, an invalid setting, or unusable
+    ///   certificates.
     public init(
         endpoints: [Endpoint], configuration: Configuration = Configuration()
     ) throws {
@@ -87,10 +90,12 @@ public final class TenonClient: Sendable {
         }
         self.configuration = configuration
         timeout = TimeSpan(configuration.timeout)
+        let certificates = try configuration.certificateFolder.map(ClientCertificates.init)
         group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
         var random = SystemRandomNumberGenerator()
         loop = try ClientLoop(
-            endpoints: endpoints, configuration: configuration, eventLoop: group.next(),
+            endpoints: endpoints, configuration: configuration, certificates: certificates,
+            eventLoop: group.next(),
             seed: random.next())
     }
 
@@ -139,13 +144,18 @@ public final class TenonClient: Sendable {
 ///
 /// - Parameters:
 ///   - endpoints: The addresses of one or more nodes: `127.0.0.1:7501` or `[::1]:7501`.
+///   - certificates: The folder with the certificates of the client. For nil, see
+///     ``TenonClient/Configuration/certificates``.
 ///   - configuration: Timeouts and limits.
 ///   - body: The work to do with the client.
 /// - Throws: ``TenonError/Kind/invalid`` for an invalid address, and the errors of `body`.
 public func withTenonClient<Result>(
-    endpoints: [String], configuration: TenonClient.Configuration = .init(),
+    endpoints: [String], certificates: String? = nil,
+    configuration: TenonClient.Configuration = .init(),
     _ body: (TenonClient) async throws -> Result
 ) async throws -> Result {
+    var configuration = configuration
+    if let certificates { configuration.certificates = certificates }
     var parsed: [Endpoint] = []
     for endpoint in endpoints { parsed.append(try Endpoint(endpoint)) }
     let client = try TenonClient(endpoints: parsed, configuration: configuration)

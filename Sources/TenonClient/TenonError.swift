@@ -28,7 +28,7 @@ public struct TenonError: Error, Hashable, Sendable {
         public static let historyGone = Kind(description: "historyGone")
         /// A stored value is not of the type that the caller asked for.
         public static let malformedValue = Kind(description: "malformedValue")
-        /// The node does not allow this request.
+        /// The client lacks a valid certificate, or the right for this request.
         public static let denied = Kind(description: "denied")
         /// The calling task was cancelled.
         public static let cancelled = Kind(description: "cancelled")

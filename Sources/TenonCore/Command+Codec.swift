@@ -8,6 +8,7 @@ package enum CommandKind: UInt8, Sendable {
     case get = 5
     case raiseHistoryFloor = 6
     case contentDigest = 7
+    case raiseRulesFloor = 11
     // Reserved numbers, which logic version 1 refuses: 8 expire, 9 split, 10 session upkeep,
     // 16 prepare, 17 commit, 18 abort, 19 resolve (Rule S10).
 }
@@ -83,6 +84,7 @@ extension Operation {
         case .transaction: .transaction
         case .get: .get
         case .raiseHistoryFloor: .raiseHistoryFloor
+        case .raiseRulesFloor: .raiseRulesFloor
         case .contentDigest: .contentDigest
         }
     }
@@ -104,7 +106,7 @@ extension Operation {
             transaction.encode(to: &writer)
         case .get(let key):
             writer.lengthPrefixed(key)
-        case .raiseHistoryFloor(let floor):
+        case .raiseHistoryFloor(let floor), .raiseRulesFloor(let floor):
             writer.identifier(floor)
         case .contentDigest:
             break
@@ -133,6 +135,8 @@ extension Operation {
             self = .get(key: try reader.key())
         case .raiseHistoryFloor:
             self = .raiseHistoryFloor(to: try reader.identifier(Timestamp.self))
+        case .raiseRulesFloor:
+            self = .raiseRulesFloor(to: try reader.identifier(Timestamp.self))
         case .contentDigest:
             self = .contentDigest
         }
@@ -189,7 +193,7 @@ extension Transaction {
             switch kind {
             case .put, .delete, .deleteRange, .get:
                 operations.append(try Operation(kind: kind, from: &reader))
-            case .transaction, .raiseHistoryFloor, .contentDigest:
+            case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
                 throw .unknownKind(field: "operation", value: UInt64(kind.rawValue))
             }
         }

@@ -23,6 +23,8 @@ package enum Operation: Hashable, Sendable {
     case get(key: Bytes)
     /// Raises the history floor (Rule S4). Leaders propose this command, clients do not.
     case raiseHistoryFloor(to: Timestamp)
+    /// Raises the rules floor (Rule P1). Leaders propose this command, clients do not.
+    case raiseRulesFloor(to: Timestamp)
     /// Asks every replica for its content digest at this command's version (Rule S5). Leaders and
     /// operators propose this command, clients do not.
     case contentDigest

@@ -36,6 +36,18 @@ public enum Limits {
     package static let frameBytesMax = 16 << 20
     /// The longest name of a node or a keyspace, in bytes.
     package static let nameBytesMax = 128
+    /// Whether `text` is a valid name of a keyspace, a principal or a role: letters, digits, `-`
+    /// and `_`.
+    package static func isName(_ text: String) -> Bool {
+        (1...nameBytesMax).contains(text.utf8.count)
+            && text.utf8.allSatisfy { byte in
+                switch byte {
+                case 0x30...0x39, 0x41...0x5A, 0x61...0x7A, 0x2D, 0x5F: true
+                default: false
+                }
+            }
+    }
+
     /// The longest address of a node, `HOST:PORT`, in bytes.
     package static let addressBytesMax = 1_024
     /// The longest locality of a node, in bytes.

@@ -143,4 +143,5 @@ package enum Mark: Int, CaseIterable, Sendable {
     case storeKeptForTransfer
     case trimWaitsForFollower
     case newLeaderStaysWhenStalled
+    case rulesBelowFloor
 }

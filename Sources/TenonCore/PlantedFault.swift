@@ -157,6 +157,17 @@ package enum PlantedFault: Sendable {
     case slowestVoterCounts
     /// Nodes of an epoch that a recovery ended continue, and other nodes accept them (Rule C10).
     case epochFenceOff
+    /// A node accepts certificates of an authority that it no longer trusts.
+    case oldAuthorityTrusted
+
+    // Access rules
+
+    /// A node serves a tablet by rules that are older than the tablet's rules floor (Rule P1).
+    case rulesFloorIgnored
+    /// The new tablet of a split begins without the rules floor of the old tablet (Rule P1).
+    case newTabletWithoutFloor
+    /// A leader raises the rules floor before a majority of voters has saved the rules (Rule P1).
+    case floorBeforeRules
 }
 
 /// Whether `fault` is planted in this process. Always `false` without the trait `PlantedFaults`.
@@ -191,7 +202,8 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .acknowledgedInMemory, .transferTargetNotTold, .fullLogPassesForWritten,
                 .stalledLeaderStays, .isolatedLeaderServes, .silentLeaderKept,
                 .exposedLayoutAllowed, .leadersStayAway,
-                .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts, .epochFenceOff:
+                .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts, .epochFenceOff,
+                .oldAuthorityTrusted:
                 true
             default: false
             }

@@ -34,6 +34,7 @@ package struct TimeSpan: Hashable, Comparable, Sendable {
     package static func milliseconds(_ count: Int) -> TimeSpan {
         TimeSpan(nanoseconds: UInt64(count) * 1_000_000)
     }
+    package static func days(_ count: Int) -> TimeSpan { .seconds(86_400 * count) }
     package static func seconds(_ count: Int) -> TimeSpan {
         TimeSpan(nanoseconds: UInt64(count) * 1_000_000_000)
     }
@@ -93,5 +94,15 @@ package struct SeededGenerator: RandomNumberGenerator, Sendable {
     package mutating func below(_ bound: UInt64) -> UInt64 {
         precondition(bound > 0, "a random number below 0")
         return next().multipliedFullWidth(by: bound).high
+    }
+}
+
+extension WallTime {
+    /// The end date of a right without an end: the first moment of the year 10000.
+    package static let never = WallTime(milliseconds: 253_402_300_800_000)
+
+    /// Returns the time after `span`, but at most ``never``.
+    package func later(by span: TimeSpan) -> WallTime {
+        min(.never, WallTime(milliseconds: milliseconds + UInt64(span.wholeMilliseconds)))
     }
 }

@@ -88,6 +88,42 @@ package struct DirectoryChange {
         put(.split(split.tablet), writer)
     }
 
+    /// Writes the access rules with a new version.
+    ///
+    /// The version is at least `time`. After a recovery has set tablet 1 back, a new version is
+    /// therefore still above the versions that nodes and tablets remember.
+    ///
+    /// - Parameter isRestricting: whether the change takes a right away (Rule P1).
+    mutating func put(_ rules: AccessRules, at time: WallTime, isRestricting: Bool = false) {
+        var rules = rules
+        rules.version = max(rules.version.next, Timestamp(time))
+        if isRestricting { rules.floor = rules.version }
+        var writer = ByteWriter()
+        rules.encode(to: &writer)
+        put(.access, writer)
+    }
+
+    /// Makes this change fail if the access rules change first. So no order commits after its
+    /// principal has lost the right to give it.
+    mutating func dependOnRules() {
+        conditions.append(
+            KeyCondition(key: DirectoryKey.access.bytes, condition: state.condition(on: .access)))
+    }
+
+    /// The largest number of events that wait in tablet 1 for the audit log.
+    private static let eventsMax = 1_024
+
+    /// Adds the event of this change, so that both commit together.
+    ///
+    /// - Returns: false if too many events wait in tablet 1. The change then has no event.
+    package mutating func record(_ event: AuditEvent, under key: UInt64) -> Bool {
+        guard state.events.count < DirectoryChange.eventsMax else { return false }
+        var writer = ByteWriter()
+        event.encode(to: &writer)
+        put(.event(key), writer)
+        return true
+    }
+
     package mutating func delete(_ key: DirectoryKey) {
         conditions.append(KeyCondition(key: key.bytes, condition: state.condition(on: key)))
         operations.append(.delete(key: key.bytes, condition: .none))

@@ -87,7 +87,9 @@ extension DirectoryController {
             }
         }
         for node in directory.nodes where node.state == .leaving && !change.isFull {
-            if hasLeft(node.id) { change.delete(.node(node.id)) }
+            // With its invitation, the node could join again under its old number (Rule I3).
+            let isInvited = state.rules.invitations.contains { $0.node == node.id }
+            if hasLeft(node.id), !isInvited { change.delete(.node(node.id)) }
         }
         return change
     }

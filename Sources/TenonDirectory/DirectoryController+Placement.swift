@@ -50,8 +50,10 @@ extension DirectoryController {
         let directory = state.directory
         let nodes = directory.nodes.map { Placement.Node($0, isAlive: isAlive($0.id)) }
         let ownPolicy = DirectoryController.directoryPolicy(nodes)
+        // The audit log has the policy of the directory.
         let policies = Dictionary(
-            directory.keyspaces.map { ($0.id, $0.policy) }, uniquingKeysWith: { one, _ in one })
+            directory.keyspaces.filter { !$0.id.isSystem }.map { ($0.id, $0.policy) },
+            uniquingKeysWith: { one, _ in one })
         // The planner ignores tablets that are still being created, and tablets of dropped
         // keyspaces.
         let tablets = directory.tablets.filter { !$0.voters.isEmpty && !isDropped($0) }
@@ -77,8 +79,8 @@ extension DirectoryController {
         (tablet.target + tablet.targetLearners).filter { hasReportedRemoval($0, of: tablet.id) }
     }
 
-    /// Voters of tablet 1, if the cluster has enough nodes.
-    private static let directoryReplicas = 5
+    /// Voters of tablet 1 and of the audit log, if the cluster has enough nodes.
+    static let directoryReplicas = 5
 
     /// Returns the policy of tablet 1, which survives the largest loss that these nodes allow.
     static func directoryPolicy(_ nodes: [Placement.Node]) -> Placement.Policy {

@@ -184,7 +184,7 @@ package struct DirectoryController {
     }
 
     /// Whether the time of the next round has come.
-    func isRoundDue(now: Instant) -> Bool { now >= nextRound }
+    package func isRoundDue(now: Instant) -> Bool { now >= nextRound }
 
     /// Whether a node answered at the start of this round.
     func isAlive(_ node: NodeID) -> Bool { alive.contains(node) }

@@ -10,11 +10,11 @@ extension DirectoryState {
         _ name: String, _ settings: KeyspaceSettings, _ numbers: DirectoryNumbers,
         isAlive: (NodeID) -> Bool, _ change: inout DirectoryChange
     ) throws(Refusal) {
-        guard Directory.Keyspace.isName(name) else {
+        guard Limits.isName(name) else {
             throw invalid(
                 "a keyspace's name has 1 to \(Limits.nameBytesMax) letters, digits, - and _")
         }
-        guard directory.keyspace(named: name) == nil else {
+        guard directory.keyspace(named: name) == nil, name != AuditKeys.keyspace else {
             throw invalid("there is a keyspace \(name) already: choose another name")
         }
         let policy = settings.applied(to: PlacementPolicy())
@@ -28,9 +28,19 @@ extension DirectoryState {
         guard directory.keyspaces.count < Directory.keyspacesMax,
             hasRoom(forTablets: borders.count + 1)
         else { throw invalid("the cluster has as many keyspaces or tablets as it may have") }
-        change.put(keyspace)
         var next = numbers
         next.keyspace = numbers.keyspace.next
+        try add(keyspace, next, isAlive: isAlive, &change)
+    }
+
+    /// Adds the records of a keyspace and of its first tablets, which get the next unused numbers.
+    func add(
+        _ keyspace: Directory.Keyspace, _ numbers: DirectoryNumbers, isAlive: (NodeID) -> Bool,
+        _ change: inout DirectoryChange
+    ) throws(Refusal) {
+        change.put(keyspace)
+        let borders = keyspace.policy.borders
+        var next = numbers
         var loads = FirstMembers(directory, isAlive: isAlive)
         for (lower, upper) in zip([Bytes()] + borders, borders.map(Optional.some) + [nil]) {
             let (members, acknowledgement) = try loads.members(
@@ -79,7 +89,7 @@ extension DirectoryState {
     /// Policies that are impossible even with this node are ignored.
     func requirePolicies(without leaving: Directory.Node) throws(Refusal) {
         let all = directory.nodes.map { Placement.Node($0, isAlive: true) }
-        for keyspace in directory.keyspaces where !keyspace.isDropped {
+        for keyspace in directory.keyspaces where !keyspace.isDropped && !keyspace.id.isSystem {
             guard let problem = problem(of: keyspace, on: all.filter { $0.id != leaving.id }),
                 self.problem(of: keyspace, on: all) == nil
             else { continue }
@@ -132,7 +142,11 @@ extension DirectoryState {
         }
     }
 
-    private func keyspace(named name: String) throws(Refusal) -> Directory.Keyspace {
+    /// Returns a keyspace of users.
+    func keyspace(named name: String) throws(Refusal) -> Directory.Keyspace {
+        guard name != AuditKeys.keyspace else {
+            throw invalid("the keyspace audit belongs to the cluster: see `tenon audit`")
+        }
         if let keyspace = directory.keyspace(named: name) { return keyspace }
         let names = directory.keyspaces.prefix(20).map(\.name).joined(separator: ", ")
         throw invalid("there is no keyspace \(name); there are \(names)")
@@ -247,19 +261,5 @@ extension Directory.Keyspace {
     /// voter.
     static func replicas(for goal: FailureLevel) -> Int {
         goal == .city ? 5 : replicasDefault
-    }
-}
-
-extension Directory.Keyspace {
-    /// Whether `text` is a valid name of a keyspace.
-    static func isName(_ text: String) -> Bool {
-        let letters = text.utf8
-        return (1...Limits.nameBytesMax).contains(letters.count)
-            && letters.allSatisfy { byte in
-                switch byte {
-                case 0x30...0x39, 0x41...0x5A, 0x61...0x7A, 0x2D, 0x5F: true
-                default: false
-                }
-            }
     }
 }

@@ -9,21 +9,29 @@ extension DirectoryState {
     /// nothing, for example if a node is already drained. But a repeated order to create a
     /// keyspace, or to move or split a tablet, is refused.
     ///
-    /// - Parameter isAlive: whether a node answers. The first replicas of a keyspace are on these
-    ///   nodes, if there are enough of them.
+    /// - Parameters:
+    ///   - holder: the sender of the order. A node joins with the number in its certificate.
+    ///   - time: the time of the cluster, for end dates.
+    ///   - isAlive: whether a node answers. The first replicas of a keyspace are on these nodes, if
+    ///     there are enough of them.
     /// - Throws: ``Refusal`` with the reason and the remedy. The kind is `.invalid`, or
     ///   `.unavailable` if the same order can succeed later.
     package func change(
-        for order: DirectoryOrder, isAlive: (NodeID) -> Bool = { _ in true }
+        for order: DirectoryOrder, by holder: Holder = Credential.insecure.holder,
+        at time: WallTime = WallTime(milliseconds: 0), isAlive: (NodeID) -> Bool = { _ in true }
     ) throws(Refusal) -> DirectoryChange {
         guard let numbers else {
             throw Refusal(
                 .unavailable, "the directory is being set up", retryAfterMilliseconds: 50)
         }
         var change = DirectoryChange(self)
+        change.dependOnRules()
         switch order {
         case .join(let name, let address, let locality, let folder, let isWitness):
-            try join(name, address, locality, folder, isWitness, numbers, &change)
+            let node = Directory.Node(
+                id: numbers.node, name: name, address: address, locality: locality, folder: folder,
+                isWitness: isWitness)
+            try join(node, as: holder, at: time, numbers, &change)
         case .drain(let name):
             let node = try node(named: name)
             // A leaving node also gives up its leaderships, so its removal continues.
@@ -35,11 +43,15 @@ extension DirectoryState {
             try remove(name, replacement, &change)
         case .createKeyspace(let name, let settings):
             try createKeyspace(name, settings, numbers, isAlive: isAlive, &change)
+            var rules = self.rules
+            rules.lastKeyspace = max(rules.lastKeyspace, numbers.keyspace)
+            change.put(rules, at: time)
         case .alterKeyspace(let name, let settings):
             try alterKeyspace(name, settings, &change)
         case .dropKeyspace(let name): try dropKeyspace(name, &change)
         case .moveReplica(let tablet, let from, let to): try move(tablet, from, to, &change)
         case .splitTablet(let tablet, let key): try split(tablet, at: key, numbers, &change)
+        case .access(let order): try changeAccess(order, at: time, numbers, &change)
         }
         return change
     }
@@ -55,15 +67,16 @@ extension DirectoryState {
     // MARK: Nodes
 
     private func join(
-        _ name: String, _ address: String, _ locality: String, _ folder: FolderID,
-        _ isWitness: Bool, _ numbers: DirectoryNumbers, _ change: inout DirectoryChange
+        _ joining: Directory.Node, as holder: Holder, at time: WallTime,
+        _ numbers: DirectoryNumbers, _ change: inout DirectoryChange
     ) throws(Refusal) {
+        let (name, address) = (joining.name, joining.address)
         guard !name.isEmpty, !address.isEmpty else {
             throw invalid("a node that joins needs a name and an address")
         }
         if let node = directory.node(named: name) {
-            if node.folder == folder {
-                guard node.isWitness == isWitness else {
+            if node.folder == joining.folder {
+                guard node.isWitness == joining.isWitness else {
                     throw invalid(
                         "\(name) joined \(node.isWitness ? "as a witness" : "with data") before, "
                             + "and a node stays what it is: join under another name, with an "
@@ -81,12 +94,14 @@ extension DirectoryState {
         guard directory.nodes.count < Directory.nodesMax else {
             throw invalid("the cluster has \(Directory.nodesMax) nodes, the most there may be")
         }
-        change.put(
-            Directory.Node(
-                id: numbers.node, name: name, address: address, locality: locality,
-                folder: folder, isWitness: isWitness))
-        var next = numbers
-        next.node = numbers.node.next
+        var (node, next) = (joining, numbers)
+        if case .node(let number) = holder {
+            try requireInvitation(of: number, named: name, at: time)
+            node.id = number
+        } else {
+            next.node = numbers.node.next
+        }
+        change.put(node)
         change.put(next)
     }
 
@@ -137,7 +152,9 @@ extension DirectoryState {
         let left = directory.nodes.count {
             $0.state != .leaving && $0.id != leaving.id && !$0.isWitness
         }
-        let most = directory.keyspaces.filter { !$0.isDropped }.max { $0.replicas < $1.replicas }
+        let most = directory.keyspaces.filter { !$0.isDropped && !$0.id.isSystem }.max {
+            $0.replicas < $1.replicas
+        }
         let copies =
             directory.tablets.map { tablet in
                 // A joint configuration lists the old and the new voters.
@@ -148,7 +165,7 @@ extension DirectoryState {
         guard left >= copies else {
             throw invalid(
                 "without \(name) there would be \(left) nodes, and tablets have \(copies) "
-                    + "copies: add a node first (serve --join)")
+                    + "copies: add a node first (tenon node invite)")
         }
         guard leaving.state != .leaving || replacement != nil else { return }
         try requirePolicies(without: leaving)

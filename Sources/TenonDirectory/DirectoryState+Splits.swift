@@ -27,6 +27,7 @@ extension DirectoryState {
                 id == .directory
                     ? "the directory, tablet 1, cannot be split" : "there is no tablet \(id)")
         }
+        guard tablet.keyspace != .audit else { throw invalid("the audit log cannot be split") }
         guard let keyspace = directory.keyspace(tablet.keyspace), !keyspace.isDropped else {
             throw invalid("the keyspace of tablet \(id) is dropped")
         }

@@ -9,6 +9,10 @@ package struct DirectoryState {
     package private(set) var numbers: DirectoryNumbers?
     /// The unfinished splits, sorted by tablet.
     package private(set) var splits: [TabletSplit] = []
+    package private(set) var rules = AccessRules.founding
+    /// The events of cluster changes that the audit log may lack, oldest first. Each event has the
+    /// version of its change as its number.
+    package private(set) var events: [(key: UInt64, event: AuditEvent)] = []
     private var versions: [DirectoryKey: Timestamp] = [:]
     /// The total size of all records, in bytes.
     private var bytes = 0
@@ -36,9 +40,15 @@ package struct DirectoryState {
             case .keyspace: directory.keyspaces.append(try Directory.Keyspace(from: &reader))
             case .tablet: directory.tablets.append(try TabletDescriptor(from: &reader))
             case .split: splits.append(try TabletSplit(from: &reader))
+            case .access: rules = try AccessRules(from: &reader)
+            case .event(let number):
+                var event = try AuditEvent(from: &reader)
+                event.number = record.value.version.rawValue
+                events.append((number, event))
             }
             try reader.finish()
         }
+        events.sort { $0.event.number < $1.event.number }
         directory.tablets.sort { ($0.keyspace, $0.lower) < ($1.keyspace, $1.lower) }
         for index in directory.tablets.indices { indexes[directory.tablets[index].id] = index }
     }

@@ -27,13 +27,13 @@ struct ConfinedReader: Sendable {
     /// Reads and writes until `isStopped` is set.
     func run(until isStopped: StopFlag) async throws {
         let others = session.cluster.endpoints.filter { $0 != node.address }
-        let inside = try ClientProxy.starting(to: [node.address], hiding: others)
+        let inside = try ClientProxy.starting(to: session.cluster, hiding: others)
         defer { for proxy in inside { proxy.stop() } }
-        let outside = try ClientProxy.starting(to: others, hiding: [node.address])
+        let outside = try ClientProxy.starting(to: session.cluster, hiding: [node.address])
         defer { for proxy in outside { proxy.stop() } }
-        try await withTenonClient(endpoints: outside.map(\.address)) { writer in
+        try await session.cluster.withClient(endpoints: outside.map(\.address)) { writer in
             async let writing: Void = write(with: writer, until: isStopped)
-            try await withTenonClient(endpoints: inside.map(\.address)) { reader in
+            try await session.cluster.withClient(endpoints: inside.map(\.address)) { reader in
                 await read(with: reader, until: isStopped)
             }
             await writing

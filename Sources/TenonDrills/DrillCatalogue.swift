@@ -43,7 +43,8 @@ package struct DrillPlan: Sendable {
 
     package static let all = [
         leaderKill, leaderPause, leaderDrain, diskFull, diskStall, bitFlip, partition, oneWay,
-        partialPartition, slowLink, clockJump, nodeReplace, drain, splitBrain, dcLoss, cityLoss,
+        partialPartition, slowLink, clockJump, nodeReplace, drain, splitBrain, certificates, dcLoss,
+        cityLoss,
         homeReturn, twoCityLoss, majorityLoss, cityDestroyed,
     ]
 
@@ -126,8 +127,13 @@ package struct DrillPlan: Sendable {
 
     static let splitBrain = DrillPlan(
         name: "split-brain",
-        summary: "start nodes with a copied folder, an old folder and a wrong member list",
-        injections: [.clone, .rolledBack, .stranger, .doctored], control: "wipedNodeVotes")
+        summary: "start nodes with a copied folder, an old folder, a wrong list and a stolen key",
+        injections: [.clone, .rolledBack, .stranger, .doctored, .stolen], control: "wipedNodeVotes")
+
+    static let certificates = DrillPlan(
+        name: "certificates",
+        summary: "replace the CA and all certificates, then revoke the leader's certificate",
+        injections: [.rotate, .revoke], gapBoundSeconds: 2, control: "oldAuthorityTrusted")
 
     static let dcLoss = DrillPlan(
         name: "dc-loss",

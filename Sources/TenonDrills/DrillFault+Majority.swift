@@ -185,7 +185,7 @@ extension DrillFault {
         of node: LocalCluster.Node, in cluster: LocalCluster
     ) async -> NodeStatus? {
         guard let number = cluster.layout.number(of: node) else { return nil }
-        return try? await withTenonClient(endpoints: [node.address]) { client in
+        return try? await cluster.withClient(endpoints: [node.address]) { client in
             try await client.status(of: number, timeout: .seconds(1))
         }
     }

@@ -77,8 +77,12 @@ struct DrillFault: Sendable {
             seen = try await flip(in: nodes)
         case .renew, .destroy, .drainStop, .drainCancel:
             seen = try await changeMembers(nodes[0])
-        case .clone, .rolledBack, .stranger, .doctored:
+        case .clone, .rolledBack, .stranger, .doctored, .stolen:
             seen = try await intrude(as: nodes[0])
+        case .rotate:
+            seen = try await rotateCertificates()
+        case .revoke:
+            seen = try await revokeCertificate(of: nodes[0])
         case .loseMajority: seen = try await loseMajority(nodes)
         default:
             seen = try await injectByOrder(into: nodes)

@@ -62,7 +62,8 @@ struct DrillHomes: Sendable {
     /// Deletes the keys of a run, or the drill's own keyspace.
     func removeLoad(of run: String, _ client: TenonClient) async throws {
         guard keyspace == "default" else {
-            return try await client.direct(.dropKeyspace(name: keyspace))
+            try await client.direct(.dropKeyspace(name: keyspace))
+            return
         }
         for start in starts + [Bytes("00")] {
             try await client.keyspace(keyspace).deleteRange(

@@ -62,13 +62,13 @@ struct DrillSession: Sendable {
         _ body: (DrillSession) async throws -> Result
     ) async throws -> Result {
         let proxies = try ClientProxy.starting(
-            to: cluster.endpoints, dropsOneIn: dropsOneAnswerIn, seed: seed)
+            to: cluster, dropsOneIn: dropsOneAnswerIn, seed: seed)
         defer { for proxy in proxies { proxy.stop() } }
         var configuration = DrillLoad.Configuration(seed: seed)
         configuration.valueBytes = valueBytes
-        let clients = try makeClients(configuration.workers, endpoints: cluster.endpoints)
-        let lossy = try makeClients(1, endpoints: proxies.map(\.address))
-        let own = try makeClients(scenarios.isEmpty ? 0 : 1, endpoints: cluster.endpoints)
+        let clients = try makeClients(configuration.workers, of: cluster)
+        let lossy = try makeClients(1, of: cluster, through: proxies.map(\.address))
+        let own = try makeClients(scenarios.isEmpty ? 0 : 1, of: cluster)
         let all = clients + lossy + own
         do {
             let run = String(seed, radix: 36)
@@ -113,12 +113,15 @@ struct DrillSession: Sendable {
     }
 
     private static func makeClients(
-        _ count: Int, endpoints: [String]
+        _ count: Int, of cluster: LocalCluster, through proxies: [String]? = nil
     ) throws -> [TenonClient] {
         var parsed: [Endpoint] = []
-        for endpoint in endpoints { parsed.append(try Endpoint(endpoint)) }
+        for endpoint in proxies ?? cluster.endpoints { parsed.append(try Endpoint(endpoint)) }
         var clients: [TenonClient] = []
-        for _ in 0..<count { clients.append(try TenonClient(endpoints: parsed)) }
+        for _ in 0..<count {
+            clients.append(
+                try TenonClient(endpoints: parsed, configuration: cluster.clientConfiguration))
+        }
         return clients
     }
 }

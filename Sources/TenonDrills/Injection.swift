@@ -85,6 +85,15 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     case stranger
     /// A node restarts with a `--cluster` list that contains only this node.
     case doctored
+    /// A thief starts a node with a stolen certificate, after the real node has renewed it.
+    case stolen
+
+    // Certificates
+
+    /// The CA and the certificates of all nodes and clients are replaced.
+    case rotate
+    /// The certificate of a running node is revoked. Later the node gets new files.
+    case revoke
 
     // Permanent losses
 
@@ -95,7 +104,8 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     var isByOrder: Bool {
         switch self {
         case .kill, .silence, .pause, .drain, .flipLog, .flipTable, .renew, .destroy, .drainStop,
-            .drainCancel, .clone, .rolledBack, .stranger, .doctored, .loseMajority:
+            .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
+            .loseMajority:
             false
         default: true
         }
@@ -103,7 +113,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
 
     /// Whether the fault affects all nodes for every target. Such a fault needs no rounds against
     /// other targets.
-    var meetsAll: Bool { self == .renew }
+    var meetsAll: Bool { self == .renew || self == .rotate }
 
     /// The default duration of the fault.
     var seconds: Int {
@@ -113,7 +123,8 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         case .deaf, .mute, .flap, .delay, .lossy, .capped: 15
         case .single, .chain, .hub, .constrained: 30
         case .kill, .silence, .drain, .fill, .flipLog, .flipTable, .renew, .destroy, .drainStop,
-            .drainCancel, .clone, .rolledBack, .stranger, .doctored, .loseMajority:
+            .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
+            .loseMajority:
             3
         }
     }

@@ -1,3 +1,5 @@
+import TenonWire
+import TenonAuthority
 import Foundation
 import Glibc
 import TenonChecker
@@ -36,11 +38,17 @@ extension DrillFault {
     func intrude(as node: LocalCluster.Node) async throws -> FaultObservation {
         let folder = cluster.directory + "/intruder-\(round)"
         try LocalFile.makeFolder(folder)
+        // With the certificate of the node, the intruder passes TLS, and meets the checks of
+        // identity.
+        if !cluster.layout.isInsecure {
+            try copy(cluster.certificates(of: node), to: folder + "/certs")
+        }
         var seen: FaultObservation
         switch plan.injection {
         case .clone: seen = try await clone(node, folder)
         case .rolledBack: seen = try await rollBack(node, folder)
         case .stranger: seen = try await sendStranger(as: node, folder)
+        case .stolen: seen = try await steal(node, folder)
         default: seen = try await doctor(node, folder)
         }
         seen.endedAt = DrillClock.now
@@ -60,17 +68,29 @@ extension DrillFault {
         return try await knock(as: node, folder, refusedAs: ["cloned", "rolled back"])
     }
 
+    /// Renews the certificate of a node, and then starts a thief with the old certificate and key.
+    private func steal(_ node: LocalCluster.Node, _ folder: String) async throws -> FaultObservation
+    {
+        try await withOffice { office, client in
+            for member in try await client.describe().nodes where member.name == node.name {
+                try await office.renew(member)
+            }
+        }
+        return try await knock(as: node, folder, refusedAs: ["was revoked"])
+    }
+
     /// Creates a data folder that belongs to a cluster of a single node. Then starts a process with
     /// this folder in the drill's cluster.
     private func sendStranger(
         as node: LocalCluster.Node, _ folder: String
     ) async throws -> FaultObservation {
         let address = try freeAddress()
-        let alone = try Intruder(
-            in: folder,
-            arguments(of: node, folder, at: address, cluster: "\(node.name)=\(address)"))
+        let list = arguments(of: node, folder, at: address, cluster: "\(node.name)=\(address)")
+        let alone = try Intruder(in: folder, list + ["--insecure"])
+        var plain = TenonClient.Configuration()
+        plain.isInsecure = true
         do {
-            _ = try await withTenonClient(endpoints: [address]) { client in
+            _ = try await withTenonClient(endpoints: [address], configuration: plain) { client in
                 try await client.keyspace("default").put("a", "1", timeout: .seconds(30))
             }
         } catch {
@@ -146,7 +166,7 @@ extension DrillFault {
     ) async throws -> FaultObservation {
         try await cluster.stop(node)
         let begin = DrillClock.now
-        var arguments = cluster.layout.serveArguments(of: node, data: cluster.dataPath(of: node))
+        var arguments = cluster.serveArguments(of: node)
         if let place = arguments.firstIndex(of: "--cluster") {
             arguments[place + 1] = "\(node.name)=\(node.address)"
         }
@@ -181,7 +201,7 @@ extension DrillFault {
     ) -> [String] {
         var arguments = [
             "serve", "--name", node.name, "--data", folder + "/data", "--listen", address,
-            "--cluster", list,
+            "--cluster", list, "--node-certs", folder + "/certs",
         ]
         if let tablets = cluster.layout.tablets { arguments += ["--tablets", String(tablets)] }
         return arguments + cluster.layout.serveOptions

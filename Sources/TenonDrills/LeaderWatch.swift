@@ -43,7 +43,7 @@ final class LeaderWatch: Sendable {
     private func note(_ status: NodeStatus, at now: Instant) {
         claims.withLock { claims in
             // The leader of the directory does not count, because the load uses only data tablets.
-            let led = status.tablets.filter { $0.role == "leader" && $0.tablet != .directory }
+            let led = status.dataTablets.filter { $0.role == "leader" }
             for tablet in led {
                 let claim = Claim(at: now, term: tablet.term, node: status.node)
                 // A term has only one leader, so only the first report counts.

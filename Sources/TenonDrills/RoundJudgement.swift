@@ -72,7 +72,8 @@ enum RoundJudgement {
         case (.renew, _): return gap(round, below: renewalGapSecondsMax) + refusals(round)
         case (.destroy, .follower): return slowPuts(round)
         case (.drainStop, _), (.drainCancel, _): return refusals(round)
-        case (.clone, _), (.rolledBack, _), (.stranger, _), (.doctored, _):
+        case (.clone, _), (.rolledBack, _), (.stranger, _), (.doctored, _), (.stolen, _),
+            (.rotate, _):
             return gap(round, below: intrusionGapSecondsMax)
         case (.clockAhead, _), (.clockBehind, _), (.clockDecade, _), (.clockDrift, _):
             return versions(round)

@@ -53,7 +53,7 @@ extension StateMachine {
     ) throws(CommandRefusal) {
         switch header.kind {
         case .put, .delete, .deleteRange, .transaction: break
-        case .raiseHistoryFloor, .contentDigest:
+        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
             guard origin == .leader else { throw .notForClients }
         case .get: throw .notForClients
         }
@@ -82,7 +82,7 @@ extension StateMachine {
                 // A transaction contains no transactions, so the recursion ends here.
                 for operation in operations { try check(operation, in: bounds) }
             }
-        case .raiseHistoryFloor, .contentDigest: break
+        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: break
         }
     }
 

@@ -156,8 +156,13 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
     /// Whether clients can inject faults into the nodes.
     package var takesFaults: Bool { serveOptions.contains(ClusterLayout.faultInjection) }
 
+    /// Whether the nodes run without TLS.
+    package var isInsecure: Bool { serveOptions.contains("--insecure") }
+
     /// Settings of `tenon serve` that the layout itself decides.
-    private static let reservedSettings = ["name", "data", "listen", "cluster", "tablets"]
+    private static let reservedSettings = [
+        "name", "data", "listen", "cluster", "tablets", "node-certs",
+    ]
 }
 
 extension ClusterLayout.Node {

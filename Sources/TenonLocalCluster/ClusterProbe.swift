@@ -10,6 +10,8 @@ package struct ClusterProbe: Sendable {
     /// The localities with which the nodes were started. The directory records them shortly after
     /// it begins to serve.
     var localities: [NodeID: String] = [:]
+    /// Whether the nodes use TLS, and therefore create the keyspace `audit`.
+    private var expectsAuditLog = false
 
     package init(
         client: TenonClient, nodes: @escaping @Sendable () -> [NodeID],
@@ -32,8 +34,10 @@ package struct ClusterProbe: Sendable {
         var localities: [NodeID: String] = [:]
         for case (let locality?, let node?) in places { localities[node] = locality }
         let known = localities
-        return try await withTenonClient(endpoints: cluster.endpoints) { client in
-            try await body(ClusterProbe(client: client, nodes: { numbers }, localities: known))
+        return try await cluster.withClient { client in
+            var probe = ClusterProbe(client: client, nodes: { numbers }, localities: known)
+            probe.expectsAuditLog = !cluster.layout.isInsecure
+            return try await body(probe)
         }
     }
 
@@ -50,12 +54,16 @@ package struct ClusterProbe: Sendable {
                 let key = tablet.lower.isEmpty ? Bytes([0]) : tablet.lower
                 _ = try await client.keyspace("default").read(key, timeout: ClusterProbe.timeout)
             }
+            if expectsAuditLog, !directory.isClipped, directory.tablets.last?.keyspace != .audit {
+                return "the audit log does not exist yet"
+            }
             let isPlaced = directory.nodes.allSatisfy {
                 localities[$0.id] == nil || localities[$0.id] == $0.locality
             }
             return isPlaced ? nil : "where the nodes stand is not written down yet"
         } catch {
-            return error.message
+            // If `admin` has lost its rights, a denial is the only sign that the cluster serves.
+            return error.kind == .denied ? nil : error.message
         }
     }
 
@@ -110,7 +118,7 @@ package struct ClusterProbe: Sendable {
     package static func leaders(in statuses: [NodeStatus?]) -> [TabletID: NodeID] {
         var claims: [TabletID: (term: UInt64, node: NodeID)] = [:]
         for status in statuses.compactMap({ $0 }) {
-            let led = status.tablets.filter { $0.role == "leader" && $0.tablet != .directory }
+            let led = status.dataTablets.filter { $0.role == "leader" }
             for tablet in led {
                 if tablet.term >= claims[tablet.tablet]?.term ?? 0 {
                     claims[tablet.tablet] = (tablet.term, status.node)

@@ -28,6 +28,7 @@ extension LocalCluster {
         var node = Node(
             name: name, address: host.address(port: port), locality: lost?.locality,
             distances: lost?.distances)
+        try await invite(node)
         // The node is saved before its start, so that every command can find and stop its process.
         var cluster = self
         cluster.layout.founders = layout.founders ?? layout.nodes
@@ -61,6 +62,7 @@ extension LocalCluster {
     func joiningWitnesses() async throws -> LocalCluster {
         var cluster = self
         for place in layout.nodes.indices where layout.nodes[place].isToJoin {
+            try await cluster.invite(cluster.layout.nodes[place])
             try cluster.launch(cluster.layout.nodes[place])
             let number = try await cluster.numberOfJoined(cluster.layout.nodes[place])
             cluster.layout.nodes[place].number = number.rawValue
@@ -75,7 +77,7 @@ extension LocalCluster {
     /// If `tenon cluster add` is interrupted, `cluster.json` lacks the number of the new node.
     package func findingMissingNumbers() async -> LocalCluster {
         guard numbers.contains(NodeID(0)) else { return self }
-        let directory = try? await withTenonClient(endpoints: endpoints) { client in
+        let directory = try? await withClient { client in
             try await client.describe(timeout: .seconds(1))
         }
         var cluster = self
@@ -94,7 +96,7 @@ extension LocalCluster {
     /// - Returns: The cluster without the node, as saved in `cluster.json`.
     package func removeNode(_ node: Node, replacement: Node? = nil) async throws -> LocalCluster {
         let others = layout.nodes.filter { $0 != node }
-        try await withTenonClient(endpoints: others.map(\.address)) { client in
+        try await withClient(endpoints: others.map(\.address)) { client in
             try await client.direct(.remove(node: node.name, replacement: replacement?.name))
             try await awaiting("\(node.name) is no member", LocalCluster.removalSecondsMax) {
                 let directory = try? await client.describe(timeout: .seconds(1))
@@ -125,7 +127,7 @@ extension LocalCluster {
     /// Waits until a node is a member, and returns its number.
     private func numberOfJoined(_ node: Node) async throws -> NodeID {
         let others = layout.nodes.filter { $0 != node }.map(\.address)
-        return try await withTenonClient(endpoints: others) { client in
+        return try await withClient(endpoints: others) { client in
             var number: NodeID?
             try await awaiting("\(node.name) is a member", LocalCluster.joinSecondsMax) {
                 try requireRunning(node)

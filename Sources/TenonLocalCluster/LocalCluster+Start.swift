@@ -45,6 +45,7 @@ extension LocalCluster {
     package static func start(directory: String, as request: Request) async throws -> LocalCluster {
         let cluster = try make(in: directory, as: request)
         do {
+            try cluster.createCertificates()
             let members = cluster.layout.nodes.filter { !$0.isToJoin }
             for node in members { try cluster.launch(node) }
             try await cluster.awaitServing(launched: members)
@@ -128,7 +129,7 @@ extension LocalCluster {
         try LocalFile.makeFolder(folder(of: node))
         let identity = try ProcessLauncher.launch(
             try executable(),
-            arguments: layout.serveArguments(of: node, data: dataPath(of: node)),
+            arguments: serveArguments(of: node),
             log: logPath(of: node))
         do throws(ClusterError) {
             try LocalFile.write(identity.fileText, to: pidPath(of: node))

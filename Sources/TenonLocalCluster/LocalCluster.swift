@@ -4,7 +4,7 @@ package import TenonCore
 ///
 /// ```swift
 /// try await LocalCluster.withCluster(nodes: 3) { cluster in
-///     try await withTenonClient(endpoints: cluster.endpoints) { tenon in
+///     try await cluster.withClient { tenon in
 ///         try await tenon.keyspace("default").put("alice", "100")
 ///         try await cluster.kill(.leader)
 ///         print(try await tenon.keyspace("default").get("alice")?.text ?? "")  // 100
@@ -14,7 +14,7 @@ package import TenonCore
 ///
 /// The value stores only a copy of the cluster's description. The pid files and `/proc` tell which
 /// nodes run. So any process can open the folder and control the cluster. The files are
-/// `DIR/cluster.json` and `DIR/nK/{data,log,pid}`.
+/// `DIR/cluster.json`, `DIR/certs` and `DIR/nK/{data,log,pid}`.
 public struct LocalCluster: Hashable, Sendable {
     /// The absolute path of the cluster's folder.
     package let directory: String
@@ -25,7 +25,8 @@ public struct LocalCluster: Hashable, Sendable {
 
     package typealias Node = ClusterLayout.Node
 
-    /// The addresses of all nodes, for `withTenonClient(endpoints:)`.
+    /// The addresses of all nodes, for a client of your own. The client also needs
+    /// ``certificates``.
     public var endpoints: [String] { layout.endpoints }
     package var nodeNames: [String] { layout.nodes.map(\.name) }
 

@@ -24,6 +24,11 @@ package struct Effects: Sendable {
     /// The other nodes of the cluster, to which the server keeps links. Set when the directory's
     /// list of nodes changes.
     package var peersWanted: [(node: NodeID, address: String)]?
+    /// Events for the next record of the audit log; nil if no record is due. The server reports the
+    /// commit through ``Node/auditRecorded()``.
+    package var auditEvents: [AuditEvent]?
+    /// Whether the access rules have changed, so that the server must check all certificates again.
+    package var hasNewRules = false
     /// Lines for the operator's log.
     package var notices: [Notice] = []
     /// The reason why the process must end, for example a failed write to the log; otherwise nil.

@@ -108,6 +108,12 @@ package struct NodeConfiguration: Sendable {
     /// equal bounds.
     package var sessions = StateMachine.Configuration()
 
+    /// Random bytes, which become the secret of the audit log if this node creates the log. Nil for
+    /// a node without TLS, which cannot sign records and therefore records nothing.
+    package var auditSecret: Secret?
+    /// Bytes of events that may wait for the audit log. The node only counts further events.
+    package var auditBytesMax = 64 << 20
+
     /// The timers of Rule C1.
     package struct Timers: Hashable, Sendable {
         /// Time between two heartbeats.

@@ -1,3 +1,4 @@
+import TenonSecurity
 import TenonCore
 import TenonNode
 package import TenonWire
@@ -28,6 +29,28 @@ package struct JoiningFolder {
 
     /// Whether the node has already joined a cluster.
     package var isMember: Bool { folder.identity.cluster != .none }
+
+    /// Saves the certificates of the join token, and returns the addresses of the cluster.
+    package func prepare() throws(ServerError) -> [String] {
+        let certificates = CertificateFolder(settings.certificateFolder, of: .node)
+        var endpoints = settings.join?.split(separator: ",").map(String.init)
+        do throws(SecurityError) {
+            if let token = try settings.readJoinToken() {
+                try certificates.invitedSerialFile.write(
+                    Bytes("\(token.credentials.certificate.serial)"))
+                try certificates.save(token.credentials)
+                endpoints = endpoints ?? token.endpoints
+            }
+        } catch {
+            throw ServerError("--join-token: \(error)", isFinal: true)
+        }
+        guard settings.isInsecure || certificates.exists else {
+            throw ServerError(
+                "a new node needs --join-token: get one with `tenon node invite \(settings.name)`",
+                isFinal: true)
+        }
+        return endpoints ?? []
+    }
 
     /// The request to the directory to add this node.
     package var order: DirectoryOrder {

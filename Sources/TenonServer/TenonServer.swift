@@ -25,6 +25,7 @@
 // ## Invariants
 //
 // - Only the event loop uses the node, so the node needs no locks.
+// - Without `--insecure`, a socket reaches the event loop only after its TLS handshake.
 // - The event loop does not wait for a disk while the node serves (Rule S9).
 // - A peer's messages reach the node only after the node has accepted its identity (Rules I1, I2).
 // - A failed sync is never repeated. The node ends, and sends nothing afterwards (Rule L6).
@@ -35,10 +36,12 @@
 //
 // - `Loop/NodeDriver.swift`: a turn of the event loop, and each effect of the node.
 // - `TenonServer.swift` (this file): the start and the end of a node.
+// - `Security/Entrance.swift`: the thread for TLS handshakes.
 // - `Network/InboundConnection.swift`: the first bytes of a connection, and the limits before them.
 // - `Network/PeerDialer.swift`: the links to other nodes, and their failures.
 // - `Files/PosixFileSystem.swift`: the system calls on files, and the handling of their errors.
 
+import TenonSecurity
 internal import Glibc
 package import Logging
 internal import NIOCore
@@ -99,10 +102,15 @@ package struct TenonServer: Service {
     ///
     /// - Throws: ``ServerError`` with the reason, if the node cannot start or must end.
     package func run() async throws {
+        if !settings.allowsCoreDumps { try ProcessResources.forbidCoreDumps() }
         let (driver, listener) = try await begin()
         if settings.takesFaults {
             logger.warning(
-                "fault injection is on: whoever reaches \(settings.listen) can make it fail")
+                "fault injection is on: every operator can make this node fail")
+        }
+        if settings.isInsecure {
+            logger.warning(
+                "security: \(NodeStatus.insecure): every client on this machine is admin")
         }
         let error = try await withGracefulShutdownHandler {
             try await driver.whenHalted.get()
@@ -118,7 +126,7 @@ package struct TenonServer: Service {
     func begin() async throws -> (driver: NodeDriver, listener: any Channel) {
         let loop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
         let driver = try start(on: loop)
-        let listener = try await listen(driver, loop)
+        let listener = try await listen(driver)
         logger.info("node \(settings.name) listens on \(settings.listen)")
         try await connectPeers(driver, loop)
         return (driver, listener)
@@ -128,6 +136,7 @@ package struct TenonServer: Service {
     func end(_ driver: NodeDriver, _ listener: any Channel) async throws {
         try await listener.close()
         driver.stop()
+        await driver.security?.recorder.stop()
     }
 
     /// Opens the folder, the log and the stores. This may wait for the disk, because the node does
@@ -155,9 +164,14 @@ package struct TenonServer: Service {
                 generator: &generator)
             guard folder.identity.node != NodeID(0) else {
                 throw ServerError(
-                    "\(settings.data) has not joined a cluster yet: start with --join HOST:PORT",
+                    "\(settings.data) has not joined a cluster yet: start with --join-token FILE",
                     isFinal: true)
             }
+            let certificates =
+                settings.isInsecure
+                ? nil
+                : try NodeCertificates(
+                    in: settings.certificateFolder, of: folder.identity.node, at: clock.wallTime)
             let (log, recovery) = try Log.open(
                 fileSystem: fileSystem, directory: folder.logDirectory,
                 configuration: settings.logConfiguration)
@@ -171,14 +185,9 @@ package struct TenonServer: Service {
             let driver = NodeDriver(
                 node: Node(start: start, now: clock.now), in: folder,
                 logThread: LogThread(log: log), loop: loop, clock: clock, logger: logger,
-                inbound: inbound, faults: machine.faults,
-                freeBytes: {
-                    do {
-                        return UInt64(try fileSystem.freeBytes(at: data))
-                    } catch {
-                        return 0  // `tenon status` then shows no free space.
-                    }
-                })
+                inbound: inbound, faults: machine.faults, certificates: certificates,
+                // After an error, `tenon status` shows no free space.
+                freeBytes: { UInt64((try? fileSystem.freeBytes(at: data)) ?? 0) })
             driver.start()
             return driver
         } catch let error as ServerError {
@@ -215,36 +224,9 @@ package struct TenonServer: Service {
         }
     }
 
-    /// The limits of a connection's write buffer, in bytes. Above the upper limit, the node counts
-    /// the unread answers. It then reads no more from the client until the buffer is below the
-    /// lower limit.
-    ///
-    /// The node does not count smaller buffers. A small upper limit therefore bounds the uncounted
-    /// memory of 10,000 connections.
-    private static let uncountedAnswers = ChannelOptions.Types.WriteBufferWaterMark(
-        low: 64 << 10, high: 256 << 10)
-
-    private func listen(_ driver: NodeDriver, _ loop: any EventLoop) async throws -> any Channel {
+    private func listen(_ driver: NodeDriver) async throws -> any Channel {
         do {
-            return try await ServerBootstrap(group: loop)
-                .serverChannelOption(.backlog, value: 1_024)
-                .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
-                .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-                .childChannelOption(.writeBufferWaterMark, value: TenonServer.uncountedAnswers)
-                .childChannelOption(
-                    .recvAllocator,
-                    value: AdaptiveRecvByteBufferAllocator(
-                        minimum: 4_096, initial: 64 << 10, maximum: 1 << 20)
-                )
-                .childChannelInitializer { channel in
-                    channel.eventLoop.makeCompletedFuture {
-                        try SilenceBound.client.apply(to: channel)
-                        try channel.pipeline.syncOperations.addHandler(
-                            InboundConnection(driver: driver))
-                    }
-                }
-                .bind(host: settings.listen.host, port: settings.listen.port)
-                .get()
+            return try await Listener(driver: driver).bind(to: settings.listen)
         } catch let error as IOError where error.errnoCode == EADDRINUSE {
             driver.stop()
             throw ServerError(
@@ -258,17 +240,20 @@ package struct TenonServer: Service {
 
     private func connectPeers(_ driver: NodeDriver, _ loop: any EventLoop) async throws {
         try await loop.submit {
+            try driver.security?.start(at: settings.listen)
             driver.wantTurn()
             driver.prepareLogAhead()
             driver.keepLinks(to: driver.otherNodes)
         }.get()
     }
 
-    /// Hands over all leaderships, then ends the node. After ``handOverMax``, the node ends in any
-    /// case.
+    /// Hands over all leaderships, records the last events, and then ends the node. After
+    /// ``handOverMax``, the node ends in any case.
     private func drainThenHalt(_ driver: NodeDriver) {
         let loop = driver.loop
         loop.execute {
+            driver.security?.record("node stop")
+            driver.prepareToStop()
             // Repeated, because a tablet may have no voter that can take over at the moment.
             loop.scheduleRepeatedTask(initialDelay: .zero, delay: .milliseconds(50)) { task in
                 guard !driver.leadsNothing else { return task.cancel() }
@@ -278,7 +263,7 @@ package struct TenonServer: Service {
             loop.scheduleRepeatedTask(
                 initialDelay: .milliseconds(5), delay: .milliseconds(5)
             ) { task in
-                guard driver.leadsNothing else { return }
+                guard driver.leadsNothing, driver.node.isAuditDrained else { return }
                 task.cancel()
                 driver.stopGracefully()
             }

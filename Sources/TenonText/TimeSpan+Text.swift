@@ -1,11 +1,11 @@
 package import TenonCore
 
-/// Lengths of time as text with a unit: `500ms`, `60s`, `1.5m`, `2h`.
+/// Lengths of time as text with a unit: `500ms`, `60s`, `1.5m`, `2h`, `30d`.
 extension TimeSpan {
     /// The units, from the largest to the smallest. The search for the unit of a text starts at the
     /// end, so `500ms` matches `ms` before `s`.
     private static let units: [(suffix: String, milliseconds: Int)] = [
-        ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1),
+        ("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1),
     ]
 
     /// The longest accepted length, about 31 years.

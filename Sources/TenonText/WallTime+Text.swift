@@ -12,6 +12,28 @@ extension WallTime {
         Date(timeIntervalSince1970: Double(milliseconds) / 1_000)
             .formatted(Date.ISO8601FormatStyle(includingFractionalSeconds: true))
     }
+
+    /// The time in UTC with whole seconds, such as `2026-01-31T08:15:00Z`; `never` for no end.
+    package var secondsText: String {
+        self == .never
+            ? "never"
+            : Date(timeIntervalSince1970: Double(milliseconds / 1_000)).formatted(.iso8601)
+    }
+
+    /// The time of this machine's clock.
+    package static var now: WallTime { WallTime(Date()) }
+
+    /// Reads an end date: a time such as `2027-06-30T12:00:00Z`, or the end of a day in UTC, such
+    /// as `2027-06-30`. Returns nil for any other text.
+    package init?(endDate text: String) {
+        let isDay = !text.contains("T")
+        let full = isDay ? text + "T00:00:00Z" : text
+        // The parser also accepts days that do not exist, so the result must print as the same
+        // text.
+        guard let date = try? Date(full, strategy: .iso8601), WallTime(date).secondsText == full
+        else { return nil }
+        self = WallTime(date).later(by: .days(isDay ? 1 : 0))
+    }
 }
 
 extension Timestamp {

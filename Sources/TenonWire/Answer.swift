@@ -37,12 +37,14 @@ package enum Answer: Hashable, Sendable {
     /// A page of a scan. `next` is the token of the next page; nil at the end of the requested
     /// range. If the range extends beyond the tablet, the last token leads to the next tablet.
     case page([ScanItem], next: Bytes?, at: ReadPoint)
-    case directory(Directory)
+    indirect case directory(Directory)
     /// Indirect, because the size of a status would enlarge every answer.
     indirect case status(NodeStatus)
     /// The node accepted a request that has no result.
     case done
     case refusal(Refusal)
+    /// An encoded value, whose type follows from the request.
+    case document(Bytes)
 }
 
 extension Answer {
@@ -74,6 +76,8 @@ extension Answer {
         case .directory(let directory):
             writer.uint8(5)
             directory.encode(to: &writer)
+            writer.flag(directory.isClipped)
+            writer.list(directory.revokedNodes)
         case .status(let status):
             writer.uint8(6)
             status.encode(to: &writer)
@@ -81,6 +85,9 @@ extension Answer {
         case .refusal(let refusal):
             writer.uint8(8)
             refusal.encode(to: &writer)
+        case .document(let bytes):
+            writer.uint8(9)
+            writer.lengthPrefixed(bytes)
         }
     }
 
@@ -104,10 +111,17 @@ extension Answer {
                 try reader.flag("next")
                 ? reader.lengthPrefixedBytes("page", atMost: ScanRequest.pageTokenBytesMax) : nil
             self = .page(items, next: next, at: point)
-        case 5: self = .directory(try Directory(from: &reader))
+        case 5:
+            var directory = try Directory(from: &reader)
+            directory.isClipped = try reader.flag("clipped")
+            directory.revokedNodes = try reader.list("revocations", atMost: AccessRules.bytesMax)
+            self = .directory(directory)
         case 6: self = .status(try NodeStatus(from: &reader))
         case 7: self = .done
         case 8: self = .refusal(try Refusal(from: &reader))
+        case 9:
+            self = .document(
+                try reader.lengthPrefixedBytes("document", atMost: Limits.frameBytesMax))
         default: throw .unknownKind(field: "answer", value: UInt64(kind))
         }
         try reader.finish()

@@ -20,6 +20,11 @@ package struct Directory: Hashable, Sendable {
     /// The tablets, sorted by keyspace and lower bound. The tablets of a keyspace cover all keys
     /// without gaps or overlaps.
     package var tablets: [TabletDescriptor]
+    /// Whether the copy has only the keyspaces that a client may use. Only answers carry this
+    /// field.
+    package var isClipped = false
+    /// The revoked certificates of nodes. Only answers carry this field.
+    package var revokedNodes: [Revocation] = []
 
     package init(
         version: Timestamp = .zero, nodes: [Node], keyspaces: [Keyspace],

@@ -11,10 +11,16 @@ package enum DirectoryKey: Hashable, Sendable {
     case tablet(TabletID)
     /// The record of a split in progress, under the number of the old tablet.
     case split(TabletID)
+    /// The ``AccessRules``; missing while the cluster has the founding rules.
+    case access
+    /// The ``AuditEvent`` of a cluster change under a random number, until the audit log has it.
+    case event(UInt64)
 
     package var bytes: Bytes {
         switch self {
         case .numbers: Bytes("numbers")
+        case .access: Bytes("access")
+        case .event(let number): Bytes("event/" + DirectoryKey.decimal(number))
         case .node(let id): Bytes("node/" + DirectoryKey.decimal(UInt64(id.rawValue)))
         case .keyspace(let id): Bytes("keyspace/" + DirectoryKey.decimal(UInt64(id.rawValue)))
         case .tablet(let id): Bytes("tablet/" + DirectoryKey.decimal(id.rawValue))
@@ -26,6 +32,10 @@ package enum DirectoryKey: Hashable, Sendable {
     package init(_ bytes: Bytes) throws(DecodingError) {
         if bytes == DirectoryKey.numbers.bytes {
             self = .numbers
+        } else if bytes == DirectoryKey.access.bytes {
+            self = .access
+        } else if let number = DirectoryKey.number(bytes, after: "event/") {
+            self = .event(number)
         } else if let number = DirectoryKey.number(bytes, after: "node/"),
             let node = UInt32(exactly: number)
         {
@@ -45,12 +55,14 @@ package enum DirectoryKey: Hashable, Sendable {
 
     private static let digits = 20
 
-    private static func decimal(_ number: UInt64) -> String {
+    /// Returns a number in 20 digits.
+    static func decimal(_ number: UInt64) -> String {
         let text = String(number)
         return String(repeating: "0", count: digits - text.utf8.count) + text
     }
 
-    private static func number(_ bytes: Bytes, after prefix: String) -> UInt64? {
+    /// Returns the number of 20 digits that follows `prefix`; nil for any other key.
+    static func number(_ bytes: Bytes, after prefix: String) -> UInt64? {
         let prefix = Array(prefix.utf8)
         let text = bytes.array
         guard text.count == prefix.count + digits, text.starts(with: prefix) else { return nil }

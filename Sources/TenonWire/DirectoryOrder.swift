@@ -26,6 +26,8 @@ package enum DirectoryOrder: Hashable, Sendable {
     case moveReplica(TabletID, from: String, to: String)
     /// Splits a tablet. The new tablet begins at the key.
     case splitTablet(TabletID, at: Bytes)
+    /// Changes the access rules.
+    case access(AccessOrder)
 
     /// Layout: kind 1 · associated values in the order of the case.
     package func encode(to writer: inout ByteWriter) {
@@ -67,6 +69,9 @@ package enum DirectoryOrder: Hashable, Sendable {
             writer.uint8(40)
             writer.identifier(tablet)
             writer.lengthPrefixed(key)
+        case .access(let order):
+            writer.uint8(50)
+            order.encode(to: &writer)
         }
     }
 
@@ -100,13 +105,8 @@ package enum DirectoryOrder: Hashable, Sendable {
         case 40:
             let tablet = try reader.identifier(TabletID.self)
             self = .splitTablet(tablet, at: try reader.key())
+        case 50: self = .access(try AccessOrder(from: &reader))
         default: throw .unknownKind(field: "directory order", value: UInt64(kind))
         }
-    }
-}
-
-extension ByteReader {
-    fileprivate mutating func name() throws(DecodingError) -> String {
-        try lengthPrefixedText("name", atMost: Limits.nameBytesMax)
     }
 }

@@ -173,6 +173,11 @@ extension Directory {
 extension KeyspaceID {
     /// The keyspace of tablet 1. Only the directory's leader writes to this keyspace.
     package static let directory = KeyspaceID(0)
+    /// The keyspace of the audit log. Only nodes write to this keyspace.
+    package static let audit = KeyspaceID(.max)
+
+    /// Whether the keyspace belongs to the cluster itself, and not to its users.
+    package var isSystem: Bool { self == .directory || self == .audit }
 }
 
 /// The record of a tablet: its key range, its members, and its leader as far as the answering node

@@ -21,7 +21,7 @@ package struct ProtocolRange: Hashable, Sendable {
 
     /// The versions that this build supports. A changed message needs a new version, so that a node
     /// of an older build learns why it is refused.
-    package static let current = ProtocolRange(oldest: 2, newest: 2)
+    package static let current = ProtocolRange(oldest: 3, newest: 3)
 
     /// Returns the version to use with `other`; nil if there is no common version.
     package func agreed(with other: ProtocolRange) -> UInt16? {
@@ -42,14 +42,22 @@ package struct ProtocolRange: Hashable, Sendable {
 
 /// The first frame of a client.
 ///
-/// Layout: versions 4 · cluster id 16 (0 = any) · highest epoch seen 8 · fields of later versions,
-/// which this version ignores.
+/// Layout: versions 4 · cluster id 16 (0 = any) · highest epoch seen 8 · token, from version 3 ·
+/// fields of later versions, which this version ignores.
 package struct ClientHello: Hashable, Sendable {
     package var versions: ProtocolRange
     package var cluster: ClusterID
     package var epoch: Epoch
+    /// The service token as whose principal the client acts; empty for none.
+    package var token: Secret
 
-    package init(versions: ProtocolRange = .current, cluster: ClusterID, epoch: Epoch) {
+    /// The longest token, in bytes.
+    package static let tokenBytesMax = 256
+
+    package init(
+        versions: ProtocolRange = .current, cluster: ClusterID, epoch: Epoch, token: Secret = .empty
+    ) {
+        self.token = token
         self.versions = versions
         self.cluster = cluster
         self.epoch = epoch
@@ -59,6 +67,7 @@ package struct ClientHello: Hashable, Sendable {
         versions.encode(to: &writer)
         writer.identifier(cluster)
         writer.identifier(epoch)
+        if versions.newest >= 3 { writer.lengthPrefixed(token.revealed) }
     }
 
     package init(from body: Bytes) throws(DecodingError) {
@@ -66,6 +75,10 @@ package struct ClientHello: Hashable, Sendable {
         versions = try ProtocolRange(from: &reader)
         cluster = try reader.identifier(ClusterID.self)
         epoch = try reader.identifier(Epoch.self)
+        token =
+            versions.newest < 3
+            ? .empty
+            : Secret(try reader.lengthPrefixedBytes("token", atMost: ClientHello.tokenBytesMax))
     }
 }
 
@@ -115,20 +128,39 @@ package struct ServerWelcome: Hashable, Sendable {
 /// The reason why a client or a node closes a connection. The other end writes the reason to its
 /// log.
 ///
-/// Layout: length 4 · text.
+/// Layout: length 4 · text · a byte 1, only for a denial.
 package struct Goodbye: Hashable, Sendable {
     package var reason: String
+    /// Whether the other end lacks a valid certificate or token, so that a retry with it cannot
+    /// help.
+    package var isDenial = false
     private static let reasonBytesMax = 1_024
 
-    package init(reason: String) { self.reason = reason }
+    package init(reason: String, isDenial: Bool = false) {
+        self.reason = reason
+        self.isDenial = isDenial
+    }
+
+    /// The answer of a node with TLS to a connection without TLS.
+    package static let plaintext = Goodbye(
+        reason: "this cluster requires TLS: give --certs DIR", isDenial: true)
+
+    /// Returns the goodbye as a whole frame.
+    package func framed() -> [UInt8] {
+        var writer = ByteWriter()
+        writer.frame(.goodbye) { encode(to: &$0) }
+        return writer.take()
+    }
 
     package func encode(to writer: inout ByteWriter) {
         writer.lengthPrefixed(reason, cutAt: Goodbye.reasonBytesMax)
+        if isDenial { writer.flag(true) }
     }
 
     package init(from body: Bytes) throws(DecodingError) {
         var reader = ByteReader(body)
         reason = try reader.lengthPrefixedText("reason", atMost: Goodbye.reasonBytesMax)
+        if !reader.isAtEnd { isDenial = try reader.flag("denial") }
         try reader.finish()
     }
 }

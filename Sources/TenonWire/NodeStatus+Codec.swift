@@ -6,6 +6,7 @@ extension NodeStatus {
     /// The largest numbers of tablets and peers in a status. A node omits the rest.
     private static let tabletsMax = 100_000
     private static let peersMax = 1_000
+    private static let warningsMax = 16
     /// The space for long health texts, in bytes, in addition to ``Tablet/shortHealthBytes`` for
     /// each tablet. With this bound, the status of a node with very many damaged tablets fits into
     /// a frame.
@@ -14,7 +15,8 @@ extension NodeStatus {
     /// Layout:
     ///
     ///     node 4 · name · cluster 16 · boot 8 · epoch 8 · uptime 8 · state · security ·
-    ///     counters (count 4, 8 each) · peers (count 4) · tablets (count 4) · clock
+    ///     counters (count 4, 8 each) · peers (count 4) · tablets (count 4) · clock ·
+    ///     warnings (count 4) · audit tablet 8
     func encode(to writer: inout ByteWriter) {
         writer.identifier(node)
         writer.lengthPrefixed(name)
@@ -34,6 +36,8 @@ extension NodeStatus {
             tablet.encode(to: &writer, healthBytesLeft: &healthBytesLeft)
         }
         clock.encode(to: &writer)
+        writer.list(Array(warnings.prefix(NodeStatus.warningsMax)))
+        writer.identifier(auditTablet)
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -57,6 +61,8 @@ extension NodeStatus {
             tablets.append(try Tablet(from: &reader))
         }
         clock = try Clock(from: &reader)
+        warnings = try reader.list("warnings", atMost: NodeStatus.warningsMax)
+        auditTablet = try reader.identifier(TabletID.self)
     }
 }
 

@@ -10,12 +10,24 @@ package struct NodeStatus: Hashable, Sendable {
     package var uptimeMilliseconds: UInt64 = 0
     /// `serving`, `forming`, `stopping`, …
     package var state: String
-    /// The protection of connections: always `none`, because Tenon has no TLS yet.
-    package var security: String = "none"
+    /// The protection of connections: ``NodeStatus/mutualTLS`` or ``NodeStatus/insecure``.
+    package var security = NodeStatus.insecure
+    /// Problems with certificates, duties and the audit log, each with its remedy.
+    package var warnings: [String] = []
+    /// The tablet of the audit log; 0 if this node has no replica of it.
+    package var auditTablet = TabletID(0)
     package var counters = Counters()
     package var peers: [Peer] = []
     package var tablets: [Tablet] = []
     package var clock = Clock()
+
+    package static let mutualTLS = "mutual TLS 1.3"
+    package static let insecure = "NONE (--insecure)"
+
+    /// The replicas with the data of users: all except those of the directory and the audit log.
+    package var dataTablets: [Tablet] {
+        tablets.filter { $0.tablet != .directory && $0.tablet != auditTablet }
+    }
 
     package init(
         node: NodeID, name: String, cluster: ClusterID, boot: BootNumber, epoch: Epoch,
@@ -97,6 +109,16 @@ package struct NodeStatus: Hashable, Sendable {
         package var writesHeld: UInt64 = 0
         /// Bytes of all memtables, and of all log entries in memory.
         package var writeMemoryBytes: UInt64 = 0
+        /// Connections that were refused because of TLS or a certificate.
+        package var connectionsRefused: UInt64 = 0
+        /// Requests that the access rules denied.
+        package var requestsDenied: UInt64 = 0
+        /// The time until the node's certificate or its authority expires, in seconds.
+        package var certificateSecondsLeft: UInt64 = 0
+        /// Bytes of events that wait for the audit log.
+        package var auditBytesWaiting: UInt64 = 0
+        /// Events that the node dropped because too many were waiting.
+        package var auditEventsLost: UInt64 = 0
 
         package init() {}
 
@@ -114,6 +136,8 @@ package struct NodeStatus: Hashable, Sendable {
                 \.storesRebuilt, \.messagesRelayed, \.groupsResting,
                 \.answerBytes, \.longestTurnCPUMicroseconds, \.storeBytesWaiting,
                 \.storeBytesTaken, \.cacheHits, \.cacheMisses, \.writesHeld, \.writeMemoryBytes,
+                \.connectionsRefused, \.requestsDenied, \.certificateSecondsLeft,
+                \.auditBytesWaiting, \.auditEventsLost,
             ]
         }
     }

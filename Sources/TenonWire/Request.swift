@@ -13,7 +13,7 @@ package struct RequestHeader: Hashable, Sendable {
     package var timeoutMilliseconds: UInt32
     /// Reserved for later versions; 0 means none.
     package var tenant: UInt32
-    /// Reserved for later versions; 0 means none.
+    /// Reserved for later versions. Nodes ignore this field: the connection decides the principal.
     package var principal: UInt64
     /// Reserved for later versions; 0 means none.
     package var traceHigh: UInt64
@@ -94,18 +94,25 @@ package enum RequestBody: Hashable, Sendable {
     /// Ends all injected faults of the receiving node.
     case clearFaults
 
-    /// Whether an encoded request injects or clears faults. Reads only the kind of the request.
-    package static func ordersFaults(_ request: Bytes) -> Bool {
+    /// Accepts the time that the clocks show after a step (Rule S2). An operator sends the request
+    /// to one node, and the other nodes learn the time from that node.
+    case acceptClock
+    /// Reads an ``AccessReport``. Only the leader of the directory accepts this request.
+    case accessReport
+    /// Reads or changes the certificates of the receiving node, or asks about the audit log.
+    indirect case security(SecurityRequest)
+
+    /// Whether the server carries out an encoded request, and not the node: faults, and requests
+    /// that need cryptography. Reads only the kind of the request.
+    package static func isForServer(_ request: Bytes) -> Bool {
         guard request.count > RequestHeader.byteCount else { return false }
         let kind = request[RequestHeader.byteCount]
-        return kind == injectFaultKind || kind == clearFaultsKind
+        return kind == injectFaultKind || kind == clearFaultsKind || kind == securityKind
     }
 
     fileprivate static let injectFaultKind: UInt8 = 20
     fileprivate static let clearFaultsKind: UInt8 = 21
-    /// Accepts the time that the clocks show after a step (Rule S2). An operator sends the request
-    /// to one node, and the other nodes learn the time from that node.
-    case acceptClock
+    fileprivate static let securityKind: UInt8 = 41
 }
 
 extension RequestBody {
@@ -205,6 +212,10 @@ package struct Request: Hashable, Sendable {
             order.encode(to: &writer)
         case .clearFaults: writer.uint8(RequestBody.clearFaultsKind)
         case .acceptClock: writer.uint8(30)
+        case .accessReport: writer.uint8(40)
+        case .security(let request):
+            writer.uint8(RequestBody.securityKind)
+            request.encode(to: &writer)
         }
     }
 
@@ -236,6 +247,8 @@ package struct Request: Hashable, Sendable {
             self.body = .injectFault(try FaultOrder(from: &reader))
         case RequestBody.clearFaultsKind: self.body = .clearFaults
         case 30: self.body = .acceptClock
+        case 40: self.body = .accessReport
+        case RequestBody.securityKind: self.body = .security(try SecurityRequest(from: &reader))
         default: throw .unknownKind(field: "request", value: UInt64(kind))
         }
         try reader.finish()

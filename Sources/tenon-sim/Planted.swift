@@ -244,6 +244,7 @@
             case .frameUnbounded: "absences"
             case .historyNotHeld: "scans"
             case .writesUnpaced: "backlogs"
+            case .rulesFloorIgnored, .newTabletWithoutFloor, .floorBeforeRules: "revocations"
             case .repeatedAppendRefused, .resetBeforeRecord: "evictions"
             case .directoryUnpaged: "borders"
             case .clientTimeGuessed, .answersUnbounded, .strangerEndsNode: ScenarioCatalogue.wide
@@ -296,7 +297,7 @@
             case .transferTargetNotTold, .stalledLeaderStays, .silentLeaderKept,
                 .exposedLayoutAllowed, .leadersStayAway, .deafLeaderStays,
                 .everyTimeoutRaisesTerm,
-                .slowestVoterCounts, .epochFenceOff:
+                .slowestVoterCounts, .epochFenceOff, .oldAuthorityTrusted:
                 []
             case .ownClockTrusted: [.timelyVersions]
             case .acknowledgedWithinSite: [.durableElsewhere]
@@ -325,6 +326,8 @@
             case .resetBeforeRecord: [.convergence, .liveness, .recoveredWhole, .noFalseDamage]
             case .historyNotHeld: [.scanGoesOn]
             case .writesUnpaced: [.writesPaced]
+            case .rulesFloorIgnored, .newTabletWithoutFloor: [.revocationsHold]
+            case .floorBeforeRules: [.floorsFollowRules]
             case .damagedSuffixDropped:
                 [
                     .committedKept, .leaderCompleteness, .stateMachineSafety, .durableQuorum,

@@ -14,15 +14,15 @@ struct Serve: AsyncParsableCommand {
         commandName: "serve",
         abstract: "Run one node of a cluster.",
         discussion: """
-            Start one of three founding nodes:
+            Start one of three founding nodes, with its folder from `tenon cert node` in ./n1/certs:
               tenon serve --name n1 --data ./n1 --listen 127.0.0.1:7501 \\
                 --cluster n1=127.0.0.1:7501,n2=127.0.0.1:7502,n3=127.0.0.1:7503
 
-            Join an existing cluster:
-              tenon serve --name n4 --data ./n4 --listen 127.0.0.1:7504 --join 127.0.0.1:7501
+            Join an existing cluster, with a token from `tenon node invite`:
+              tenon serve --name n4 --data ./n4 --listen 127.0.0.1:7504 --join-token n4.token
 
             Join as a witness, which votes but stores no data:
-              tenon serve --name n5 --data ./n5 --listen 127.0.0.1:7505 --join 127.0.0.1:7501 \\
+              tenon serve --name n5 --data ./n5 --listen 127.0.0.1:7505 --join-token n5.token \\
                 --witness --locality city=third,dc=t1
 
             A setting comes from its flag, from the environment (TENON_NAME, TENON_DATA, …), or \
@@ -36,7 +36,11 @@ struct Serve: AsyncParsableCommand {
     var listen: String?
     @Option(help: "All nodes: NAME=HOST:PORT,… The same list on every node.")
     var cluster: String?
-    @Option(help: "Join the cluster of these nodes: HOST:PORT,… (instead of --cluster).")
+    @Option(help: "Join with this file from `tenon node invite` (instead of --cluster).")
+    var joinToken: String?
+    @Option(help: "The folder with node.pem, node.key and ca.pem (default: DATA/certs).")
+    var nodeCerts: String?
+    @Option(help: "Join at these nodes, if there is no token or its addresses are old: HOST:PORT,…")
     var join: String?
     @Flag(help: "Join as a witness: its replicas vote and keep the log, but store no data.")
     var witness = false
@@ -63,7 +67,9 @@ struct Serve: AsyncParsableCommand {
     @Option(help: "The size of the log entries kept for slow followers (default: 32MiB).")
     var retainedLogBytes: String?
     @Option(help: "trace, debug, info, warning or error (default: info).") var logLevel: String?
-    @Flag(help: "Listen on any address, although there is no TLS yet.") var insecure = false
+    @Flag(help: "Use no TLS and no audit log, and take every client for admin. Only on loopback.")
+    var insecure = false
+    @Flag(help: "Allow core dumps, which contain keys and values.") var allowCoreDumps = false
     @Flag(help: "Accept a data folder in memory (tmpfs).")
     var allowVolatile = false
     @Flag(help: "Accept `tenon drill inject`. Only for tests.")
@@ -128,7 +134,8 @@ struct Serve: AsyncParsableCommand {
         var flags: [String: String] = [:]
         let given = [
             ("name", name), ("data", data), ("listen", listen), ("cluster", cluster),
-            ("join", join), ("advertise", advertise),
+            ("join", join), ("join-token", joinToken), ("node-certs", nodeCerts),
+            ("advertise", advertise),
             ("locality", locality), ("tablets", tablets), ("retention", retention),
             ("scan-retention", scanRetention),
             ("segment-bytes", segmentBytes), ("segments", segments),
@@ -137,6 +144,7 @@ struct Serve: AsyncParsableCommand {
             ("memory-bytes", memoryBytes), ("distances", distances),
             ("witness", witness ? "true" : nil),
             ("insecure", insecure ? "true" : nil),
+            ("allow-core-dumps", allowCoreDumps ? "true" : nil),
             ("allow-volatile", allowVolatile ? "true" : nil),
             ("enable-fault-injection", enableFaultInjection ? "true" : nil),
         ]

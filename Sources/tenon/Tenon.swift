@@ -56,7 +56,8 @@ struct Tenon: AsyncParsableCommand {
               tenon put alice 100 && tenon get alice
 
             Commands that talk to a cluster take its addresses from --endpoints or from \
-            TENON_ENDPOINTS.
+            TENON_ENDPOINTS. They take their certificates from --certs, from TENON_CERTS, or from \
+            ./.tenon/certs/admin.
 
             EXIT CODES
               0   success
@@ -80,6 +81,9 @@ struct Tenon: AsyncParsableCommand {
                     TabletCommand.self, Explain.self, TopologyCommand.self, ClockCommand.self,
                     Verify.self, RecoverCommand.self,
                 ]),
+            CommandGroup(
+                name: "Security",
+                subcommands: [CertCommand.self, AccessCommand.self, AuditCommand.self]),
             CommandGroup(
                 name: "Trial and test",
                 subcommands: [Cluster.self, DrillCommand.self, Bench.self]),

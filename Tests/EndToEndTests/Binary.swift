@@ -37,6 +37,11 @@ enum Binary {
         return process.terminationStatus == 0 ? String(decoding: data, as: UTF8.self) : nil
     }
 
+    /// Returns both outputs of a shell command, whether it succeeds or not.
+    static func shell(_ command: String) async -> String {
+        await Blocking.run { output(of: ["bash", "-c", "{ \(command); } 2>&1; true"]) ?? "" }
+    }
+
     /// Runs the program to its end with `input` on standard input.
     static func run(
         _ arguments: [String], environment: [String: String] = [:], input: String = ""

@@ -45,7 +45,7 @@ struct ClusterTests {
         try await TestCluster.with { cluster in
             let process = try RunningProcess(
                 ["import", "-", "--format", "tsv"],
-                environment: ["TENON_ENDPOINTS": cluster.endpoints])
+                environment: cluster.environment)
             let lines = (0..<20_000).map { "row-\($0)\t\($0)\n" }
             process.write(lines[..<10_000].joined())
             _ = try await cluster.killLeader()
@@ -119,22 +119,26 @@ struct ClusterTests {
             let program = NSTemporaryDirectory() + "tenon-client-\(UUID().uuidString)"
             try FileManager.default.copyItem(atPath: Binary.path, toPath: program)
             defer { try? FileManager.default.removeItem(atPath: program) }
+            let certificates = program + "-certs"
+            defer { try? FileManager.default.removeItem(atPath: certificates) }
+            try await cluster.succeed("cert", "client", "admin", "--out", certificates)
+            try #require(Binary.output(of: ["chown", "-R", "65534", certificates]) != nil)
             let value = Binary.output(of: [
                 "setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups",
-                program, "get", "a", "--endpoints", cluster.endpoints,
+                program, "get", "a", "--endpoints", cluster.endpoints, "--certs", certificates,
             ])
             #expect(value == "1\n")
         }
     }
 
-    @Test("Status shows each replica, equal digests, and that there is no security yet")
+    @Test("Status shows each replica, equal digests, and the state of security")
     func status() async throws {
         try await TestCluster.with { cluster in
             #expect(try await cluster.tenon("put", "a", "1").exitCode == 0)
             let status = try await cluster.tenon("status", "--json")
             #expect(status.exitCode == 0)
             #expect(status.output.contains("\"security\""))
-            #expect(status.output.contains("none"))
+            #expect(status.output.contains("mutual TLS 1.3"))
         }
     }
 }

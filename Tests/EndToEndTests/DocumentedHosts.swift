@@ -1,10 +1,10 @@
 import Foundation
 import Testing
 
-/// Machines for the commands of a document: folders and addresses in a network of their own.
+/// Machines for the commands of a document, each with a folder and a network namespace of its own.
 ///
-/// The network has the loopback addresses, and 10.0.0.1 to 10.0.0.4 for the hosts. So the commands can
-/// use the documented ports whatever else runs on this machine. This needs root and `ip`.
+/// A bridge on the reader's machine connects the hosts 10.0.0.1 to 10.0.0.4. So the commands can
+/// use the documented ports whatever else runs here. This needs root and `ip`.
 final class DocumentedHosts {
     private let network = "tenon-\(UInt32.random(in: 0...UInt32.max))"
     private let folder = NSTemporaryDirectory() + "tenon-documents-\(UUID().uuidString)"
@@ -39,21 +39,38 @@ final class DocumentedHosts {
             atPath: folder + "/deploy", withDestinationPath: root + "/deploy")
         try ip("netns", "add", network)
         try ip("-n", network, "link", "set", "lo", "up")
-        for host in 1...4 {
-            try ip("-n", network, "address", "add", "10.0.0.\(host)/32", "dev", "lo")
-        }
+        try ip("-n", network, "link", "add", "switch", "up", "type", "bridge")
+        try ip("-n", network, "address", "add", "10.0.0.100/24", "dev", "switch")
+        for host in DocumentedHosts.names { try connect(host) }
         let path = URL(filePath: Binary.path).deletingLastPathComponent().path
         try "export PATH=\(path):$PATH\n".write(
             toFile: folder + "/environment", atomically: true, encoding: .utf8)
     }
 
+    private static let names = (1...4).map { "host\($0)" }
+
+    private func connect(_ host: String) throws {
+        let own = network + host
+        try FileManager.default.createDirectory(
+            atPath: dataFolder(of: host), withIntermediateDirectories: true)
+        try ip("netns", "add", own)
+        try ip(
+            "-n", network, "link", "add", host, "type", "veth", "peer", "name", "eth0", "netns", own
+        )
+        try ip("-n", network, "link", "set", host, "master", "switch", "up")
+        try ip("-n", own, "address", "add", "10.0.0.\(host.suffix(1))/24", "dev", "eth0")
+        for device in ["lo", "eth0"] { try ip("-n", own, "link", "set", device, "up") }
+    }
+
     private func stop() {
-        // Whatever a session left running is in the network, and in no other.
-        let left = Binary.output(of: ["ip", "netns", "pids", network]) ?? ""
-        for process in left.split(separator: "\n").compactMap({ Int32($0) }) {
-            kill(process, SIGKILL)
+        // Whatever a session left running is in these namespaces, and in no other.
+        for own in [network] + DocumentedHosts.names.map({ network + $0 }) {
+            let left = Binary.output(of: ["ip", "netns", "pids", own]) ?? ""
+            for process in left.split(separator: "\n").compactMap({ Int32($0) }) {
+                kill(process, SIGKILL)
+            }
+            try? ip("netns", "delete", own)
         }
-        try? ip("netns", "delete", network)
         try? FileManager.default.removeItem(atPath: folder)
     }
 
@@ -68,11 +85,8 @@ final class DocumentedHosts {
             await Blocking.run { node.waitUntilExit() }
             return (0, "")
         }
-        let folder = self.folder + "/" + step.host
-        try FileManager.default.createDirectory(
-            atPath: folder, withIntermediateDirectories: true)
         if command.hasPrefix("tenon serve") {
-            nodes[step.host] = try launch("exec \(command)", in: folder, output: nil)
+            nodes[step.host] = try launch("exec \(command)", on: step.host, output: nil)
             return (0, "")
         }
         let script = """
@@ -81,7 +95,7 @@ final class DocumentedHosts {
             status=$?; export -p > '\(self.folder)/environment'; exit $status
             """
         let file = self.folder + "/output"
-        let process = try launch(script, in: folder, output: file)
+        let process = try launch(script, on: step.host, output: file)
         await Blocking.run { process.waitUntilExit() }
         lastExitCode = process.terminationStatus
         let output = try String(contentsOfFile: file, encoding: .utf8)
@@ -105,11 +119,12 @@ final class DocumentedHosts {
         }
     }
 
-    private func launch(_ script: String, in folder: String, output: String?) throws -> Process {
+    private func launch(_ script: String, on host: String, output: String?) throws -> Process {
+        let folder = self.folder + "/" + host
         let process = Process()
         process.executableURL = URL(filePath: "/usr/bin/env")
         process.arguments = [
-            "ip", "netns", "exec", network, "bash", "-c",
+            "ip", "netns", "exec", network + host, "bash", "-c",
             "source '\(self.folder)/environment'; cd '\(folder)'; \(script)",
         ]
         let path = output ?? folder + "/log"
@@ -124,9 +139,12 @@ final class DocumentedHosts {
 
     private func dataFolder(of host: String) -> String { "\(folder)/\(host)/data" }
 
-    /// The command with this run's folders and IDs.
+    /// The command with this run's folders and IDs. The hosts share a disk, so `cp` stands for
+    /// `scp`.
     private func localized(_ command: String, on host: String) -> String {
         var command = command.replacing("/tmp/", with: folder + "/")
+            .replacing(/(host\d):\/var\/lib\/tenon/) { dataFolder(of: String($0.1)) }
+            .replacing(/^scp\b/, with: "cp")
             .replacing("/var/lib/tenon", with: dataFolder(of: host))
         for (documented, actual) in identifiers { command.replace(documented, with: actual) }
         return command

@@ -11,7 +11,7 @@ struct DocumentedSessionTests {
         arguments: [
             "README.md", "Docs/Tutorial.md", "Docs/Guides/Deploy.md",
             "Docs/Guides/ChangeNodes.md", "Docs/Guides/SurviveACity.md", "Docs/Guides/Recover.md",
-            "Docs/Guides/Drills.md", "Docs/Reference/JSON.md",
+            "Docs/Guides/Drills.md", "Docs/Guides/Secure.md", "Docs/Reference/JSON.md",
         ])
     func commands(document: String) async throws {
         let root = URL(filePath: #filePath).deletingLastPathComponent()
@@ -69,7 +69,10 @@ struct DocumentedSessionTests {
 extension DocumentedSession.Step {
     /// How long the output may take until it is the documented one: for commands that only look.
     fileprivate var patience: Duration {
-        let looks = ["explain", "node list", "tablet list", "topology", "cluster status", "get"]
+        let looks = [
+            "explain", "node list", "tablet list", "topology", "cluster status", "get", "status",
+            "audit list",
+        ]
         return looks.contains { command.hasPrefix("tenon " + $0) } ? .seconds(15) : .zero
     }
 }

@@ -14,7 +14,8 @@ struct FirstProgramTests {
     private func withAccounts(_ body: @Sendable (Keyspace) async throws -> Void) async throws {
         try await TestCluster.with { cluster in
             let endpoints = cluster.endpoints.split(separator: ",").map(String.init)
-            try await withTenonClient(endpoints: endpoints) { tenon in
+            try await withTenonClient(endpoints: endpoints, certificates: cluster.certificates) {
+                tenon in
                 try await body(tenon.keyspace("default"))
             }
         }

@@ -103,7 +103,7 @@ struct FolderTests {
             }
             let areForming = try await Eventually.holds {
                 let result = try await Binary.run([
-                    "status", "--json", "--endpoints",
+                    "status", "--json", "--certs", cluster.certificates, "--endpoints",
                     cluster.endpoint(of: "n2") + "," + cluster.endpoint(of: "n3"),
                 ])
                 return result.output.components(separatedBy: "\"forming\"").count == 3

@@ -1,6 +1,7 @@
 import Foundation
 import Testing
 
+/// The nodes run without TLS, so that the bytes reach the decoder of frames.
 @Suite(
     "Garbage on a port", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
 struct GarbageTests {
@@ -25,7 +26,7 @@ struct GarbageTests {
 
     @Test("It closes that connection, is logged once, and harms nobody")
     func garbage() async throws {
-        try await TestCluster.with { cluster in
+        try await TestCluster.with(options: ["insecure"]) { cluster in
             let node = "n1"
             let port = try #require(UInt16(cluster.endpoint(of: node).split(separator: ":")[1]))
             for bytes in GarbageTests.garbage {
@@ -46,7 +47,7 @@ struct GarbageTests {
 
     @Test("Half a frame holds a few bytes, however many connections send one")
     func halfFrames() async throws {
-        try await TestCluster.with(nodes: 1) { cluster in
+        try await TestCluster.with(nodes: 1, options: ["insecure"]) { cluster in
             let port = try #require(UInt16(cluster.endpoints.split(separator: ":")[1]))
             func residentBytes() async throws -> UInt64 {
                 try await cluster.report(at: ["n1"])["n1"]?.counters?["memoryResidentBytes"] ?? 0

@@ -11,7 +11,7 @@ struct ImportTests {
         try Data(lines.joined(separator: [10])).write(to: URL(fileURLWithPath: path))
         return try await Binary.run(
             ["import", path, "--format", "tsv"] + arguments,
-            environment: ["TENON_ENDPOINTS": cluster.endpoints])
+            environment: cluster.environment)
     }
 
     @Test("A line that is no record ends it with the line's number, or is left out on request")

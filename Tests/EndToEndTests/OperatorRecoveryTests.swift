@@ -64,7 +64,7 @@ struct OperatorRecoveryTests {
         let dry = try await recover(cluster, "--lost", "n1,n3", "--json")
         #expect(dry.exitCode == 0, "\(dry.errors)")
         let plan = try JSONDecoder().decode(Plan.self, from: Data(dry.output.utf8))
-        #expect(plan.tablets.count == 2)
+        #expect(plan.tablets.count == 3)
         #expect(plan.tablets.allSatisfy { $0.voters == ["n2"] })
         // The three writes are of one tablet, whose window begins with one of them.
         #expect(plan.tablets.contains { $0.lossStart < plan.lossEnd })
@@ -162,7 +162,7 @@ struct OperatorRecoveryTests {
                 "apply", plan, "--data", data, "--data", cluster.data(of: "n1"),
                 "--confirm", String(text))
             #expect(partly.exitCode == 3, "the first folder is changed: \(partly.errors)")
-            #expect(partly.output.contains("applied; 2 tablets"), "\(partly.output)")
+            #expect(partly.output.contains("applied; 3 tablets"), "\(partly.output)")
             let again = try await run("apply", plan, "--data", data, "--confirm", String(text))
             #expect(again.exitCode == 0 && again.output.contains("already applied"))
             let node = try cluster.serve("n2", data: data)

@@ -62,7 +62,7 @@ struct OwnDrillTests {
             let leader = try await cluster.pause(.leader)
             #expect(leader != .leader)
             try await cluster.resume(leader)
-            _ = try await withTenonClient(endpoints: cluster.endpoints) { tenon in
+            _ = try await cluster.withClient { tenon in
                 try await tenon.keyspace("default").put("alice", "100")
             }
         }

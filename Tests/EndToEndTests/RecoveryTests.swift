@@ -33,7 +33,7 @@ struct RecoveryTests {
             #expect(exported.output == "aa\t1\nzz\t2\n")
             // An incomplete backup must not look like a complete one.
             let export = "'\(Binary.path)' export --format tsv > /dev/full; echo $?"
-            let command = "TENON_ENDPOINTS='\(cluster.endpoints)' \(export)"
+            let command = cluster.environment.map { "\($0)='\($1)' " }.joined() + export
             #expect(Binary.output(of: ["sh", "-c", command]) == "2\n")
         }
     }
@@ -102,8 +102,8 @@ struct RecoveryTests {
             for key in ["5", "G", "n", "zz"] {
                 #expect(try await cluster.tenon("put", key, "kept \(key)").exitCode == 0)
             }
-            // More than all segments hold, compressed and without what zeroing them wrote, over a few
-            // keys.
+            // More than all segments hold, compressed and without what zeroing them wrote, over a
+            // few keys.
             let value = Letters.random(60_000, seed: 5)
             let count = 2_400
             let lines = (0..<count).map { "aa\($0 % 40)\t\($0)\(value)\n" }

@@ -90,7 +90,7 @@ struct RefusalTests {
     ) async throws -> Binary.Result {
         try await Binary.run([
             "serve", "--name", name, "--data", data, "--listen", listen, "--cluster", cluster,
-            "--allow-volatile",
+            "--allow-volatile", "--insecure",
         ])
     }
 }

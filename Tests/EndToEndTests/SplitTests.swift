@@ -21,9 +21,9 @@ struct SplitTests {
             let first = try await cluster.tenon("tablet", "split", "default", "--at", "w0100")
             #expect(first.exitCode == 0, "\(first.errors)")
             let second = try await cluster.tenon(
-                "tablet", "split", "3", "--at", "w0200", "--json")
+                "tablet", "split", "4", "--at", "w0200", "--json")
             #expect(second.exitCode == 0, "\(second.errors)")
-            #expect(second.output.contains("\"id\":4"), "\(second.output)")
+            #expect(second.output.contains("\"id\":5"), "\(second.output)")
             let answers = try await writes
             let lines = answers.output.split(separator: "\n")
             #expect(lines.count == 2_000)

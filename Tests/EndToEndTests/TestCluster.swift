@@ -5,6 +5,12 @@ import Testing
 struct TestCluster: Sendable {
     let folder: String
     let endpoints: String
+    /// The folder of the client `admin`; empty if the nodes run with `--insecure`.
+    var certificates: String
+
+    var environment: [String: String] {
+        ["TENON_ENDPOINTS": endpoints, "TENON_CERTS": certificates, "TENON_CA": folder + "/certs"]
+    }
 
     /// The smallest files that a node takes, so that segments fill and are recycled and
     /// memtables flush within a test.
@@ -59,11 +65,14 @@ struct TestCluster: Sendable {
                 + (smallFiles.map { "\($0)=\($1)" } + options).flatMap { ["--serve-option", $0] })
         try #require(started.exitCode == 0, "\(started.errors)")
         let answer = try JSONDecoder().decode(Started.self, from: Data(started.output.utf8))
-        return TestCluster(folder: folder, endpoints: answer.endpoints.joined(separator: ","))
+        return TestCluster(
+            folder: folder, endpoints: answer.endpoints.joined(separator: ","),
+            certificates: answer.certs ?? "")
     }
 
     private struct Started: Decodable {
         var endpoints: [String]
+        var certs: String?
     }
 
     /// Runs a client command on this cluster.
@@ -73,7 +82,38 @@ struct TestCluster: Sendable {
 
     func tenon(arguments: [String], input: String = "") async throws -> Binary.Result {
         try await Binary.run(
-            arguments, environment: ["TENON_ENDPOINTS": endpoints], input: input)
+            arguments, environment: environment, input: input)
+    }
+
+    /// Runs a client command that must succeed, and returns its output.
+    @discardableResult
+    func succeed(_ arguments: String..., sourceLocation: SourceLocation = #_sourceLocation)
+        async throws -> String
+    {
+        let result = try await tenon(arguments: arguments)
+        try #require(
+            result.exitCode == 0, "\(arguments): \(result.errors)", sourceLocation: sourceLocation)
+        return result.output
+    }
+
+    /// Runs a client command that must fail, and returns its message.
+    func failure(_ arguments: String...) async throws -> String {
+        let result = try await tenon(arguments: arguments)
+        return result.exitCode == 0 ? "no failure" : result.errors
+    }
+
+    /// Whether the output of a command contains `text`, now or within half a minute.
+    func comesToShow(_ text: String, _ arguments: String...) async throws -> Bool {
+        try await Eventually.holds { try await tenon(arguments: arguments).output.contains(text) }
+    }
+
+    /// Creates a certificate with roles, and returns the cluster as this client sees it.
+    func client(_ name: String, roles: String...) async throws -> TestCluster {
+        try await succeed("cert", "client", name)
+        for role in roles { try await succeed("access", "grant", name, role) }
+        var view = self
+        view.certificates = "\(folder)/certs/\(name)"
+        return view
     }
 
     /// Runs a command of `tenon cluster` on this cluster; it must succeed.
@@ -88,7 +128,7 @@ struct TestCluster: Sendable {
     func restart(_ node: String) async throws {
         try await cluster("restart", node)
         let isUp = try await Eventually.holds {
-            try await Binary.run(["status", "--endpoints", endpoint(of: node)]).exitCode == 0
+            try await tenon("status", "--endpoints", endpoint(of: node)).exitCode == 0
         }
         try #require(isUp, "\(node) does not answer: \(log(of: node))")
     }
@@ -116,8 +156,9 @@ struct TestCluster: Sendable {
     func report(
         at nodes: [String] = ["n1", "n2", "n3"]
     ) async throws -> ClusterReport {
-        let result = try await Binary.run(
-            ["status", "--json", "--endpoints", nodes.map(endpoint).joined(separator: ",")])
+        let result = try await tenon(arguments: [
+            "status", "--json", "--endpoints", nodes.map(endpoint).joined(separator: ","),
+        ])
         try #require(result.exitCode == 0, "\(result.errors)")
         return try JSONDecoder().decode(ClusterReport.self, from: Data(result.output.utf8))
     }
@@ -129,7 +170,8 @@ struct TestCluster: Sendable {
         return try RunningProcess(
             [
                 "serve", "--name", node, "--data", data, "--listen", listen ?? endpoint(of: node),
-                "--cluster", list.joined(separator: ","), "--allow-volatile",
+                "--cluster", list.joined(separator: ","), "--allow-volatile", "--node-certs",
+                "\(folder)/certs/\(node)",
             ] + files)
     }
 }
@@ -140,6 +182,8 @@ struct ClusterReport: Decodable, Sendable {
         var name: String
         var reachable: Bool
         var state: String?
+        var warnings: [String]?
+        var auditTablet: Int?
         var counters: [String: UInt64]?
         var peers: [Peer]?
         var tablets: [Tablet]?
@@ -171,7 +215,9 @@ struct ClusterReport: Decodable, Sendable {
 
     /// The replicas of all nodes by data tablet; 1 is the directory's.
     var replicas: [Int: [Tablet]] {
-        let all = nodes.flatMap { $0.tablets ?? [] }.filter { $0.tablet > 1 }
+        let all = nodes.flatMap { node in
+            (node.tablets ?? []).filter { $0.tablet > 1 && $0.tablet != node.auditTablet }
+        }
         return Dictionary(grouping: all, by: \.tablet)
     }
 }

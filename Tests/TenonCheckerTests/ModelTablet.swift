@@ -92,7 +92,7 @@ struct ModelTablet {
         case .deleteRange(let from, let to):
             deleteRange(from, to)
             return .written
-        case .transaction, .raiseHistoryFloor, .contentDigest: return .written
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: return .written
         }
     }
 }

@@ -179,7 +179,8 @@ extension FakeCluster.State {
         case .transferLeadership(let node):
             leader = node
             return .done
-        case .contentDigest, .direct, .injectFault, .clearFaults, .acceptClock:
+        case .contentDigest, .accessReport, .security, .direct, .injectFault, .clearFaults,
+            .acceptClock:
             return .done
         }
     }
@@ -213,7 +214,8 @@ extension FakeCluster.State {
                 self.step(step, now)
             }
             return .transaction(version: now, succeeded: holds, results: results)
-        case .get, .raiseHistoryFloor, .contentDigest: return .refused(reason: "no write")
+        case .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
+            return .refused(reason: "no write")
         }
     }
 

@@ -173,7 +173,7 @@ struct CommandPartTests {
             ("1.5s", .milliseconds(1_500)), ("2m", .seconds(120)), ("1h", .seconds(3_600)),
         ]
         for (text, duration) in known { #expect(TimeOption(argument: text)?.duration == duration) }
-        for text in ["", "0", "0s", "-1s", "s", "1d", "soon", "nans", "infs", "1e99h"] {
+        for text in ["", "0", "0s", "-1s", "s", "1w", "soon", "nans", "infs", "1e99h"] {
             #expect(TimeOption(argument: text) == nil, "\(text)")
         }
         // A hundred years are above the bound, and must not become milliseconds.

@@ -54,6 +54,8 @@ struct CommandReference {
             |---|---|
             | `--endpoints <host:port,…>` | Addresses of one or more nodes. Default: `TENON_ENDPOINTS`. |
             | `--timeout <time>` | The longest time for a request: 500ms, 5s, 2m. |
+            | `--certs <dir>` | The folder with the client's certificates. Default: `TENON_CERTS`, or `./.tenon/certs/admin`. |
+            | `--insecure` | Connect without TLS, to nodes on this machine that run with `tenon serve --insecure`. |
 
             """ + Self.sections(of: tool.command, after: []).joined()
     }
@@ -70,8 +72,9 @@ struct CommandReference {
         var parts = ["", "\(String(repeating: "#", count: min(depth, 4))) \(name)", ""]
         parts.append(command.abstract ?? "")
         parts += paragraphs(of: command.discussion ?? "")
+        let hidden = common + (command.commandName == "serve" ? [] : ["insecure"])
         let arguments = (command.arguments ?? []).filter {
-            $0.shouldDisplay && $0.names?.contains { common.contains($0.name) } != true
+            $0.shouldDisplay && $0.names?.contains { hidden.contains($0.name) } != true
         }
         if !arguments.isEmpty {
             parts += ["", "| Argument | Meaning |", "|---|---|"] + arguments.map(row)
@@ -80,7 +83,7 @@ struct CommandReference {
     }
 
     /// Options that the page explains once, or not at all.
-    private static let common = ["help", "version", "endpoints", "timeout"]
+    private static let common = ["help", "version", "endpoints", "timeout", "certs"]
 
     /// The text as paragraphs, and from the first indented line on as it stands.
     private static func paragraphs(of discussion: String) -> [String] {

@@ -75,7 +75,7 @@ import Testing
         // Both arrive in one turn, before the connection is closed.
         let connection = ConnectionID(1_000_000)
         let hello = ClientHello(cluster: ClusterID(high: 6, low: 6), epoch: .first)
-        node.clientOpened(connection, hello: hello, now: cluster.now)
+        node.clientOpened(connection, hello: hello, as: .insecure, now: cluster.now)
         let header = RequestHeader(
             epoch: .first, timeoutMilliseconds: 1_000, tablet: InitialDirectory.firstTablet,
             generation: .first)

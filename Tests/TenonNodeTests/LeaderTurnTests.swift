@@ -12,7 +12,8 @@ import Testing
 /// The bounds of a leader's work in one turn. The tests call the tablet between two turns.
 @Suite struct `A leader's turn` {
     private let client = ClientConnection(
-        id: ConnectionID(1), memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
+        id: ConnectionID(1), as: .insecure,
+        memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
         now: .zero)
 
     private func waiter() -> RequestWaiter { client.began(RequestID(1), bytes: 0) }

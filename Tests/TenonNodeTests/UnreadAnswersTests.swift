@@ -111,10 +111,19 @@ import Testing
         #expect(pipelines.contains { $0.isClosed })
     }
 
+    @Test func `a client that never reads is disconnected after 30 seconds`() throws {
+        let (cluster, leader) = try serving(seed: 7)
+        let pipeline = RequestPipeline(cluster, to: leader)
+        pipeline.send([.get(key: "big", at: nil)])
+        #expect(!cluster.run(within: .seconds(29)) { pipeline.isClosed })
+        #expect(cluster.run(within: .seconds(3)) { pipeline.isClosed })
+    }
+
     @Test func `a client that takes a few bytes a second makes no progress`() {
         let start = Instant(nanoseconds: 1_000_000_000)
         let client = ClientConnection(
-            id: ConnectionID(1), memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
+            id: ConnectionID(1), as: .insecure,
+            memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
             now: start)
         _ = client.send(.goodbye) { $0.raw([UInt8](repeating: 7, count: 1 << 20)) }
         let bytes = client.takeOutput().count
@@ -190,11 +199,5 @@ extension Answer {
     fileprivate var isOverloaded: Bool {
         guard case .refusal(let refusal) = self else { return false }
         return refusal.reason == .overloaded
-    }
-}
-
-extension CallResult {
-    fileprivate var isAnswered: Bool {
-        if case .answer = self { true } else { false }
     }
 }

@@ -20,7 +20,7 @@ import Testing
         let settings = try await ServeSettings.load(
             flags: [
                 "name": "n1", "data": data, "listen": "127.0.0.1:\(port)",
-                "cluster": "n1=127.0.0.1:\(port)", "allow-volatile": "true",
+                "cluster": "n1=127.0.0.1:\(port)", "allow-volatile": "true", "insecure": "true",
             ], file: nil, fileKeys: [])
         let server = TenonServer(settings: settings, logger: Logger(label: "test"))
         let (driver, listener) = try await server.begin()

@@ -1,3 +1,6 @@
+import TenonWire
+import TenonCore
+import TenonAuthority
 import Foundation
 import Logging
 import Testing
@@ -10,10 +13,14 @@ import Testing
     private func startError(_ name: String, listen: String) async throws -> ServerError? {
         let data = FileManager.default.temporaryDirectory.path + "/tenon-\(UUID())"
         defer { try? FileManager.default.removeItem(atPath: data) }
+        let (authority, certificates) = (Authority(data + "/ca"), data + "/certs")
+        try authority.create()
+        try authority.issueFolder(for: .node(NodeID(1)), in: certificates)
+
         let settings = try await ServeSettings.load(
             flags: [
-                "name": name, "data": data, "listen": listen, "cluster": "n1=\(listen)",
-                "allow-volatile": "true", "insecure": "true",
+                "name": name, "data": data + "/node", "listen": listen, "cluster": "n1=\(listen)",
+                "allow-volatile": "true", "node-certs": certificates,
             ], file: nil, fileKeys: [])
         do {
             _ = try await TenonServer(settings: settings, logger: Logger(label: "test")).begin()

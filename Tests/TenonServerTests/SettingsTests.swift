@@ -94,12 +94,11 @@ struct SettingsTests {
         #expect(await problem(complete, fileKeys: ["tablets", "colour"])?.setting == "colour")
     }
 
-    @Test func `other addresses than loopback need a word`() async throws {
-        let open = complete.merging(["listen": "0.0.0.0:7501"]) { $1 }
-        #expect(await problem(open)?.setting == "listen")
-        #expect(await problem(open.merging(["insecure": "true"]) { $1 }) == nil)
-        let six = complete.merging(["listen": "[::]:7501"]) { $1 }
-        #expect(await problem(six)?.setting == "listen")
+    @Test(arguments: ["0.0.0.0:7501", "[::]:7501", "127.example.com:7501"])
+    func `other addresses than loopback need TLS`(address: String) async throws {
+        let open = complete.merging(["listen": address]) { $1 }
+        #expect(await problem(open) == nil)
+        #expect(await problem(open.merging(["insecure": "true"]) { $1 })?.setting == "insecure")
     }
 
     @Test func `lengths of time have units`() throws {
@@ -107,7 +106,7 @@ struct SettingsTests {
         #expect(try ServeSettings.milliseconds("60s", setting: "x") == 60_000)
         #expect(try ServeSettings.milliseconds("5m", setting: "x") == 300_000)
         #expect(try ServeSettings.milliseconds("2h", setting: "x") == 7_200_000)
-        for text in ["", "s", "0s", "1d", "99999999999999999h"] {
+        for text in ["", "s", "0s", "1w", "99999999999999999h"] {
             #expect(throws: SettingError.self) {
                 try ServeSettings.milliseconds(text, setting: "x")
             }

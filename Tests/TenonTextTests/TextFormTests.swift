@@ -10,7 +10,7 @@ struct TextFormTests {
             ("0.1ms", .milliseconds(1)), ("2m", .seconds(120)), ("1h", .seconds(3_600)),
         ]
         for (text, span) in known { #expect(TimeSpan(text: text) == span, "\(text)") }
-        for text in ["", "5", "0s", "-1s", "s", "1d", "soon", "nans", "infs", "1e99h", "5 s"] {
+        for text in ["", "5", "0s", "-1s", "s", "1w", "soon", "nans", "infs", "1e99h", "5 s"] {
             #expect(TimeSpan(text: text) == nil, "\(text)")
         }
     }

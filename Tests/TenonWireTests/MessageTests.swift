@@ -214,8 +214,8 @@ struct MessageTests {
                 default: false
                 }
             let bytes = encoded { request.encode(to: &$0) }
-            #expect(RequestBody.ordersFaults(Bytes(bytes)) == isOrder)
-            #expect(!RequestBody.ordersFaults(Bytes(Array(bytes.prefix(60)))))
+            #expect(RequestBody.isForServer(Bytes(bytes)) == isOrder)
+            #expect(!RequestBody.isForServer(Bytes(Array(bytes.prefix(60)))))
         }
     }
 
@@ -256,15 +256,15 @@ struct MessageTests {
         try expectGrowing(encoded { peer.encode(to: &$0) }, peer) { try PeerHello(from: $0) }
     }
 
-    @Test func `the hellos' bytes are those of protocol version 2`() {
+    @Test func `the hellos' bytes are those of protocol version 3`() {
         let client = ClientHello(cluster: ClusterID(high: 1, low: 2), epoch: Epoch(3))
         #expect(
             encoded { client.encode(to: &$0) }
-                == [2, 0, 2, 0] + [1, 0, 0, 0, 0, 0, 0, 0] + [2, 0, 0, 0, 0, 0, 0, 0]
-                + [3, 0, 0, 0, 0, 0, 0, 0])
+                == [3, 0, 3, 0] + [1, 0, 0, 0, 0, 0, 0, 0] + [2, 0, 0, 0, 0, 0, 0, 0]
+                + [3, 0, 0, 0, 0, 0, 0, 0] + [0, 0, 0, 0])
         let peer = encoded { Samples.peerHello.encode(to: &$0) }
         #expect(peer.count == 4 + 2 + 1 + 4 + 16 + 4 + 16 + 8 + 8 + 8 + 1 + 8 + 8)
-        #expect(Array(peer[0..<11]) == [2, 0, 2, 0, 1, 0, 2, 2, 0, 0, 0])
+        #expect(Array(peer[0..<11]) == [3, 0, 3, 0, 1, 0, 2, 2, 0, 0, 0])
     }
 
     @Test func `a request's header has sixty bytes in the order of the design`() {
@@ -303,7 +303,7 @@ struct MessageTests {
     @Test func `a status from newer software is read without its new counters`() throws {
         var bytes = encoded { Samples.status.encode(to: &$0) }
         // One more counter than this software knows, at the end of the list.
-        let offset = 4 + 4 + 2 + 16 + 8 + 8 + 8 + 4 + 7 + 4 + 4
+        let offset = 4 + 4 + 2 + 16 + 8 + 8 + 8 + 4 + 7 + 4 + NodeStatus.insecure.utf8.count
         let count = NodeStatus.Counters.fields.count
         #expect(bytes[offset] == UInt8(count))
         bytes[offset] += 1

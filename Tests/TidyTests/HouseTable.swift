@@ -42,8 +42,19 @@ enum HouseTable {
     static let edge: [String: Row] = [
         "TenonText": Row(targets: ["TenonCore"], toolchain: ["FoundationEssentials"]),
         "TenonHistory": Row(targets: ["TenonText", "TenonChecker", "TenonCore"], toolchain: []),
+        "COpenSSL": Row(targets: [], toolchain: []),
+        "TenonSecurity": Row(
+            targets: ["COpenSSL", "TenonCore", "TenonWire", "TenonText"], products: ["NIOCore"],
+            toolchain: ["Glibc", "FoundationEssentials"]),
+        "TenonAudit": Row(
+            targets: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"],
+            toolchain: []),
+        "TenonAuthority": Row(
+            targets: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"],
+            toolchain: ["FoundationEssentials"]),
         "TenonServer": Row(
             targets: [
+                "TenonSecurity", "TenonClient", "TenonAudit",
                 "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode", "TenonText",
                 "CTenon",
             ],
@@ -53,22 +64,27 @@ enum HouseTable {
             ],
             toolchain: ["Glibc", "Synchronization", "Dispatch"]),
         "TenonClient": Row(
-            targets: ["TenonCore", "TenonWire"], products: ["NIOCore", "NIOPosix"],
+            targets: [
+                "TenonSecurity", "TenonText", "TenonCore", "TenonWire",
+            ], products: ["NIOCore", "NIOPosix"],
             toolchain: ["Glibc", "Synchronization", "FoundationEssentials"]),
         "TenonLocalCluster": Row(
             targets: [
+                "TenonAuthority", "TenonSecurity",
                 "TenonServer", "TenonClient", "TenonText", "TenonNode", "TenonRecovery",
                 "TenonWire", "TenonCore", "CTenon",
             ],
             toolchain: ["Glibc", "Synchronization", "Dispatch", "Foundation"]),
         "TenonDrills": Row(
             targets: [
+                "TenonAuthority", "TenonSecurity",
                 "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
                 "TenonRecovery", "TenonWire", "TenonCore",
             ],
-            toolchain: ["Glibc", "Synchronization", "Foundation"]),
+            products: ["NIOCore"], toolchain: ["Glibc", "Synchronization", "Foundation"]),
         "tenon": Row(
             targets: [
+                "TenonAudit", "TenonAuthority", "TenonSecurity",
                 "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
                 "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
             ],

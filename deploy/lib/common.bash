@@ -13,6 +13,12 @@ now() {
     echo "${uptime%.*}"
 }
 
+# Sets TENON_ENDPOINTS and TENON_CERTS from a file with the output of `tenon cluster start`.
+use_cluster() {
+    # shellcheck source=/dev/null
+    source <(grep '^export TENON_' "$1")
+}
+
 require_swift() {
     command -v swift > /dev/null || fail \
         "the Swift toolchain (6.3 or later) is missing: see https://www.swift.org/install/linux"
@@ -79,7 +85,7 @@ build_release() {
         return
     fi
     require_swift
-    require_packages liblz4-dev pkg-config
+    require_packages liblz4-dev libssl-dev pkg-config
     build "tenon" --package-path "$root" --configuration release --product tenon
     tenon=$(swift build --package-path "$root" --configuration release --show-bin-path)/tenon
 }
@@ -106,7 +112,7 @@ build_planted() {
         return
     fi
     require_swift
-    require_packages liblz4-dev pkg-config
+    require_packages liblz4-dev libssl-dev pkg-config
     local flags
     flags=(--package-path "$root" --configuration release --traits PlantedFaults
         --scratch-path "$root/.build-planted")

@@ -32,6 +32,12 @@ int64_t ctenon_free_bytes(const char *path);
 /// 1 or 0, or a negated errno.
 int ctenon_is_volatile(const char *path);
 
+/// Turns core dumps of this process off, also those to a pipe. 0, or a negated errno.
+int ctenon_forbid_core_dumps(void);
+
+/// Whether the kernel may dump the memory of this process: 1 or 0.
+int ctenon_allows_core_dumps(void);
+
 /// Starts the program at `path` in a session of its own, with standard input from /dev/null, both
 /// outputs appended to the file `log_path`, every other descriptor closed, and default signals.
 /// `arguments` begins with the program's name and ends with NULL.

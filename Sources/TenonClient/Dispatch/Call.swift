@@ -87,6 +87,7 @@ struct AnswerKinds: OptionSet {
     static let directory = AnswerKinds(rawValue: 16)
     static let status = AnswerKinds(rawValue: 32)
     static let done = AnswerKinds(rawValue: 64)
+    static let document = AnswerKinds(rawValue: 128)
 }
 
 extension Call.Work {
@@ -99,6 +100,7 @@ extension Call.Work {
         case .ask(.scan): .page
         case .ask(.describe): .directory
         case .ask(.status): .status
+        case .ask(.accessReport), .ask(.security): .document
         case .ask(.transferLeadership), .ask(.injectFault), .ask(.clearFaults), .ask(.acceptClock):
             .done
         case .ask(.contentDigest), .ask(.direct): [.done, .outcome]
@@ -120,6 +122,7 @@ extension Answer {
         case .directory: .directory
         case .status: .status
         case .done: .done
+        case .document: .document
         case .refusal: []
         }
     }
@@ -216,7 +219,7 @@ extension Operation {
         case .deleteRange(let from, let to): 32 + from.count + (to?.count ?? 0)
         case .transaction(let transaction): 64 + transaction.byteCount
         case .get(let key): 32 + key.count
-        case .raiseHistoryFloor, .contentDigest: 32
+        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: 32
         }
     }
 }

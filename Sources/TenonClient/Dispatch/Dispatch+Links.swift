@@ -14,17 +14,20 @@ extension Dispatch {
     /// Sends the client's hello after a link's socket has opened.
     mutating func connected(_ link: Int, incarnation: Int, at now: Instant) {
         guard links[link].incarnation == incarnation else { return }
-        links[link].connected(ClientHello(cluster: cluster, epoch: epoch), at: now)
+        links[link].connected(
+            ClientHello(cluster: cluster, epoch: epoch, token: settings.token), at: now)
         effects.flushes.append(link)
         wakeNoLater(than: now + Dispatch.watchInterval)
     }
 
     /// Handles a socket that closed or could not be opened.
     mutating func disconnected(
-        _ link: Int, incarnation: Int, _ problem: String, at now: Instant
+        _ link: Int, incarnation: Int, _ problem: String, isDenial: Bool = false, at now: Instant
     ) {
         guard links[link].incarnation == incarnation else { return }
         fail(link, problem, at: now)
+        if isDenial { links[link].isDenied = true }
+        failCallsIfAllDeny()
     }
 
     /// Handles bytes from a node. Bytes that violate the protocol end the connection.
@@ -85,7 +88,7 @@ extension Dispatch {
     private mutating func handle(_ frame: Frame, on link: Int, at now: Instant) throws {
         switch (frame.kind, links[link].state) {
         case (.goodbye, _):
-            links[link].said(goodbye: try Goodbye(from: frame.body).reason)
+            links[link].said(try Goodbye(from: frame.body))
         case (.serverWelcome, .greeting):
             try welcome(try ServerWelcome(from: frame.body), on: link, at: now)
         case (.serverWelcome, .ready):
@@ -110,6 +113,9 @@ extension Dispatch {
         }
         guard welcome.epoch >= epoch else {
             throw .refused("its epoch \(welcome.epoch) was ended by a recovery (now \(epoch))")
+        }
+        if let holder = links[link].credential?.holder, holder != .node(welcome.node) {
+            throw .refused("\(holder) may not act as node \(welcome.node)")
         }
         cluster = welcome.cluster
         epoch = welcome.epoch

@@ -137,6 +137,7 @@ extension Dispatch {
         nextWake = .zero
         if let known = routes.directory, directory.isOlder(than: known) { return }
         adopt(directory)
+        closeDistrustedLinks(at: now)
         setRefresh(at: now)
     }
 
@@ -176,7 +177,7 @@ extension Dispatch {
         case .key(let name, let key):
             guard routes.directory != nil else { return .directory }
             guard let keyspace = routes.keyspace(named: name) else {
-                return .unknown(noKeyspace(name))
+                return .unknown(.noKeyspace(name, in: routes.directory))
             }
             guard let tabletIndex = routes.index(in: keyspace, holding: key) else {
                 return .stale("no tablet holds the key")
@@ -283,13 +284,6 @@ extension Dispatch {
         return RequestHeader(
             epoch: epoch, timeoutMilliseconds: timeout, keyspace: tablet.keyspace,
             tablet: tablet.id, generation: tablet.generation)
-    }
-
-    private func noKeyspace(_ name: String) -> TenonError {
-        let names = (routes.directory?.keyspaces ?? []).prefix(10).map(\.name)
-        return TenonError(
-            .invalid, .notApplied,
-            "there is no keyspace \"\(name)\"; there is \(names.joined(separator: ", "))")
     }
 
     /// The reasons why no node can be reached, for an error message.

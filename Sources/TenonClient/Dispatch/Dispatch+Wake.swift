@@ -69,7 +69,8 @@ extension Dispatch {
 
     private mutating func watch(_ link: Int, owesAnswers: Bool, at now: Instant) {
         switch links[link].checkSilence(
-            owesAnswers: owesAnswers, at: now, bound: settings.silenceBound)
+            owesAnswers: owesAnswers, at: now, bound: settings.silenceBound,
+            usesTLS: settings.usesTLS)
         {
         case .none: break
         case .ping: ping(link, at: now)

@@ -29,6 +29,10 @@ struct Dispatch {
         var locality = Locality.unknown
         /// The pauses before a failed link is opened again.
         var reconnects = PausePolicy(shortest: .milliseconds(20), longest: .milliseconds(500))
+        /// Whether each connection begins with a TLS handshake.
+        var usesTLS = false
+        /// The service token for each hello; empty for none.
+        var token = Secret.empty
     }
 
     /// The time between two regular requests for the directory. A random part of up to half is
@@ -159,8 +163,8 @@ struct Dispatch {
             PendingCall(owner: owner, call: call, attempts: Attempts(isWrite: call.isWrite)))
     }
 
-    /// Ends a call whose caller no longer waits.
-    private mutating func abandon(_ slot: Int, _ kind: TenonError.Kind, _ message: String) {
+    /// Ends a call with an error, although an attempt may be under way.
+    mutating func abandon(_ slot: Int, _ kind: TenonError.Kind, _ message: String) {
         let expired = pending[slot].attempts.expired(isUnderWay: pending[slot].isSent)
         complete(slot, .failure(TenonError(kind, expired.outcome, message)))
     }

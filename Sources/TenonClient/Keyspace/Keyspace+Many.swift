@@ -245,7 +245,7 @@ extension Keyspace {
             found = tablets(in: try await client.directory(deadline: deadline))
         }
         if let found { return found }
-        throw TenonError(.invalid, .notApplied, "there is no keyspace \"\(name)\"")
+        throw .noKeyspace(name, in: client.loop.directory)
     }
 
     /// Returns the tablets of this keyspace in `directory`; nil if the keyspace does not exist.
@@ -309,7 +309,7 @@ extension Keyspace {
             try check(condition)
         case .deleteRange(let from, let to): try check(from: from, to: to)
         case .get(let key): try check(key)
-        case .transaction, .raiseHistoryFloor, .contentDigest:
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
             throw TenonError(
                 .invalid, .notApplied,
                 "a transaction holds puts, deletes, deleteRanges and gets only")
@@ -342,7 +342,7 @@ extension Operation {
         switch self {
         case .put(let key, _, _), .delete(let key, _), .get(let key): (key, key.successor)
         case .deleteRange(let from, let to): (from, to)
-        case .transaction, .raiseHistoryFloor, .contentDigest: nil
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: nil
         }
     }
 }

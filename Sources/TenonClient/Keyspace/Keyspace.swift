@@ -179,7 +179,8 @@ public struct Keyspace: Sendable {
         case .notRun:
             throw TenonError(
                 .unavailable, .unknown,
-                "the client's clock is ahead of the cluster, so the write may run later: read the key"
+                "the client's clock is ahead of the cluster, so the write may run later: "
+                    + "read the key"
             )
         }
     }
@@ -198,7 +199,8 @@ public struct Keyspace: Sendable {
         guard value.count <= Limits.valueBytesMax else {
             throw TenonError(
                 .tooLarge, .notApplied,
-                "the value has \(value.count) bytes, and at most \(Limits.valueBytesMax) are allowed"
+                "the value has \(value.count) bytes, and at most \(Limits.valueBytesMax) are "
+                    + "allowed"
             )
         }
     }
@@ -222,7 +224,8 @@ extension Operation {
     fileprivate var isPutOrDelete: Bool {
         switch self {
         case .put, .delete: true
-        case .get, .deleteRange, .transaction, .raiseHistoryFloor, .contentDigest: false
+        case .get, .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
+            false
         }
     }
 }

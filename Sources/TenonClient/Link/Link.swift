@@ -59,7 +59,11 @@ struct Link {
     var decoder = FrameDecoder()
     private var failures = 0
     /// The node's reason to close the connection, from its `goodbye` frame.
-    private var goodbye: String?
+    private var goodbye: Goodbye?
+    /// The certificate of the node on this connection; nil without TLS, and before the handshake.
+    var credential: Credential?
+    /// Whether the last connection ended because one end refused the other's certificate.
+    var isDenied = false
     /// The start of the wait for an answer to a ping; nil if no ping is unanswered.
     private var pingedSince: Instant?
     /// Whether the node got extra time during this silence, because the client itself was delayed.
@@ -104,17 +108,23 @@ struct Link {
         self.node = node
         failures = 0
         problem = ""
+        isDenied = false
     }
 
     /// Stores the reason that a node gives before it closes the connection.
-    mutating func said(goodbye reason: String) { goodbye = reason }
+    mutating func said(_ goodbye: Goodbye) { self.goodbye = goodbye }
+
+    /// Whether the node has refused the certificate, and is about to close the connection.
+    var hasDenial: Bool { goodbye?.isDenial ?? false }
 
     /// Closes the link after a failure, drops the bytes in the outbox, and starts a pause.
     mutating func failed(
         _ problem: String, at now: Instant, pausing policy: PausePolicy,
         _ random: inout SeededGenerator
     ) {
-        self.problem = goodbye ?? problem
+        self.problem = goodbye?.reason ?? problem
+        isDenied = hasDenial
+        credential = nil
         goodbye = nil
         state = .resting(until: now + policy.pause(after: failures, &random))
         failures += 1
@@ -151,10 +161,17 @@ struct Link {
 
     /// Returns the reaction to the node's silence. `owesAnswers` states whether a call waits for an
     /// answer on this connection.
-    mutating func checkSilence(owesAnswers: Bool, at now: Instant, bound: TimeSpan) -> Silence {
+    mutating func checkSilence(owesAnswers: Bool, at now: Instant, bound: TimeSpan, usesTLS: Bool)
+        -> Silence
+    {
         switch state {
         case .connecting, .idle, .resting: return .none
-        case .greeting(let since): return now >= since + bound * 2 ? .abandon : .none
+        case .greeting(let since):
+            guard now >= since + bound * 2 else { return .none }
+            // The handshake may wait behind many others. A new connection would lose its place.
+            guard usesTLS, now < since + bound * Link.silenceBoundsMax else { return .abandon }
+            defer { isSuspected = true }
+            return isSuspected ? .none : .suspect
         case .ready: break
         }
         guard owesAnswers || isSuspected || pingedSince != nil else {

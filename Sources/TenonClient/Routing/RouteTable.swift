@@ -15,6 +15,8 @@ struct RouteTable {
 
     /// The newest directory; nil before the first directory arrives.
     private(set) var directory: Directory?
+    /// The highest number of a node in any directory so far.
+    private(set) var highestNode = NodeID(0)
     /// The reference to each tablet, in the order of the directory. It contains only numbers: a
     /// copy of the ``TabletDescriptor`` for each request would cost reference counting.
     private var references: [TabletReference] = []
@@ -51,6 +53,7 @@ struct RouteTable {
         for node in directory.nodes {
             distances[node.id] = RouteTable.distance(from: locality, to: node.locality)
         }
+        highestNode = max(highestNode, directory.nodes.map(\.id).max() ?? highestNode)
         self.directory = directory
     }
 

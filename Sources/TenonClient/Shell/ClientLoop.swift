@@ -1,3 +1,5 @@
+internal import TenonText
+internal import TenonSecurity
 internal import Glibc
 internal import NIOCore
 internal import NIOPosix
@@ -25,6 +27,11 @@ final class ClientLoop: @unchecked Sendable {
     private var timer: Scheduled<Void>?
     private var timerAt = Instant.distantFuture
     private var isShutDown = false
+    /// Nil for a client without TLS.
+    private var certificates: ClientCertificates?
+
+    private let certificateTime: @Sendable () -> WallTime
+    private var nextReload = ClientLoop.now + CertificateFolder.checkInterval
 
     /// A waiting task, the ID of its call, and the size of the call.
     private struct Waiting {
@@ -35,7 +42,7 @@ final class ClientLoop: @unchecked Sendable {
 
     init(
         endpoints: [Endpoint], configuration: TenonClient.Configuration,
-        eventLoop: any EventLoop, seed: UInt64
+        certificates: ClientCertificates?, eventLoop: any EventLoop, seed: UInt64
     ) throws(TenonError) {
         self.eventLoop = eventLoop
         inbox = Inbox(
@@ -47,6 +54,11 @@ final class ClientLoop: @unchecked Sendable {
             shortest: TimeSpan(configuration.retryPauseMin),
             longest: TimeSpan(configuration.retryPauseMax))
         settings.locality = try configuration.parsedLocality()
+        settings.usesTLS = certificates != nil
+        settings.token = configuration.token
+        self.certificates = certificates
+
+        certificateTime = configuration.certificateTime ?? { .now }
         dispatch = Dispatch(endpoints: endpoints, settings: settings, seed: seed)
     }
 
@@ -141,14 +153,23 @@ final class ClientLoop: @unchecked Sendable {
     func turnEnded() { act(ClientLoop.now) }
 
     /// Handles the end of a link's connection.
-    func disconnected(_ link: Int, incarnation: Int, _ problem: String) {
+    func disconnected(_ link: Int, incarnation: Int, _ problem: String, isDenial: Bool = false) {
         let now = ClientLoop.now
-        dispatch.disconnected(link, incarnation: incarnation, problem, at: now)
+        // The files may already contain the successor of a refused certificate.
+        if isDenial || dispatch.links[link].hasDenial { reloadCertificates(now) }
+        dispatch.disconnected(link, incarnation: incarnation, problem, isDenial: isDenial, at: now)
         act(now)
+    }
+
+    /// Reads the certificates again. If they have changed, all links connect anew.
+    private func reloadCertificates(_ now: Instant) {
+        nextReload = now + CertificateFolder.checkInterval
+        if certificates?.reload() == true { dispatch.certificatesChanged(at: now) }
     }
 
     /// Performs the actions that ``Dispatch`` has decided.
     private func act(_ now: Instant) {
+        if nextReload <= now, !isShutDown { reloadCertificates(now) }
         if dispatch.nextWake <= now, !isShutDown { dispatch.wake(at: now) }
         let effects = dispatch.takeEffects()
         if effects.hasNewDirectory { published.withLock { $0 = dispatch.routes.directory } }
@@ -218,6 +239,7 @@ final class ClientLoop: @unchecked Sendable {
             )
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
+                    try self.addTLS(to: channel, link, incarnation)
                     try channel.pipeline.syncOperations.addHandler(
                         LinkHandler(loop: self, link: link, incarnation: incarnation))
                 }
@@ -225,6 +247,19 @@ final class ClientLoop: @unchecked Sendable {
             .connect(host: endpoint.host, port: endpoint.port)
             .hop(to: eventLoop)
             .whenComplete { self.connected(link, incarnation, $0) }
+    }
+
+    private func addTLS(to channel: any Channel, _ link: Int, _ incarnation: Int) throws {
+        guard let credentials = certificates?.credentials else { return }
+        let session = try TLSSession(.client, credentials, at: certificateTime())
+        let handler = TLSHandler(connecting: session) { peer throws(SecurityError) in
+            if let problem = self.dispatch.identified(
+                link, incarnation: incarnation, as: peer.credential)
+            {
+                throw SecurityError(problem)
+            }
+        }
+        try channel.pipeline.syncOperations.addHandler(handler)
     }
 
     private func connected(
@@ -235,6 +270,11 @@ final class ClientLoop: @unchecked Sendable {
             guard !isShutDown, dispatch.links[link].incarnation == incarnation else {
                 channel.close(promise: nil)
                 return
+            }
+            guard certificates != nil || channel.remoteAddress?.isLoopback == true else {
+                disconnected(
+                    link, incarnation: incarnation, Goodbye.plaintext.reason, isDenial: true)
+                return channel.close(promise: nil)
             }
             channels[link] = channel
             let now = ClientLoop.now

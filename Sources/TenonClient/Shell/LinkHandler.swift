@@ -1,3 +1,4 @@
+internal import TenonSecurity
 internal import NIOCore
 
 /// The last handler of a channel. It passes received bytes and the end of the connection to
@@ -9,6 +10,8 @@ final class LinkHandler: ChannelInboundHandler {
     private let link: Int
     private let incarnation: Int
     private var problem = "the connection was closed"
+    /// Whether TLS has ended the connection.
+    private var isDenial = false
 
     init(loop: ClientLoop, link: Int, incarnation: Int) {
         self.loop = loop
@@ -25,11 +28,12 @@ final class LinkHandler: ChannelInboundHandler {
     func channelReadComplete(context: ChannelHandlerContext) { loop.turnEnded() }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        problem = ClientLoop.words(for: error)
+        if !isDenial { problem = ClientLoop.words(for: error) }
+        isDenial = isDenial || error is SecurityError
         context.close(promise: nil)
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        loop.disconnected(link, incarnation: incarnation, problem)
+        loop.disconnected(link, incarnation: incarnation, problem, isDenial: isDenial)
     }
 }

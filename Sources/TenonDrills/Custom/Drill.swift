@@ -75,9 +75,9 @@ public struct Drill: Sendable {
     ///   throws if the load writes nothing within 10 s, or if the keys cannot be read at the end.
     public func run(on cluster: LocalCluster) async throws -> Report {
         let traffic = TrafficHistory()
-        let proxies = try ClientProxy.starting(to: cluster.endpoints, traffic: traffic)
+        let proxies = try ClientProxy.starting(to: cluster, traffic: traffic)
         defer { for proxy in proxies { proxy.stop() } }
-        var configuration = TenonClient.Configuration()
+        var configuration = cluster.clientConfiguration
         configuration.timeout = Drill.timeout
         let failures = Failures()
         let start = DrillClock.now
@@ -89,7 +89,7 @@ public struct Drill: Sendable {
         let end = DrillClock.now
         let operations = traffic.operations()
         let keys = Set(operations.compactMap(\.key)).sorted()
-        let contents = try await withTenonClient(endpoints: cluster.endpoints) { client in
+        let contents = try await cluster.withClient { client in
             try await client.keyspace("default").contents(of: keys)
         }
         return Report(

@@ -29,7 +29,7 @@ struct TrackedWrite: Sendable {
         case .delete(let key, _): .delete(key: key.compacted())
         case .deleteRange(let from, let to):
             .deleteRange(from: from.compacted(), to: to?.compacted())
-        case .get, .transaction, .raiseHistoryFloor, .contentDigest: nil
+        case .get, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: nil
         }
     }
 

@@ -1,3 +1,4 @@
+import TenonSecurity
 import Glibc
 import Synchronization
 import TenonCore
@@ -16,7 +17,8 @@ import TenonWire
 /// The client is the normal one, and would connect to other nodes directly. So the proxy replaces
 /// the nodes' addresses in each directory that the client receives.
 ///
-/// Each connection has two threads, which copy the requests and the answers.
+/// The proxy can read the frames because a local cluster has the keys of both ends. Each connection
+/// has two threads, which copy the requests and the answers.
 final class ClientProxy: Sendable {
     struct Configuration: Sendable {
         /// The node's `HOST:PORT`, on the loopback address.
@@ -28,6 +30,8 @@ final class ClientProxy: Sendable {
         var seed: UInt64
         /// Records all requests, and the answers that are not lost; nil records nothing.
         var traffic: TrafficHistory?
+        /// The folders of the node and of the client, as which the proxy appears; nil without TLS.
+        var certificates: (node: String, client: String)?
     }
 
     /// A value of ``Configuration/dropsOneIn`` with which practically no answer is lost.
@@ -51,20 +55,24 @@ final class ClientProxy: Sendable {
     private let listener: LoopbackSocket
     private let state: Mutex<State>
 
-    /// Starts a proxy for each endpoint. A client that connects to a proxy finds the other proxies
+    /// Starts a proxy for each node. A client that connects to a proxy finds the other proxies
     /// in the directory. The client cannot reach the nodes in `hidden`.
     static func starting(
-        to endpoints: [String], hiding hidden: [String] = [], dropsOneIn: Int = never,
+        to cluster: LocalCluster, hiding hidden: [String] = [], dropsOneIn: Int = never,
         seed: UInt64 = 1, traffic: TrafficHistory? = nil
     ) throws(ClusterError) -> [ClientProxy] {
         var proxies: [ClientProxy] = []
         var replacements: [String: String] = [:]
         for address in hidden { replacements[address] = nowhere }
-        for (place, address) in endpoints.enumerated() {
+        for (place, node) in cluster.layout.nodes.enumerated() where !hidden.contains(node.address)
+        {
+            let address = node.address
             let proxy = try ClientProxy(
                 Configuration(
                     target: address, replacements: [:], dropsOneIn: dropsOneIn,
-                    seed: seed &+ UInt64(place), traffic: traffic))
+                    seed: seed &+ UInt64(place), traffic: traffic,
+                    certificates: cluster.certificates.map { (cluster.certificates(of: node), $0) })
+            )
             replacements[address] = proxy.address
             proxies.append(proxy)
         }
@@ -114,34 +122,43 @@ final class ClientProxy: Sendable {
     private func acceptConnections() {
         defer { listener.close() }
         while let client = listener.accept() {
-            let (target, traffic) = state.withLock {
-                ($0.configuration.target, $0.configuration.traffic)
-            }
-            guard let node = LoopbackSocket.connected(to: target) else {
+            let configuration = state.withLock { $0.configuration }
+            guard let node = LoopbackSocket.connected(to: configuration.target) else {
                 client.close()
                 continue
             }
             guard register(client, node) else { return }
-            let watch = traffic?.connection()
-            let directions = Atomic(2)
-            let end: @Sendable () -> Void = {
-                // The direction that ends first also ends the other direction. The second direction
-                // closes both sockets. If the first direction closed them, a new connection could
-                // get descriptors that are still in use.
-                client.shutDown()
-                node.shutDown()
-                let (_, left) = directions.subtract(1, ordering: .acquiringAndReleasing)
-                if left == 0 { self.release(client, node) }
-            }
-            BackgroundThread.run {
-                self.copyRequests(from: client, to: node, watch)
-                end()
-            }
-            BackgroundThread.run {
-                self.copyAnswers(from: node, to: client, watch)
-                end()
-            }
+            BackgroundThread.run { self.connect(client, node, configuration) }
         }
+    }
+
+    /// Copies requests and answers until the connection ends.
+    private func connect(
+        _ client: LoopbackSocket, _ node: LoopbackSocket, _ configuration: Configuration
+    ) {
+        guard
+            let toNode = ProxyStream(
+                node, as: .client, certificates: configuration.certificates?.client),
+            let toClient = ProxyStream(
+                client, as: .server, certificates: configuration.certificates?.node)
+        else { return release(client, node) }
+        let watch = configuration.traffic?.connection()
+        let directions = Atomic(2)
+        let end: @Sendable () -> Void = {
+            // The direction that ends first also ends the other direction. The second direction
+            // closes both sockets. If the first direction closed them, a new connection could get
+            // descriptors that are still in use.
+            client.shutDown()
+            node.shutDown()
+            let (_, left) = directions.subtract(1, ordering: .acquiringAndReleasing)
+            if left == 0 { self.release(client, node) }
+        }
+        BackgroundThread.run {
+            self.copyRequests(from: toClient, to: toNode, watch)
+            end()
+        }
+        copyAnswers(from: toNode, to: toClient, watch)
+        end()
     }
 
     private func register(_ client: LoopbackSocket, _ node: LoopbackSocket) -> Bool {
@@ -166,7 +183,7 @@ final class ClientProxy: Sendable {
     }
 
     private func copyRequests(
-        from client: LoopbackSocket, to node: LoopbackSocket,
+        from client: ProxyStream, to node: ProxyStream,
         _ watch: TrafficHistory.Connection?
     ) {
         var decoder = FrameDecoder()
@@ -184,7 +201,7 @@ final class ClientProxy: Sendable {
     }
 
     private func copyAnswers(
-        from node: LoopbackSocket, to client: LoopbackSocket, _ watch: TrafficHistory.Connection?
+        from node: ProxyStream, to client: ProxyStream, _ watch: TrafficHistory.Connection?
     ) {
         var decoder = FrameDecoder()
         while let bytes = node.read() {

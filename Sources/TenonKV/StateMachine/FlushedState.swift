@@ -3,9 +3,9 @@ internal import TenonStore
 
 /// The payload of a tablet's flush record (Rule L5):
 ///
-///     format 2 · reserved 2 · tablet 8 · last version 8 · history floor 8 · session floor 8
+///     format 2 · flags 2 · tablet 8 · last version 8 · history floor 8 · session floor 8
 ///     · log digest 8 · configuration length 4 · configuration (opaque here)
-///     · generation 8 · lower · (flag 1, upper) · (flag 1, last split)
+///     · generation 8 · lower · (flag 1, upper) · (flag 1, last split) · rules floor 8 if flagged
 ///
 /// Format 1 ends after the configuration. A tablet with such a record has the key range with which
 /// it was created.
@@ -21,6 +21,7 @@ struct FlushedState {
     var lastVersion: Timestamp
     var historyFloor: Timestamp
     var sessionFloor: Timestamp
+    var rulesFloor = Timestamp.zero
     var logDigest: Digest
     /// The Raft group's membership. The state machine does not interpret these bytes.
     var configuration: Bytes
@@ -28,11 +29,13 @@ struct FlushedState {
     var extent: Extent?
 
     private static let format: UInt16 = 2
+    /// The flag of a record with a rules floor above 0.
+    private static let rulesFloorFlag: UInt16 = 1
 
     func encoded() -> Bytes {
         var writer = ByteWriter(capacity: 96 + configuration.count)
         writer.uint16(extent == nil ? 1 : FlushedState.format)
-        writer.uint16(0)
+        writer.uint16(rulesFloor > .zero ? FlushedState.rulesFloorFlag : 0)
         writer.identifier(tablet)
         writer.identifier(lastVersion)
         writer.identifier(historyFloor)
@@ -40,6 +43,7 @@ struct FlushedState {
         writer.uint64(logDigest.value)
         writer.lengthPrefixed(configuration)
         extent?.encode(to: &writer)
+        if rulesFloor > .zero { writer.identifier(rulesFloor) }
         return Bytes(writer.take())
     }
 
@@ -48,6 +52,7 @@ struct FlushedState {
         lastVersion = state.lastVersion
         historyFloor = state.historyFloor
         sessionFloor = state.sessionFloor
+        rulesFloor = state.rulesFloor
         logDigest = state.logDigest
         self.configuration = configuration
         extent = Extent(
@@ -60,7 +65,10 @@ struct FlushedState {
         guard format == 1 || format == FlushedState.format else {
             throw .unknownKind(field: "flush record format", value: UInt64(format))
         }
-        guard try reader.uint16() == 0 else { throw .malformed("reserved bytes of a flush record") }
+        let flags = try reader.uint16()
+        guard flags <= FlushedState.rulesFloorFlag else {
+            throw .malformed("flags of a flush record")
+        }
         tablet = try reader.identifier(TabletID.self)
         lastVersion = try reader.identifier(Timestamp.self)
         historyFloor = try reader.identifier(Timestamp.self)
@@ -72,6 +80,7 @@ struct FlushedState {
         configuration = try reader.lengthPrefixedBytes(
             "configuration", atMost: FlushRecord.payloadBytesMax)
         if format == FlushedState.format { extent = try Extent(from: &reader) }
+        if flags != 0 { rulesFloor = try reader.identifier(Timestamp.self) }
         try reader.finish()
     }
 }

@@ -137,7 +137,7 @@ extension StateMachine {
             let condition = try Condition(from: &reader)
             let key = try reader.key()
             outcome = owns(key) ? delete(key, condition, at: version, run) : .notRun(.outsideTablet)
-        case .deleteRange, .transaction, .raiseHistoryFloor, .contentDigest, .get:
+        case .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .get:
             let operation = try Operation(kind: kind, from: &reader)
             outcome =
                 owns(operation)
@@ -216,6 +216,9 @@ extension StateMachine {
             return runTransaction(transaction, at: version, run)
         case .raiseHistoryFloor(let floor):
             raiseHistoryFloor(to: min(floor, version))
+            return .upkeep(version: version)
+        case .raiseRulesFloor(let floor):
+            rulesFloor = max(rulesFloor, floor)
             return .upkeep(version: version)
         case .contentDigest:
             return .upkeep(version: version)
@@ -314,6 +317,7 @@ extension Operation {
         case .transaction: "transaction"
         case .get: "get"
         case .raiseHistoryFloor: "raiseHistoryFloor"
+        case .raiseRulesFloor: "raiseRulesFloor"
         case .contentDigest: "contentDigest"
         }
     }

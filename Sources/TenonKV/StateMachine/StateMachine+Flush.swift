@@ -69,6 +69,7 @@ extension StateMachine {
             appliedTerm = record.term
             lastVersion = flushed.lastVersion
             historyFloor = flushed.historyFloor
+            rulesFloor = flushed.rulesFloor
             logDigest = flushed.logDigest
             if let extent = flushed.extent {
                 bounds = extent.bounds

@@ -60,7 +60,7 @@ enum CommandReads {
         switch header.kind {
         case .put: return try reader.uint8() != 0
         case .delete, .transaction: return true
-        case .deleteRange, .get, .raiseHistoryFloor, .contentDigest: return false
+        case .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: return false
         }
     }
 
@@ -74,7 +74,8 @@ enum CommandReads {
     /// these are the keys of both lists, because only the apply decides which list runs.
     static func keys(of operation: Operation) -> [Bytes] {
         switch operation {
-        case .put(_, _, .none), .deleteRange, .raiseHistoryFloor, .contentDigest: return []
+        case .put(_, _, .none), .deleteRange, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
+            return []
         case .put(let key, _, _), .delete(let key, _), .get(let key): return [key]
         case .transaction(let transaction):
             var keys = transaction.conditions.map(\.key)

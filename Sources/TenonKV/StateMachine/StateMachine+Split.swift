@@ -28,6 +28,7 @@ extension StateMachine {
             "a split at \(index) of tablet \(tablet), which has applied \(appliedIndex)")
         var state = FlushedState(self, configuration: configuration)
         state.tablet = split.newTablet
+        if isPlanted(.newTabletWithoutFloor) { state.rulesFloor = .zero }
         state.logDigest = newTabletDigest(of: split)
         state.extent = FlushedState.Extent(
             bounds: KeyInterval(lower: split.at, upper: bounds.upper),

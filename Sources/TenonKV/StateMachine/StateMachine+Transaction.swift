@@ -83,7 +83,7 @@ private struct TransactionPlan {
             let found = value(of: key)
             answerBytes += found?.bytes.count ?? 0
             results.append(.value(found))
-        case .transaction, .raiseHistoryFloor, .contentDigest:
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
             // The decoder rejects these operations inside a transaction.
             preconditionFailure("an operation that is no part of a transaction")
         }

@@ -85,6 +85,8 @@ package final class StateMachine {
     /// The version below which reads are refused (Rule S4). Commands raise the floor, at most to
     /// ``lastVersion``.
     package internal(set) var historyFloor = Timestamp.zero
+    /// The oldest version of the access rules by which a node may serve this tablet (Rule P1).
+    package internal(set) var rulesFloor = Timestamp.zero
     /// A hash over all applied entries and their outcomes (Rule S5).
     package internal(set) var logDigest = Digest()
     /// The Raft group's membership in the last flush record; empty before the first flush.

@@ -106,6 +106,12 @@ package struct AgreedClock: Sendable {
         return floor
     }
 
+    /// Returns the time for end dates, which continues while the clock is stopped; nil while
+    /// unknown.
+    func runningTime(at now: Instant) -> WallTime? {
+        line.map { max(floor, AgreedClock.wall($0, now)) }
+    }
+
     /// Returns the time for clients; nil while unknown.
     ///
     /// A guess would do harm. If the guess is too early, the client's writes seem to be old

@@ -7,6 +7,7 @@ extension Node {
     /// Returns the agreed time for the turn; nil while unknown.
     func readClock(now: Instant, wallTime: WallTime) -> WallTime? {
         clock.agreed.observe(wallTime, at: now)
+        clock.ownTime = wallTime
         noteClockState()
         if clock.read(now: now) { tellClientsTime(now: now) }
         return clock.time
@@ -74,7 +75,8 @@ extension Node {
         notice(
             state.isStopped ? .error : .warning,
             state.isStopped
-                ? "the clocks' time has stepped by \(clock.agreed.step) ms: versions go on, expiry stands "
+                ? "the clocks' time has stepped by \(clock.agreed.step) ms: versions go on, "
+                    + "expiry stands "
                     + "still until the clocks are set right or `tenon clock accept` is called"
                 : "time goes on")
     }

@@ -12,6 +12,11 @@ struct NodeClock {
     var agreed: AgreedClock
     /// The agreed time as of the last turn; nil while unknown.
     private(set) var time: WallTime?
+
+    /// The result of ``AgreedClock/runningTime(at:)`` as of the last turn.
+    private(set) var runningTime: WallTime?
+    /// The node's own wall clock as of the last turn.
+    var ownTime = WallTime(milliseconds: 0)
     /// The result of ``AgreedClock/newestAcceptable(at:)`` as of the last turn.
     private(set) var newestAcceptable = Timestamp.zero
     /// The state that the tablets and the operator know.
@@ -21,11 +26,16 @@ struct NodeClock {
 
     init(_ agreed: AgreedClock) { self.agreed = agreed }
 
+    /// The time for audit events: the agreed time, or else the node's own time.
+    var eventTime: WallTime { min(runningTime ?? ownTime, .never) }
+
     /// Reads the time for a turn.
     /// - Returns: whether the time has become known.
     mutating func read(now: Instant) -> Bool {
         let before = time
         time = agreed.time(at: now)
+
+        runningTime = agreed.runningTime(at: now)
         newestAcceptable = agreed.newestAcceptable(at: now)
         if let before, !isPlanted(.ownClockTrusted) {
             precondition(

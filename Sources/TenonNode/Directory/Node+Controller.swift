@@ -17,6 +17,12 @@ extension Node {
             }
         }
         guard isDirectoryRead(tablet) else { return }
+        if controller.isRoundDue(now: now),
+            controller.mayChange(applied: tablet.machine.appliedIndex),
+            let change = nextAccessChange()
+        {
+            write(change, to: tablet)
+        }
         let steps = controller.nextSteps(
             applied: tablet.machine.appliedIndex, isAlive: isAnswering, lost: identity.lost,
             founding: cluster.directory, now: now)

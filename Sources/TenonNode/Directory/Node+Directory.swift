@@ -80,6 +80,7 @@ extension Node {
         }
         guard controller.state.numbers != nil else { return }
         adopt(controller.state.directory)
+        adopt(controller.state.rules)
     }
 
     func resumeDirectoryScan(with loaded: LoadedBlocks) {
@@ -212,14 +213,11 @@ extension Node {
     private func saveDirectory(now: Instant) {
         guard cluster.beginSaving(now: now) else { return }
         let (copy, folder, fileSystem) = (cluster.directory, dataFolder, opening.fileSystem)
-        start(.saveDirectory, lane: .bulk) {
-            do throws(FileError) {
+        start(
+            .saveDirectory, lane: .bulk,
+            perform: BackgroundJob.changingFiles { () throws(FileError) in
                 try DirectoryFile.write(copy, in: folder, fileSystem: fileSystem)
-                return .done
-            } catch {
-                return .fileFailure(error)
-            }
-        }
+            })
     }
 
     /// Notes the end of a write of the copy. If the write has failed, the node tries again later:
@@ -239,6 +237,7 @@ extension Node {
         copy.cluster = identity.cluster
         copy.epoch = identity.epoch
         copy.memberListDigest = identity.memberListDigest
+        copy.revokedNodes = accessRules.revocations.filter(\.holder.isNode)
         copy.tablets = copy.tablets.filter { !$0.voters.isEmpty }
         for place in copy.tablets.indices {
             copy.tablets[place].leader = knownLeader(of: copy.tablets[place])
@@ -253,46 +252,4 @@ extension Node {
         let last = controller.reportedLeader(of: descriptor.id) ?? descriptor.leader
         return last == id ? NodeID(0) : last
     }
-
-    // MARK: Orders of operators
-
-    /// Carries out an operator's order for the directory. Refuses the order if this node does not
-    /// lead the directory.
-    func direct(
-        _ order: DirectoryOrder, on tablet: Tablet, _ waiter: RequestWaiter,
-        into output: inout TabletOutput
-    ) {
-        guard tablet.id == .directory else {
-            let wrong = Refusal(.invalid, "orders go to the directory, not to tablet \(tablet.id)")
-            return tablet.answer(waiter, .refusal(wrong), into: &output)
-        }
-        guard tablet.servesAsLeader else {
-            return tablet.answer(waiter, .refusal(tablet.notServing), into: &output)
-        }
-        guard isDirectoryRead(tablet), controller.mayChange(applied: tablet.machine.appliedIndex)
-        else {
-            wantTurn()
-            return tablet.answer(waiter, .refusal(Node.directoryMoves), into: &output)
-        }
-        do throws(Refusal) {
-            let change = try controller.state.change(for: order, isAlive: isAnswering)
-            guard !change.isEmpty else { return tablet.answer(waiter, .done, into: &output) }
-            let command = Bytes(
-                Command(operation: .transaction(change.transaction)).encoded())
-            guard command.count <= DirectoryChange.orderBytesMax else {
-                let refusal = Refusal(
-                    .invalid,
-                    "the order changes \(command.count) bytes of the directory, more than "
-                        + "\(DirectoryChange.orderBytesMax): name fewer or shorter keys")
-                return tablet.answer(waiter, .refusal(refusal), into: &output)
-            }
-            tablet.write(
-                command, reading: change.conditions.map(\.key), for: waiter, into: &output)
-        } catch {
-            tablet.answer(waiter, .refusal(error), into: &output)
-        }
-    }
-
-    private static let directoryMoves = Refusal(
-        .unavailable, "the directory is changing: try again", retryAfterMilliseconds: 20)
 }

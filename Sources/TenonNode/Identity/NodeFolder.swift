@@ -111,12 +111,14 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
             "\(path) is damaged (\(reason)): restore the folder or replace the node"
         case .recoveryUnfinished(let directory):
             "\(directory) has a recovery that did not come to its end: stop, and run "
-                + "`tenon recover apply` on it again, with \(directory)/\(NodeFolder.recoveryPlanName) "
+                + "`tenon recover apply` on it again, with "
+                + "\(directory)/\(NodeFolder.recoveryPlanName) "
                 + "as its plan"
         case .fenced(let directory, let name, let epoch, let newer):
             "\(directory) is in epoch \(epoch), and its node met a member in epoch \(newer): a "
                 + "recovery went on without it. If \(name) was declared lost, join it as a new "
-                + "node, with an empty folder. If it was a survivor, run `tenon recover apply` with "
+                + "node, with an empty folder. If it was a survivor, run `tenon recover "
+                + "apply` with "
                 + "that recovery's plan. If no recovery took place, the other node was a copy: "
                 + "disconnect the copy and run `tenon recover dismiss`"
         case .file(let error): "\(error)"
@@ -301,12 +303,6 @@ package struct NodeFolder: Sendable {
     package static func write(
         _ identity: FolderIdentity, in directory: String, fileSystem: any FileSystem
     ) throws(FileError) {
-        let temporary = directory + "/node.new"
-        if try fileSystem.exists(temporary) { try fileSystem.remove(temporary) }
-        let file = try fileSystem.open(temporary, .create)
-        try file.write(identity.encoded(), at: 0)
-        try file.sync()
-        try fileSystem.rename(temporary, to: directory + "/node")
-        try fileSystem.syncDirectory(directory)
+        try fileSystem.replace("node", in: directory, with: identity.encoded())
     }
 }

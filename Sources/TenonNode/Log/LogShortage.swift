@@ -15,6 +15,13 @@ struct LogShortage {
 
     /// The time that a log may be short while its node writes tables.
     private static let patience = TimeSpan.seconds(10)
+    /// The time in which only the tablets with the oldest entries flush.
+    private static let oldestFirst = TimeSpan.seconds(1)
+
+    /// Whether the flushes of the tablets with the oldest entries have not ended the shortage.
+    func needsAllTablets(now: Instant) -> Bool {
+        isShort && now.since(since) >= LogShortage.oldestFirst
+    }
 
     /// Updates the shortage.
     ///

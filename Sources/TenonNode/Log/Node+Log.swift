@@ -51,12 +51,18 @@ extension Node {
     }
 
     /// Asks the tablets with entries in the oldest segment to flush and trim, if space gets short.
-    func wantFlushesForLogSpace() {
+    ///
+    /// Uncommitted entries can hold the oldest segment, and their commit needs log space. So if the
+    /// shortage continues, the node asks all tablets that have entries.
+    func wantFlushesForLogSpace(now: Instant) {
         let status = log.status
         guard status.wantsTrimming else { return }
         let mode = status.isNearlyFull ? LogTrimmer.Mode.everything : .forSpace
-        for id in status.oldestSegmentTablets {
-            guard let tablet = tablets.peek(id) else { continue }
+        var asked = status.oldestSegmentTablets.compactMap { tablets.peek($0) }
+        if allowance.shortage.needsAllTablets(now: now) {
+            asked += tablets.all.filter { $0.raft.payloadBytes > 0 }
+        }
+        for tablet in asked {
             // A flush frees nothing while a follower lacks the flushed entries.
             if tablet.trimmer.isHeldForFollowers, !status.isNearlyFull { continue }
             // The request is repeated until the log is trimmed, because a snapshot can come between
@@ -71,7 +77,8 @@ extension Node {
 
     // MARK: Memory for writes
 
-    /// Updates the node's sum of memtables and entries, and tells the tablet whether to hold writes.
+    /// Updates the node's sum of memtables and entries, and tells the tablet whether to hold
+    /// writes.
     func noteMemory(of tablet: Tablet) {
         let bytes = tablet.store.memtableBytes + tablet.raft.payloadBytes
         allowance.memory.note(bytes, before: tablet.logShare.memoryBytes)

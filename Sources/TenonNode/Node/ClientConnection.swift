@@ -8,6 +8,7 @@ import TenonWire
 /// This type is a class, so that a waiting request refers to its connection without a look-up.
 final class ClientConnection {
     let id: ConnectionID
+    let caller: Caller
     private let memory: ClientMemory
     /// The frames of this turn for the client.
     private(set) var output = ByteWriter()
@@ -45,7 +46,8 @@ final class ClientConnection {
     /// clients need.
     private static let progressBytes: UInt64 = 64 << 10
 
-    init(id: ConnectionID, memory: ClientMemory, now: Instant) {
+    init(id: ConnectionID, as credential: Credential, memory: ClientMemory, now: Instant) {
+        caller = Caller(credential)
         self.id = id
         self.memory = memory
         lastProgress = now
@@ -94,9 +96,14 @@ final class ClientConnection {
         isOpen && memory.admitsAnswer(beside: answerBytes - Int(waiter.loadingBytes))
     }
 
-    /// Appends the answer to a request.
+    /// Appends the answer to a request, unless the answer must wait for the audit log.
     /// - Returns: whether this is the connection's first output of this turn.
     func answer(_ waiter: RequestWaiter, _ answer: Answer) -> Bool {
+        guard let followUp = waiter.followUp else { return send(answer, to: waiter) }
+        return followUp.finish(waiter, answer).map { send($0, to: waiter) } ?? false
+    }
+
+    private func send(_ answer: Answer, to waiter: RequestWaiter) -> Bool {
         ended(waiter)
         // The write has run, so its answer cannot wait for memory. To get the outcome, the client
         // repeats the write with its session.
@@ -186,7 +193,7 @@ final class ClientConnection {
     /// Keeps a read until the client has read other answers. Releases the blocks that were loaded
     /// for the read.
     func hold(_ read: consuming PendingRead, of tablet: Tablet) {
-        guard isOpen else { return }
+        guard isOpen else { return read.waiter.followUp?.abandon() ?? () }
         reached(.readHeldForClient)
         if read.waiter.loadingBytes > 0 { uncountLoading(Int(read.waiter.loadingBytes)) }
         read.waiter.loadingBytes = 0
@@ -223,8 +230,9 @@ final class ClientConnection {
         memory.requestBytes -= requestBytes
         isOpen = false
         output.removeAll()
-        _ = held.removeAll()
-        _ = heldAgain.removeAll()
+        for kept in held.removeAll() + heldAgain.removeAll() {
+            kept.read.waiter.followUp?.abandon()
+        }
     }
 }
 
@@ -251,7 +259,7 @@ extension ByteWriter {
 
 extension Answer {
     /// Bytes of the values in the outcome of a write; 0 for every other answer.
-    fileprivate var outcomeValueBytes: Int {
+    var outcomeValueBytes: Int {
         guard case .outcome(let outcome, _) = self else { return 0 }
         switch outcome {
         case .conditionFailed(let current): return current?.bytes.count ?? 0

@@ -40,6 +40,8 @@ enum JobPurpose {
     case openReplica(ReplicaRecord, isRecorded: Bool)
     /// Writes the node's copy of the directory.
     case saveDirectory
+    /// Writes the node's copy of the access rules.
+    case saveRules
     /// Writes the folder's identity with a new cluster ID.
     case saveIdentity(FolderIdentity)
     case snapshotSend(SnapshotKey)

@@ -45,21 +45,21 @@ extension Node {
     /// memory.
     private static let stalledClientTimeout = TimeSpan.seconds(5)
 
-    /// Disconnects the clients that make no progress, if the answers of all clients have reached
-    /// their bound.
+    /// Time without progress after which a client is disconnected in any case.
+    private static let deafClientTimeout = TimeSpan.seconds(30)
+
+    /// Disconnects the clients that make no progress. They have less time if the answers of all
+    /// clients have reached their bound.
     func closeStalledClients(now: Instant) {
-        guard clients.memory.isFull else { return }
-        let stalled = clients.all {
-            $0.unreadBytes > 0 && now.since($0.lastProgress) >= Node.stalledClientTimeout
-        }
+        guard clients.memory.answerBytes > 0 else { return }
+        let isFull = clients.memory.isFull
+        let timeout = isFull ? Node.stalledClientTimeout : Node.deafClientTimeout
+        let stalled = clients.all { $0.unreadBytes > 0 && now.since($0.lastProgress) >= timeout }
         for client in stalled {
             reached(.stalledClientClosed)
-            effects.clientsToClose.append(
-                (
-                    client.id,
-                    "it has read next to nothing for 5 s, and the answers of all clients are at their "
-                        + "bound of \(configuration.answerBytesMax) B"
-                ))
+            let reason = "it has read next to nothing for \(timeout.wholeMilliseconds / 1_000) s"
+            let shortage = ", and the answers of all clients are at their bound"
+            effects.clientsToClose.append((client.id, isFull ? reason + shortage : reason))
         }
     }
 }

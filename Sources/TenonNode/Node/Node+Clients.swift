@@ -6,14 +6,18 @@ package import TenonWire
 extension Node {
     /// Adds a client connection. Answers the client's hello with a welcome, or with a goodbye if
     /// this node refuses the client.
-    package func clientOpened(_ connection: ConnectionID, hello: ClientHello, now: Instant) {
-        let client = ClientConnection(id: connection, memory: clients.memory, now: now)
+    package func clientOpened(
+        _ connection: ConnectionID, hello: ClientHello, as credential: Credential, now: Instant
+    ) {
+        let client = ClientConnection(
+            id: connection, as: credential, memory: clients.memory, now: now)
         client.version = hello.versions.agreed(with: configuration.clientProtocols) ?? 0
         clients.insert(client)
         counters.clientConnections = UInt64(clients.count)
         if let reason = refusal(of: hello) {
             return dismiss(client, reason)
         }
+        recordLogin(of: client.caller)
         welcome(client, now: now)
     }
 
@@ -73,9 +77,15 @@ extension Node {
             let isAdmitted =
                 client.waiting < configuration.requestsPerConnectionMax
                 && client.admitsRequest(of: bytes)
-            let waiter = client.began(frame.id, bytes: isAdmitted ? bytes : 0)
+            var waiter = client.began(frame.id, bytes: isAdmitted ? bytes : 0)
             guard isAdmitted else { return answer(waiter, .refusal(Node.tooManyRequests)) }
-            try dispatch(try Request(from: frame.body), waiter, now: now)
+            var request = try Request(from: frame.body)
+            do throws(Refusal) {
+                try admit(&request, &waiter, now: now)
+            } catch {
+                return answer(waiter, .refusal(error))
+            }
+            dispatch(request, waiter, now: now)
         } catch {
             dismiss(client, "malformed request: \(error)")
         }
@@ -95,20 +105,20 @@ extension Node {
         touch(waiter.connection, waiter.connection.answer(waiter, answer))
     }
 
-    private func dispatch(
-        _ request: Request, _ waiter: RequestWaiter, now: Instant
-    ) throws(DecodingError) {
+    private func dispatch(_ request: Request, _ waiter: RequestWaiter, now: Instant) {
         switch request.body {
-        case .describe, .status:
+        case .describe, .status, .accessReport:
             guard waiter.connection.takesAnswers else {
                 return answer(waiter, .refusal(Node.answersUnread))
             }
         default: break
         }
         switch request.body {
-        case .describe: return answer(waiter, .directory(describe()))
-        case .status: return answer(waiter, .status(status(now: now)))
+        case .describe: return answer(waiter, .directory(describe(for: waiter.connection.caller)))
+        case .status:
+            return answer(waiter, .status(status(for: waiter.connection.caller, now: now)))
         case .injectFault, .clearFaults: return answer(waiter, .refusal(Node.faultsDenied))
+        case .security: return answer(waiter, .refusal(Node.noCertificates))
         case .acceptClock:
             acceptClock(now: now)
             return answer(waiter, .done)
@@ -129,6 +139,9 @@ extension Node {
         .denied,
         "fault injection is disabled on this node; to enable it for tests, start it with "
             + "`tenon serve --enable-fault-injection`")
+
+    private static let noCertificates = Refusal(
+        .invalid, "this node runs with --insecure, and has no certificates and no audit log")
 
     private func refusal(of header: RequestHeader) -> Refusal? {
         guard isFormed else {
@@ -165,9 +178,6 @@ extension Node {
         return nil
     }
 
-    private static let directoryIsNotWritten = Refusal(
-        .denied, "the directory is changed by orders only: see tenon node, keyspace, tablet")
-
     private func perform(
         _ request: Request, on tablet: Tablet, _ waiter: RequestWaiter, now: Instant,
         into output: inout TabletOutput
@@ -177,8 +187,11 @@ extension Node {
         }
         let timeout = TimeSpan.milliseconds(Int(request.header.timeoutMilliseconds))
         switch request.body {
-        case .write where tablet.id == .directory:
-            tablet.answer(waiter, .refusal(Node.directoryIsNotWritten), into: &output)
+        case .accessReport:
+            let refusal = refusalUnlessDirectoryIsLed(tablet)
+            tablet.answer(
+                waiter, refusal.map(Answer.refusal) ?? .document(accessReport().encoded()),
+                into: &output)
         case .direct(let order): direct(order, on: tablet, waiter, into: &output)
         case .write(let command):
             write(command, on: tablet, waiter, now: now, timeout: timeout, into: &output)
@@ -199,7 +212,7 @@ extension Node {
         case .contentDigest:
             let isProposed = tablet.proposeUpkeep(.contentDigest) != nil
             tablet.answer(waiter, isProposed ? .done : .refusal(tablet.notProposed), into: &output)
-        case .describe, .status, .injectFault, .clearFaults, .acceptClock:
+        case .describe, .status, .injectFault, .clearFaults, .acceptClock, .security:
             preconditionFailure("answered without a tablet")
         }
     }

@@ -82,6 +82,7 @@ extension Node {
         case .replicaRemoved(let tablet, let replica):
             guard prepareController() else { return }
             controller.note(removed: replica, of: tablet, on: node)
+        case .access(let message): handle(message, from: node, now: now)
         case .askMembership(let tablet, let replica, let newest):
             answerMembership(of: replica, in: tablet, newest: newest, on: node, now: now)
         }
@@ -138,6 +139,7 @@ extension Node {
         guard now >= members.nextRound else { return }
         members.nextRound = now + MemberWork.interval
         for id in members.targets.keys.sorted() { advance(id, now: now) }
+        raiseFloors()
         report(now: now)
         takeOwnMessages(now: now)
     }
@@ -211,6 +213,7 @@ extension Node {
         members.reportsDue.formUnion(deferred)
         guard !reports.isEmpty else { return }
         tell(.report(reports, knowing: cluster.directory.version), to: cluster.leader)
+        reportFloors(beside: reports)
     }
 
     /// Tells the directory this node's locality, if the directory has another value.

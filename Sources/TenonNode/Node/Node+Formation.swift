@@ -31,14 +31,11 @@ extension Node {
     private func save(_ changed: FolderIdentity) {
         let dataFolder = self.dataFolder
         let fileSystem = opening.fileSystem
-        start(.saveIdentity(changed), lane: .urgent) {
-            do throws(FileError) {
+        start(
+            .saveIdentity(changed), lane: .urgent,
+            perform: BackgroundJob.changingFiles { () throws(FileError) in
                 try NodeFolder.write(changed, in: dataFolder, fileSystem: fileSystem)
-                return .done
-            } catch {
-                return .fileFailure(error)
-            }
-        }
+            })
     }
 
     func identitySaved(_ changed: FolderIdentity, now: Instant) {

@@ -17,6 +17,7 @@ extension Node {
             guard let tablet = scheduleTablet(id), tablet.replica == replica else { return }
             with(tablet) { finished(tabletJob, outcome, of: tablet, now: now, into: &$0) }
         case .saveDirectory: directorySaved(outcome)
+        case .saveRules: rulesSaved(outcome, now: now)
         case .openReplica(let record, let isRecorded):
             replicaOpened(record, isRecorded: isRecorded, outcome, now: now)
         case .saveIdentity(let identity):
@@ -66,6 +67,22 @@ extension Node {
             tablet.rebuild(because: "\(error)", into: &output)
         default:
             preconditionFailure("job \(job) of tablet \(tablet.id) gave \(outcome)")
+        }
+    }
+}
+
+extension BackgroundJob {
+    /// Returns the work of a job that only changes files.
+    static func changingFiles(_ change: @escaping @Sendable () throws(FileError) -> Void)
+        -> @Sendable () -> JobOutcome
+    {
+        {
+            do throws(FileError) {
+                try change()
+                return .done
+            } catch {
+                return .fileFailure(error)
+            }
         }
     }
 }

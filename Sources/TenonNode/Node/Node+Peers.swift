@@ -57,6 +57,7 @@ extension Node {
         peers.up(node, stream)
         if stream == .consensus {
             tellDirectoryVersion(to: node)
+            access.copy.announceSoon()
             tellHistoryHolds(to: node, now: now)
             tellUndecided(to: node)
             askAboutPeers()

@@ -49,7 +49,8 @@ package struct TabletProbe: Hashable, Sendable {
 
     /// The state in one line, for messages.
     package var summary: String {
-        "tablet \(tablet) replica \(replica) \(role) in \(term): commit \(commit) applied \(applied)"
+        "tablet \(tablet) replica \(replica) \(role) in \(term): commit \(commit) applied "
+            + "\(applied)"
             + " last \(last) durable \(durable) flushed \(flushed)"
             + (isRebuilding ? " rebuilding" : isQuarantined ? " quarantined" : "")
     }
@@ -64,6 +65,16 @@ package struct QuietProbe: Hashable, Sendable {
     package var number: UInt64
     /// The tablets of these groups, in rising order.
     package var tablets: [TabletID]
+}
+
+/// The state of a node's access rules (Rule P1).
+package struct RulesProbe: Sendable {
+    /// The version of the rules on the node's disk.
+    package var saved: Timestamp
+    /// Whether the node has a replica of tablet 1.
+    package var hasDirectory: Bool
+    /// The floors that leaders on this node have proposed, and not applied yet.
+    package var proposedFloors: [(tablet: TabletID, floor: Timestamp, membership: Membership)]
 }
 
 /// Access to the node's state for the checks of the simulator.
@@ -151,6 +162,15 @@ extension Node {
         guard let tablet = tablets.peek(tablet), tablet.raft.role == .leader, tablet.servesAsLeader
         else { return nil }
         return tablet.raft.term
+    }
+
+    /// - Complexity: O(tablets).
+    package var probeRules: RulesProbe {
+        RulesProbe(
+            saved: access.copy.savedVersion, hasDirectory: tablets.peek(.directory) != nil,
+            proposedFloors: tablets.all.filter { $0.rulesFloor > $0.machine.rulesFloor }.map {
+                ($0.id, $0.rulesFloor, $0.raft.membership)
+            })
     }
 
     /// The unfinished splits, if this node leads the directory; empty on other nodes.

@@ -196,14 +196,11 @@ extension Node {
 
     func removeFolderInBulkLane(_ path: String) {
         let fileSystem = opening.fileSystem
-        start(.deleteFolder(path), lane: .bulk) {
-            do throws(FileError) {
+        start(
+            .deleteFolder(path), lane: .bulk,
+            perform: BackgroundJob.changingFiles { () throws(FileError) in
                 try fileSystem.removeTree(path)
-                return .done
-            } catch {
-                return .fileFailure(error)
-            }
-        }
+            })
     }
 }
 

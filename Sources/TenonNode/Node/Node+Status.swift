@@ -19,6 +19,7 @@ extension Node {
         status.counters.logSegmentsTotal = UInt64(log.status.segmentsReserved)
         for tablet in tablets.all {
             let store = tablet.store.status
+            if tablet.record.keyspace == .audit { status.auditTablet = tablet.id }
             status.counters.tabletBytesOnDisk += UInt64(store.diskBytes)
             status.counters.storeBytesWritten += UInt64(store.counters.bytesWritten)
             status.counters.storeBytesTaken += UInt64(store.counters.bytesTaken)
@@ -36,6 +37,7 @@ extension Node {
         status.counters.answerBytes = UInt64(clients.memory.answerBytes)
         status.counters.writeMemoryBytes = UInt64(allowance.memory.bytes)
         status.clock = clockStatus(now: now)
+        reportAccess(in: &status, now: now)
         status.peers = peers.links.map { link in
             NodeStatus.Peer(
                 node: link.node, isConnected: link.isUp,

@@ -18,6 +18,7 @@ extension Node {
         if isFormed {
             runMemberRound(now: now)
             runDirectoryRound(now: now)
+            spreadRules(now: now)
             resumeAfterLinks()
             serveHeldReads(now: now)
             for tablet in tablets.takeTouched(now: now) {
@@ -33,6 +34,7 @@ extension Node {
             continueHeartbeats(now: now)
             continueRelays(now: now)
         }
+        continueAudit(now: now)
         collectOutput()
         tablets.checkUntouched()
         allowance.checkUncommitted(of: tablets.all)
@@ -100,7 +102,7 @@ extension Node {
         askAboutPeers()
         closeStalledClients(now: now)
         noteStall(now: now)
-        wantFlushesForLogSpace()
+        wantFlushesForLogSpace(now: now)
         wantFlushesForMemory()
     }
 

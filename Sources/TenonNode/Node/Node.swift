@@ -62,6 +62,7 @@ package final class Node {
     // Clients, and the turn.
 
     var clients: ClientTable
+    var access: NodeAccess
     package internal(set) var effects = Effects()
     var schedule: TurnSchedule
     var stopping = GracefulStop()
@@ -79,6 +80,9 @@ package final class Node {
         log = LogQueue(status: start.logStatus, hasRecords: start.hasEntries)
         allowance = LogAllowance(memoryBytesMax: start.configuration.writeMemoryBytesMax)
         clients = ClientTable(start.configuration)
+        access = NodeAccess(
+            copy: RulesCopy(start.rules),
+            audit: AuditQueue(of: start.identity.node, start.configuration))
         for tablet in start.tablets { tablets.insert(tablet) }
         let me = start.identity.node
         cluster = ClusterView(start)
@@ -189,8 +193,8 @@ package final class Node {
     /// Hands over this node's leaderships, so that the cluster need not wait for elections. This is
     /// the first step of a graceful stop.
     ///
-    /// A later call asks again for the tablets that no other node has taken. If a tablet comes back in
-    /// a later term, because its new leader stops as well, this node keeps the leadership.
+    /// A later call asks again for the tablets that no other node has taken. If a tablet comes back
+    /// in a later term, because its new leader stops as well, this node keeps the leadership.
     package func prepareToStop(now: Instant) {
         stopping.begin()
         for tablet in tablets.all

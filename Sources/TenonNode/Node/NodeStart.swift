@@ -48,6 +48,8 @@ package struct NodeStart {
     private var tombstones: [TabletID: ReplicaID] = [:]
     /// The copy of the directory that this node saved last; nil if there is none.
     var savedDirectory: Directory?
+    /// The access rules with which the node starts; nil if it must get them from another node.
+    var rules: AccessRules?
     let opening: ReplicaOpening
     /// Notes about entries that replicas had lost before this start, and had not recovered
     /// (Rule L7).
@@ -109,6 +111,7 @@ package struct NodeStart {
         try removeOldReplicas(folder)
         do throws(FileError) {
             savedDirectory = try DirectoryFile.read(from: dataFolder, fileSystem: fileSystem)
+            try readRules()
         } catch {
             throw .file(error)
         }
@@ -122,6 +125,18 @@ package struct NodeStart {
                 continue
             }
             try open(record, recovered, now: now)
+        }
+    }
+
+    private mutating func readRules() throws(FileError) {
+        let content: CheckedFile.Content<AccessRules> = try RulesCopy.file.read(
+            from: dataFolder, opening.fileSystem)
+        switch content {
+        case .whole(let saved): rules = saved
+        case .missing: rules = configuration.isStartedWithJoin ? nil : .founding
+        case .damaged:
+            notices.append(
+                Notice(.error, "the copy of the access rules is damaged: the node fetches another"))
         }
     }
 

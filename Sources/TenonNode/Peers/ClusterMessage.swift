@@ -54,6 +54,7 @@ package enum ClusterMessage: Sendable {
     /// From a tablet's leader to the directory's leader: a split request, because the tablet is too
     /// large.
     case requestSplit(SplitRequest)
+    case access(AccessMessage)
 
     /// The largest number of reports in a message.
     static let reportsMax = 512
@@ -121,6 +122,9 @@ extension ClusterMessage {
             writer.lengthPrefixed(request.at)
             writer.uint64(request.bytesBelow)
             writer.uint64(request.bytesFrom)
+        case .access(let message):
+            writer.uint8(50)
+            message.encode(to: &writer)
         }
     }
 
@@ -190,6 +194,7 @@ extension ClusterMessage {
                     generation: try reader.identifier(Generation.self), at: try reader.key(),
                     bytesBelow: try reader.uint64(), bytesFrom: try reader.uint64()))
         case 11: self = .haveDirectory(try reader.identifier(Timestamp.self))
+        case 50: self = .access(try AccessMessage(from: &reader))
         default: throw .unknownKind(field: "cluster message", value: UInt64(kind))
         }
     }

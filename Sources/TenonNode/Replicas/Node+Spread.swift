@@ -18,7 +18,9 @@ extension Node {
     /// node also checks soon whether all members have a replica.
     func reportDue(of tablet: Tablet) {
         members.reportsDue.insert(tablet.id)
-        if tablet.raft.role == .leader { members.incomplete.insert(tablet.id) }
+        guard tablet.raft.role == .leader else { return }
+        members.incomplete.insert(tablet.id)
+        access.floorsDue.insert(tablet.id)
     }
 
     func requestMissingReplicas(now: Instant) {

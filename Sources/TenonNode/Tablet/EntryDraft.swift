@@ -42,6 +42,8 @@ struct EntryDraft {
     private var contentGeneration: UInt64 = 0
     /// The generation of the tablet's key range for which the commands were checked.
     private(set) var rangeGeneration = Generation.first
+    /// The oldest version of the access rules that admitted one of the commands.
+    private(set) var rulesVersion = Timestamp.zero
 
     var isEmpty: Bool { commands.isEmpty }
     /// Bytes of the entry so far; 0 without commands.
@@ -64,6 +66,9 @@ struct EntryDraft {
         _ command: Bytes, for waiter: RequestWaiter, checkedFor generation: Generation
     ) {
         if commands.isEmpty { rangeGeneration = generation }
+        if commands.isEmpty || waiter.rulesVersion < rulesVersion {
+            rulesVersion = waiter.rulesVersion
+        }
         commands.append(command)
         waiters.append(waiter)
     }
@@ -119,6 +124,8 @@ struct PendingWrites {
     /// Writes that wait for the blocks of the keys that they read.
     var fetching = FetchingWrites()
     var draft = EntryDraft()
+    /// The rules floor that this replica proposed last. All later writes must respect it (Rule P1).
+    var proposedFloor = (floor: Timestamp.zero, term: Term.zero)
 
     /// Bytes of the commands of all writes. They count towards the node's share of the logs,
     /// because the tablet proposes them without a further check of the share.

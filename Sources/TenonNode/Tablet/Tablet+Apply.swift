@@ -11,6 +11,8 @@ extension Tablet {
     /// All entries also wait while the memtable is exhausted. The beginning of its flush requests a
     /// turn.
     func applyCommitted(into output: inout TabletOutput) {
+        let floor = machine.rulesFloor
+        defer { if machine.rulesFloor != floor { output.isReportDue = true } }
         var commands = 0
         while let entry = applying.first, !applying.isPaused, problem == nil,
             !store.isMemtableExhausted

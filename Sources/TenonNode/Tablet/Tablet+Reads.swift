@@ -95,6 +95,9 @@ extension Tablet {
     }
 
     private func serve(_ read: PendingRead, into output: inout TabletOutput) {
+        guard accepts(rulesVersion: read.waiter.rulesVersion) else {
+            return answer(read.waiter, .refusal(Tablet.rulesOutdated), into: &output)
+        }
         let connection = read.waiter.connection
         guard connection.takesAnswer(to: read.waiter) else {
             return connection.hold(read, of: self)
@@ -114,7 +117,8 @@ extension Tablet {
             }
         case .scan(let request):
             let found = machine.scan(request.forMachine, blocks: blocks)
-            if case .ready(.success(let page)) = found {
+            // Audit records never change, so their readers need no old versions.
+            if case .ready(.success(let page)) = found, record.keyspace != .audit {
                 noteServed(page, to: request, into: &output)
             }
             answerOrLoadBlocks(found, read, into: &output) {

@@ -81,6 +81,12 @@ extension Tablet {
         guard pending.draft.rangeGeneration == generation || isPlanted(.staleRangeProposed) else {
             return refuseMisrouted(into: &output)
         }
+        guard accepts(rulesVersion: pending.draft.rulesVersion) else {
+            for waiter in pending.draft.removeAll() {
+                answer(waiter, .refusal(Tablet.rulesOutdated), into: &output)
+            }
+            return
+        }
         let content = pending.draft.take(term: raft.term)
         let before = clock
         let base = clock.reserve(content.commands.count, at: time)

@@ -21,8 +21,8 @@ struct TabletOutput {
     /// if no checkpoint has ended, or if the job has failed.
     var checkpoint: (key: SnapshotKey, manifest: SnapshotManifest?)?
     var isContentDigestDone = false
-    /// Whether the members, the key range or the leader have changed, so that the directory needs a
-    /// report.
+    /// Whether the members, the key range, the rules floor or the leader have changed, so that the
+    /// directory needs a report.
     var isReportDue = false
     /// Removed members, each with the number of a committed configuration that no longer contains
     /// the member.
@@ -69,4 +69,8 @@ struct RequestWaiter {
     var requestBytes: Int32 = 0
     /// Bytes of the blocks that are loaded to answer the request.
     var loadingBytes: Int32 = 0
+    /// The version of the access rules that admitted the request (Rule P1).
+    var rulesVersion = Timestamp.zero
+    /// The work that the answer causes for the audit log or a scan limit; nil for none.
+    var followUp: FollowUp?
 }

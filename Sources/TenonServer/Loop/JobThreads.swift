@@ -1,4 +1,3 @@
-internal import Glibc
 internal import NIOPosix
 import TenonNode
 
@@ -25,12 +24,7 @@ struct JobThreads: Sendable {
         for lane in [BackgroundJob.Lane.read, .urgent, .bulk] {
             let pool = pool(of: lane)
             pool.start()
-            pool.submit { _ in
-                // On Linux, this call affects only the calling thread. Without the lower priority,
-                // the jobs still work, but delay the event loop more.
-                _ = setpriority(
-                    __priority_which_t(PRIO_PROCESS.rawValue), 0, Self.niceness(of: lane))
-            }
+            pool.submit { _ in ProcessResources.setThreadNiceness(Self.niceness(of: lane)) }
         }
     }
 

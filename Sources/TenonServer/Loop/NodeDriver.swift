@@ -18,7 +18,7 @@ final class NodeDriver: @unchecked Sendable {
     let loop: any EventLoop
     let logger: Logger
     private let clock: any Clock
-    private let node: Node
+    let node: Node
     private let logThread: LogThread
     private let jobThreads = JobThreads()
 
@@ -48,11 +48,14 @@ final class NodeDriver: @unchecked Sendable {
     private let folder: NodeFolder
     /// Nil without `--enable-fault-injection`. No request then passes through fault injection.
     private let faults: NodeFaults?
+    /// Nil with `--insecure`.
+    private(set) var security: NodeSecurity?
 
     init(
         node: consuming Node, in folder: NodeFolder, logThread: LogThread, loop: any EventLoop,
         clock: any Clock,
-        logger: Logger, inbound: InboundBounds, faults: NodeFaults? = nil,
+        logger: Logger, inbound: InboundBounds, faults: NodeFaults?,
+        certificates: NodeCertificates?,
         freeBytes: @escaping @Sendable () -> UInt64
     ) {
         self.node = node
@@ -65,6 +68,7 @@ final class NodeDriver: @unchecked Sendable {
         self.freeBytes = freeBytes
         self.faults = faults
         halted = loop.makePromise(of: ServerError?.self)
+        security = certificates.map { NodeSecurity($0, dataFolder: folder.directory, driver: self) }
         faults?.linksChanged = { [weak self] in
             guard let self, let faults = self.faults else { return }
             for (key, dialer) in self.peerLinks {
@@ -152,6 +156,7 @@ final class NodeDriver: @unchecked Sendable {
             if !channel.isWritable { reportUnread(output.connection, channel) }
         }
         for job in effects.jobs { start(job) }
+        security?.perform(effects)
         if let wanted = effects.peersWanted { keepLinks(to: wanted) }
         for (connection, reason) in effects.clientsToClose { closeClient(connection, reason) }
         for (peer, _) in effects.peersToClose {
@@ -275,6 +280,7 @@ final class NodeDriver: @unchecked Sendable {
     var leadsNothing: Bool { node.leadsNothing }
     var nodeID: NodeID { node.id }
     var now: Instant { clock.now }
+    var wallTime: WallTime { clock.wallTime }
 
     // MARK: Clients
 
@@ -282,20 +288,20 @@ final class NodeDriver: @unchecked Sendable {
     var inbound: InboundBounds
     var takesClients: Bool { clients.count < inbound.clientsMax }
 
-    func clientOpened(_ channel: any Channel, hello: ClientHello) -> ConnectionID {
+    func clientOpened(_ channel: any Channel, hello: ClientHello, as credential: Credential)
+        -> ConnectionID
+    {
         loop.preconditionInEventLoop()
         let connection = ConnectionID(nextConnection)
         nextConnection += 1
         clients[connection] = channel
-        node.clientOpened(connection, hello: hello, now: clock.now)
+        node.clientOpened(connection, hello: hello, as: credential, now: clock.now)
         wantTurn()
         return connection
     }
 
     func clientSent(_ frame: Frame, _ connection: ConnectionID) {
-        if let faults {
-            if handleFaultOrder(frame, connection, faults) || faults.areClientsCut { return }
-        }
+        if handleServerRequest(frame, connection) || faults?.areClientsCut == true { return }
         wantTurn()
         // All requests of a turn get the time at which the turn was requested, so the clock is read
         // only once.
@@ -349,33 +355,50 @@ final class NodeDriver: @unchecked Sendable {
         if let faults { node.counters.faultInjection = UInt64(1 + faults.count) }
     }
 
-    // MARK: Fault injection
+    // MARK: Requests for the server
 
-    /// Performs and answers the frame if it is a request for fault injection. Otherwise returns
-    /// false.
-    private func handleFaultOrder(
-        _ frame: Frame, _ connection: ConnectionID, _ faults: NodeFaults
-    ) -> Bool {
-        guard frame.kind == .request, RequestBody.ordersFaults(frame.body) else { return false }
-        do throws(DecodingError) {
-            switch try Request(from: frame.body).body {
-            case .injectFault(let order):
-                logger.warning("by order faulty from now on: \(order)")
-                faults.take(order, on: loop)
-            case .clearFaults:
-                logger.warning("all faults end by order")
-                faults.clear()
-            default: return false
-            }
-        } catch {
-            return false  // The node answers invalid requests.
-        }
-        var writer = ByteWriter()
-        writer.frame(.answer, id: frame.id) { Answer.done.encode(to: &$0) }
-        if let channel = clients[connection] {
+    /// Performs and answers a request about faults or certificates. Returns false for all other
+    /// frames, which the node answers.
+    private func handleServerRequest(_ frame: Frame, _ connection: ConnectionID) -> Bool {
+        guard frame.kind == .request, RequestBody.isForServer(frame.body),
+            let request = try? Request(from: frame.body), let channel = clients[connection]
+        else { return false }
+        let reply: @Sendable (Answer) -> Void = { answer in
+            var writer = ByteWriter()
+            writer.frame(.answer, id: frame.id) { answer.encode(to: &$0) }
             channel.writeAndFlush(channel.allocator.buffer(bytes: writer.take()), promise: nil)
         }
+        let isSupported =
+            if case .security = request.body { security != nil } else { faults != nil }
+        guard isSupported else { return false }
+        do {
+            let event = try node.admit(serverRequest: request, from: connection)
+            perform(request.body) { answer in
+                if var event {
+                    if case .refusal = answer { event.outcome = .failed }
+                    self.node.record(event)
+                }
+                reply(answer)
+            }
+        } catch {
+            reply(.refusal(error))
+        }
         return true
+    }
+
+    private func perform(_ body: RequestBody, _ reply: @escaping @Sendable (Answer) -> Void) {
+        switch body {
+        case .injectFault(let order):
+            logger.warning("by order faulty from now on: \(order)")
+            faults?.take(order, on: loop)
+            reply(.done)
+        case .clearFaults:
+            logger.warning("all faults end by order")
+            faults?.clear()
+            reply(.done)
+        case .security(let request): security?.perform(request, reply)
+        default: reply(.refusal(Refusal(.invalid, "the request is not for the server")))
+        }
     }
 
     /// Whether an injected fault keeps `output` from clients. The welcome passes, because without

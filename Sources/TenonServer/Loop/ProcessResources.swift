@@ -1,3 +1,4 @@
+import CTenon
 internal import Glibc
 import TenonCore
 
@@ -43,6 +44,25 @@ struct ProcessResources {
         if unsafe setrlimit(resource, &raised) == 0 { limit = raised }
         return Int(clamping: limit.rlim_cur)
     }
+
+    /// Lowers the priority of the calling thread. If the call fails, the thread still works, but
+    /// delays the event loop more.
+    static func setThreadNiceness(_ niceness: Int32) {
+        // On Linux, this call affects only the calling thread.
+        _ = setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, niceness)
+    }
+
+    /// Keeps the memory of this process out of core dumps, because it contains keys and values.
+    static func forbidCoreDumps() throws(ServerError) {
+        let result = ctenon_forbid_core_dumps()
+        guard result == 0 else {
+            throw ServerError(
+                "core dumps cannot be turned off (errno \(-result)): give --allow-core-dumps",
+                isFinal: true)
+        }
+    }
+
+    static var allowsCoreDumps: Bool { ctenon_allows_core_dumps() != 0 }
 
     /// Resident memory: the second number of /proc/self/statm, in pages.
     func residentBytes() -> UInt64 {

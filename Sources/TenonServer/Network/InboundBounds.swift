@@ -1,7 +1,8 @@
 /// Bounds for the connections that other processes made to this node.
 ///
 /// The node must always be able to open its files and to reach its peers. So clients use at most
-/// half of the file descriptors, and connections before their hello use at most an eighth.
+/// half of the file descriptors, and connections before their hello use at most an eighth. TLS
+/// handshakes use another eighth.
 struct InboundBounds {
     /// The largest number of connected clients.
     var clientsMax: Int
@@ -23,6 +24,9 @@ struct InboundBounds {
         clientsMax = min(10_000, descriptors / 2)
         withoutHelloMax = min(4_096, descriptors / 8)
     }
+
+    /// The largest number of connections in a TLS handshake.
+    var handshakesMax: Int { max(1, min(1_024, withoutHelloMax)) }
 
     /// Counts a new connection until ``helloWaitEnded()``. If there are too many, returns false and
     /// counts nothing: the caller closes the connection.

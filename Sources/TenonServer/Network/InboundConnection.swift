@@ -1,3 +1,5 @@
+import TenonNode
+import TenonSecurity
 import Logging
 internal import NIOCore
 import TenonCore
@@ -36,9 +38,21 @@ final class InboundConnection: ChannelInboundHandler {
     /// Bytes of a client's incomplete frame that ``InboundBounds`` counts.
     private var countedBytes = 0
 
-    init(driver: NodeDriver) { self.driver = driver }
+    /// The certificate of the other end; nil with `--insecure`.
+    private let peer: TLSPeer?
+    /// The context while the channel is active.
+    private var activeContext: ChannelHandlerContext?
+
+    init(driver: NodeDriver, peer: TLSPeer?) {
+        self.driver = driver
+        self.peer = peer
+    }
 
     func channelActive(context: ChannelHandlerContext) {
+        activeContext = context
+        if let peer, let problem = driver.security?.admit(self, peer) {
+            return refuse(because: problem)
+        }
         guard driver.inbound.helloWaitBegan() else {
             return close(context, "is one of too many that have not said hello", .info)
         }
@@ -71,6 +85,8 @@ final class InboundConnection: ChannelInboundHandler {
         case .preface, .clientHello, .peerHello, .closed: break
         }
         phase = .closed
+        activeContext = nil
+        driver.security?.forget(self)
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
@@ -133,15 +149,25 @@ final class InboundConnection: ChannelInboundHandler {
         }
     }
 
+    /// Whether the other end has the certificate of a member of the cluster.
+    private var isMember: Bool {
+        guard case .node(let node) = peer?.credential.holder else { return false }
+        return driver.node.cluster.directory.node(node) != nil
+    }
+
     private func readPreface(_ bytes: [UInt8], _ context: ChannelHandlerContext) throws {
         preface.append(contentsOf: bytes)
         guard preface.count >= Preface.byteCount else { return }
         switch Array(preface[..<Preface.byteCount]) {
         case Preface.client:
-            // The limit applies only to clients, because the cluster needs all its peers.
-            guard driver.takesClients else { return close(context, "is one client too many") }
+            // Members connect as clients to write the audit log, which must not wait for a place.
+            guard driver.takesClients || isMember else {
+                return close(context, "is one client too many")
+            }
             phase = .clientHello
         case Preface.peer: phase = .peerHello
+        case let first where first[0] == TLSSession.firstByte && peer == nil:
+            return distrust(because: "this node runs with --insecure")
         default: return close(context, "is neither a client nor a peer of ours")
         }
         decoder.append(Array(preface[Preface.byteCount...]))
@@ -157,11 +183,16 @@ final class InboundConnection: ChannelInboundHandler {
             let hello = try ClientHello(from: frame.body)
             endHelloWait()
             decoder.admitLongFrames()
-            phase = .client(driver.clientOpened(context.channel, hello: hello))
+            var credential = peer?.credential ?? .insecure
+            if hello.token != .empty { credential.token = hello.token.revealed.sha256 }
+            phase = .client(driver.clientOpened(context.channel, hello: hello, as: credential))
         case .peerHello:
             guard frame.kind == .peerHello else { throw unexpected(frame) }
             let hello = try PeerHello(from: frame.body)
             endHelloWait()
+            if let problem = peer?.problem(actingAs: hello.identity.node) {
+                return refuse(because: problem)
+            }
             try welcome(hello, context)
         case .preface, .closed:
             preconditionFailure("a frame in a phase that has none")
@@ -208,5 +239,27 @@ final class InboundConnection: ChannelInboundHandler {
         let remote = context.remoteAddress.map { "\($0)" } ?? "somebody"
         driver.logger.log(level: level, "closing the connection of \(remote): it \(reason)")
         context.close(promise: nil)
+    }
+}
+
+extension InboundConnection: SecuredConnection {
+    var outlivesCertificate: Bool { if case .peer = phase { true } else { false } }
+
+    /// Tells the other end the reason, and closes the connection. Later bytes are dropped.
+    func distrust(because reason: String) {
+        guard let context = activeContext else { return }
+        ended(context)
+        endHelloWait()
+        context.channel.close(
+            after: ByteBuffer(bytes: Goodbye(reason: reason, isDenial: true).framed()))
+    }
+
+    /// Refuses a new connection, and reports the refusal to the log and the audit log.
+    private func refuse(because reason: String) {
+        if let credential = peer?.credential {
+            driver.security?.entrance.reject(
+                credential.address, because: "\(credential.holder): \(reason)")
+        }
+        distrust(because: reason)
     }
 }

@@ -1,3 +1,4 @@
+import TenonSecurity
 internal import Glibc
 import Logging
 internal import NIOCore
@@ -33,6 +34,9 @@ final class PeerDialer: @unchecked Sendable {
     private var isCutOff = false
     /// Whether one end refused the other. The next attempt then waits for the longest pause.
     private var isRefused = false
+    /// Whether a working link ends because of a certificate. Usually one end has a new certificate,
+    /// so the dialer connects again at once.
+    private var isRenewing = false
     /// Injects faults into the link; nil on a node without fault injection.
     private var shaper: LinkShaper?
     /// The timer that sends the frames that `shaper` has delayed.
@@ -60,8 +64,8 @@ final class PeerDialer: @unchecked Sendable {
         if let channel, owesHello, shaper?.isCut == false { sayHello(on: channel) }
     }
 
-    /// Connects without waiting for the end of the pause. The peer has just connected to this node,
-    /// so its process runs.
+    /// Ends the pause and connects, for example because the peer has just connected to this node.
+    /// Does nothing outside of a pause.
     func connectNow() {
         guard let nextAttempt else { return }
         nextAttempt.cancel()
@@ -84,6 +88,7 @@ final class PeerDialer: @unchecked Sendable {
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     try SilenceBound.peer.apply(to: channel)
+                    try self.addTLS(to: channel)
                     try channel.pipeline.syncOperations.addHandler(
                         PeerLinkHandler(dialer: self))
                 }
@@ -92,6 +97,17 @@ final class PeerDialer: @unchecked Sendable {
             .whenComplete { result in
                 if case .failure(let error) = result { self.failed(error) }
             }
+    }
+
+    private func addTLS(to channel: any Channel) throws {
+        guard let security = driver.security else { return }
+        let handler = TLSHandler(connecting: try security.newClientSession()) {
+            peer throws(SecurityError) in
+            if let problem = peer.problem(actingAs: self.key.node) ?? security.admit(self, peer) {
+                throw SecurityError(problem)
+            }
+        }
+        try channel.pipeline.syncOperations.addHandler(handler)
     }
 
     func stop() {
@@ -138,6 +154,10 @@ final class PeerDialer: @unchecked Sendable {
     func connected(_ channel: any Channel) {
         // The dialer was stopped while it was connecting.
         guard !isStopped else { return channel.close(promise: nil) }
+        guard driver.security != nil || channel.remoteAddress?.isLoopback == true else {
+            noteRefusal("with --insecure, a node connects only to this machine")
+            return channel.close(promise: nil)
+        }
         self.channel = channel
         owesHello = shaper?.isCut ?? false
         if !owesHello { sayHello(on: channel) }
@@ -170,6 +190,7 @@ final class PeerDialer: @unchecked Sendable {
             driver.linkUp(key)
         case .goodbye:
             let goodbye = try Goodbye(from: frame.body)
+            if isUp, goodbye.isDenial { return distrust(because: goodbye.reason) }
             throw SettingError(
                 setting: "node \(key.node)", problem: "it refuses us: \(goodbye.reason)")
         default:
@@ -180,6 +201,8 @@ final class PeerDialer: @unchecked Sendable {
 
     /// Notes the error that ends the connection.
     func noteFailure(_ error: any Error) {
+        if error is SecurityError { return noteRefusal("\(error)") }
+        guard !isRefused else { return }
         lastProblem = "\(error)"
         noteCutOff(error)
     }
@@ -202,17 +225,19 @@ final class PeerDialer: @unchecked Sendable {
 
     /// Handles a closed connection: the peer's process ended, or one end refused the other.
     func disconnected() {
+        // A failed handshake, a renewal, ``stop()`` and a failed network say nothing about the
+        // peer's process. If they counted as a reset, followers would forget a healthy leader
+        // (Rule C1).
+        let isReset = isUp && !isRenewing && !isStopped && !isCutOff
+        let isUrgent = isRenewing
         channel = nil
-        isUp = false
-        owesHello = false
+        (isUp, isRenewing, isCutOff, owesHello) = (false, false, false, false)
         shaper?.reset()
+        driver.security?.forget(self)
         driver.linkDown(
             key, problem: lastProblem.isEmpty ? "the connection was closed" : lastProblem,
-            // A connection that ``stop()`` or a failed network has closed says nothing about the
-            // peer's process.
-            isReset: !isStopped && !isCutOff)
-        isCutOff = false
-        again()
+            isReset: isReset)
+        if isUrgent { connect() } else { again() }
     }
 
     private func failed(_ error: any Error) {
@@ -237,9 +262,21 @@ final class PeerDialer: @unchecked Sendable {
         // A peer can welcome this node and then refuse it. The welcome has shortened the pause.
         if isRefused { pause = PeerDialer.pauseMax }
         isRefused = false
-        nextAttempt = driver.loop.scheduleTask(in: pause) { self.connect() }
+        // A task that is already due still runs after its cancellation. It must not open a second
+        // connection, because the peer would close each connection in favor of the other for ever.
+        nextAttempt = driver.loop.scheduleTask(in: pause) { self.connectNow() }
         let doubled = TimeAmount.nanoseconds(pause.nanoseconds * 2)
         pause = min(doubled, PeerDialer.pauseMax)
+    }
+}
+
+extension PeerDialer: SecuredConnection {
+    var outlivesCertificate: Bool { true }
+
+    func distrust(because reason: String) {
+        lastProblem = reason
+        isRenewing = true
+        channel?.close(promise: nil)
     }
 }
 

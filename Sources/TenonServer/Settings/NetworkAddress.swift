@@ -1,3 +1,4 @@
+import TenonSecurity
 internal import NIOCore
 import TenonCore
 
@@ -43,7 +44,7 @@ package struct NetworkAddress: Hashable, Sendable, CustomStringConvertible {
 
     /// Whether only this machine can reach the address.
     package var isLoopback: Bool {
-        host == "localhost" || host == "::1" || host.hasPrefix("127.")
+        host == "localhost" || (try? SocketAddress(ipAddress: host, port: port))?.isLoopback == true
     }
 }
 

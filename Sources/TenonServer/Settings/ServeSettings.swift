@@ -1,3 +1,4 @@
+package import TenonSecurity
 internal import Configuration
 internal import SystemPackage
 package import TenonCore
@@ -27,7 +28,13 @@ package struct ServeSettings: Sendable {
     package var tablets = 1
     package var retentionMilliseconds = 60_000
     package var scanRetentionMilliseconds = 3_600_000
+    /// Whether the node works without TLS, and takes every client for `admin`.
     package var isInsecure = false
+    /// The folder with the node's certificates, if it is not `certs` in the data folder.
+    private var certificates: String?
+    /// The token with which the node joins, or the path of its file; nil for none.
+    private var joinToken: Secret?
+    var allowsCoreDumps = false
     package var allowsVolatile = false
     package var segmentBytes = 64 << 20
     package var segments = 8
@@ -41,6 +48,20 @@ package struct ServeSettings: Sendable {
     /// The added one-way delay to each node, in milliseconds. For tests and drills only.
     package var distances: [NodeID: UInt32] = [:]
 
+    /// The folder with the node's certificates.
+    package var certificateFolder: String { certificates ?? data + "/certs" }
+
+    /// Whether the node joins a cluster, or has joined one. Otherwise the node is a founder.
+    package var isJoining: Bool { join != nil || joinToken != nil }
+
+    /// Reads the join token; nil without one. A member never calls this, so the file may be
+    /// deleted.
+    package func readJoinToken() throws(SecurityError) -> JoinToken? {
+        guard let joinToken, let text = joinToken.revealed.text else { return nil }
+        return try JoinToken(
+            line: JoinToken.isToken(text) ? joinToken : Secret(PrivateFile(path: text).read()))
+    }
+
     /// All settings with their names in the file. The flag of a setting is `--` and the name. The
     /// environment variable is `TENON_` and the name in capitals, with `_` instead of `-`.
     package static let kinds: [(name: String, kind: SettingKind)] = [
@@ -52,7 +73,8 @@ package struct ServeSettings: Sendable {
         ("memtable-bytes", .size), ("cache-bytes", .size), ("memory-bytes", .size),
 
         ("retained-log-bytes", .size), ("log-level", .text),
-        ("enable-fault-injection", .flag), ("distances", .text),
+        ("enable-fault-injection", .flag), ("distances", .text), ("node-certs", .text),
+        ("join-token", .text), ("allow-core-dumps", .flag),
     ]
 
     /// Reads the settings from flags, environment and file.
@@ -78,6 +100,9 @@ package struct ServeSettings: Sendable {
                 parsing: await reader.required("listen"), setting: "listen"),
             members: [])
         settings.join = try await reader.text("join")
+        settings.joinToken = try await reader.text("join-token").map { Secret(Bytes($0)) }
+        settings.certificates = try await reader.text("node-certs")
+        try await settings.takeUp(\.allowsCoreDumps, reader.flag("allow-core-dumps"))
         try await settings.takeUp(\.isWitness, reader.flag("witness"))
         if let text = try await reader.text("advertise") {
             settings.advertised = try NetworkAddress(parsing: text, setting: "advertise")
@@ -109,7 +134,7 @@ package struct ServeSettings: Sendable {
 
     /// Reads the members of a new cluster. A node that joins has no `--cluster`.
     private mutating func takeMembers(_ reader: SettingReader) async throws(SettingError) {
-        if join == nil {
+        if !isJoining {
             return members = try ServeSettings.memberList(await reader.required("cluster"))
         }
         guard try await reader.text("cluster") == nil else {
@@ -185,16 +210,19 @@ package struct ServeSettings: Sendable {
     }
 
     private func check() throws(SettingError) {
-        guard isInsecure || listen.isLoopback else {
+        let addresses = [listen, advertised ?? listen] + members.map(\.address)
+        if isInsecure, let open = addresses.first(where: { !$0.isLoopback }) {
             throw SettingError(
-                setting: "listen",
-                problem: "\(listen) can be reached from other machines and there is no TLS yet: "
-                    + "listen on 127.0.0.1 or [::1], or give --insecure")
+                setting: "insecure",
+                problem:
+                    "\(open) can be reached from other machines, which needs TLS: use 127.0.0.1 "
+                    + "or [::1], or create certificates with `tenon cert`")
         }
-        guard !isWitness || join != nil else {
+        guard !isWitness || isJoining else {
             throw SettingError(
                 setting: "witness",
-                problem: "a cluster is founded by nodes with data: start the witness with --join, "
+                problem:
+                    "a cluster is founded by nodes with data: start the witness with --join-token, "
                     + "once they serve")
         }
         guard distances.isEmpty || takesFaults else {
@@ -244,7 +272,10 @@ package struct ServeSettings: Sendable {
     var nodeConfiguration: NodeConfiguration {
         var configuration = NodeConfiguration(
             name: name, members: ClusterMember.ranked(members.map { ($0.name, "\($0.address)") }))
-        configuration.isStartedWithJoin = join != nil
+        configuration.isStartedWithJoin = isJoining
+        if !isInsecure {
+            configuration.auditSecret = Secret(.random(count: AccessRules.digestBytes))
+        }
         configuration.address = "\(advertised ?? listen)"
         configuration.locality = locality
         configuration.tabletCount = tablets

@@ -29,7 +29,8 @@ final class ClientLink {
     /// Connects to the process and sends the client's hello.
     init(
         _ cluster: SimulatedCluster, _ process: SimulatedProcess,
-        versions: ProtocolRange = .current, receive: @escaping (Frame) -> Void,
+        versions: ProtocolRange = .current, as credential: Credential = .insecure,
+        receive: @escaping (Frame) -> Void,
         closed: @escaping () -> Void
     ) {
         self.cluster = cluster
@@ -46,6 +47,7 @@ final class ClientLink {
             guard isOpen else { return }
             process.node.clientOpened(
                 id, hello: ClientHello(versions: versions, cluster: .none, epoch: .first),
+                as: credential,
                 now: process.host.clock.local(at: cluster.now))
             cluster.want(turnOf: process)
         }

@@ -111,7 +111,7 @@ package final class RegisterWorkload {
         case .outcome(let outcome, let point):
             operation.at = HistoryOperation.Point(tablet: point.tablet, version: point.version)
             note(outcome, &operation, place)
-        case .values, .page, .directory, .status, .done, .refusal:
+        case .values, .page, .directory, .status, .document, .done, .refusal:
             preconditionFailure("a register was answered \(answer)")
         }
     }

@@ -39,6 +39,8 @@ package final class SimulatedClient {
     /// The padding of this client's keys and values. The initial value comes from the cluster's
     /// ``ClientManners``.
     package var stretch: Stretch
+    /// The identity of all later connections.
+    package var credential = Credential.insecure
     /// Random numbers for the manners only. Clients without special manners therefore leave the
     /// other random numbers unchanged.
     private var draws: SeededGenerator
@@ -215,7 +217,7 @@ package final class SimulatedClient {
             cluster.cuts.contains(Way(from: Way.clients, to: host.id))
             || cluster.cuts.contains(Way(from: host.id, to: Way.clients))
         guard let process = host.process, !isCut else { return nil }
-        let link = ClientLink(cluster, process) { [weak self] in
+        let link = ClientLink(cluster, process, as: credential) { [weak self] in
             self?.received($0, from: rank)
         } closed: { [weak self] in
             self?.linkClosed(rank)
@@ -372,7 +374,7 @@ extension RequestBody {
             case .transaction(let transaction):
                 return transaction.conditions.first?.key
                     ?? (transaction.then + transaction.else).lazy.compactMap(\.key).first
-            case .raiseHistoryFloor, .contentDigest: return nil
+            case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: return nil
             }
         } catch {
             preconditionFailure("a client's own command cannot be read: \(error)")
@@ -385,7 +387,7 @@ extension Operation {
         switch self {
         case .put(let key, _, _), .delete(let key, _), .get(let key): key
         case .deleteRange(let from, _): from
-        case .transaction, .raiseHistoryFloor, .contentDigest: nil
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: nil
         }
     }
 }
@@ -402,7 +404,7 @@ extension Answer {
             .values(values, at: point.standing(in: tablet))
         case .page(let items, let next, let point):
             .page(items, next: next, at: point.standing(in: tablet))
-        case .directory, .status, .done, .refusal: self
+        case .directory, .status, .done, .refusal, .document: self
         }
     }
 }

@@ -78,6 +78,7 @@ extension SimulatedCluster {
         let effects = process.node.turn(
             now: process.host.clock.local(at: now), wallTime: wallTime(of: process.host))
         observer?.turned(process.host, effects)
+        afterTurn?(process.host)
         perform(effects, of: process)
         guard process.host.process === process else { return }
         if process.node.wantsAnotherTurn { want(turnOf: process) }
@@ -104,12 +105,15 @@ extension SimulatedCluster {
         if let reason = effects.halt { return halt(process, reason) }
         if let work = effects.logWork { start(work, process) }
         for output in effects.peerOutput {
+            let isUninformed = hosts.contains { $0.missesRules && $0.nodeID == output.node }
+            if isUninformed, SimulatedCluster.containsRules(output.bytes) { continue }
             send(output.bytes, from: process.host, to: output.node, output.stream)
         }
         for output in effects.clientOutput {
             process.clientLinks[output.connection]?.sendToClient(output.bytes)
         }
         for job in effects.jobs { start(job, process) }
+        if let events = effects.auditEvents { process.host.auditBatches.append(events) }
         for (connection, _) in effects.clientsToClose {
             process.clientLinks[connection]?.closeByNode()
         }

@@ -44,6 +44,8 @@ package final class SimulatedCluster {
     package var keyspaces: [TabletID: KeyspaceID] = [:]
     /// Observes every step.
     package var observer: (any ClusterObserver)?
+    /// Runs after each turn of a node, for a check that only some scenarios need.
+    var afterTurn: ((SimulatedHost) -> Void)?
     /// Whether every client retries, whatever its manners are. Set after all faults are healed,
     /// because every request must succeed then.
     package var areClientsPatient = false

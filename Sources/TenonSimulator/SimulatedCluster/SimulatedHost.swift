@@ -1,7 +1,7 @@
 package import TenonCore
 internal import TenonLog
 package import TenonNode
-internal import TenonWire
+package import TenonWire
 
 /// A machine of a ``SimulatedCluster``. The disk remains when the process ends.
 package final class SimulatedHost {
@@ -37,6 +37,10 @@ package final class SimulatedHost {
     package internal(set) var isJoining: Bool
     /// Whether the machine's node joins as a witness (Rule C7).
     package var isWitness = false
+    /// Whether all frames with access rules for this host are lost.
+    package var missesRules = false
+    /// The events that the node has passed on for the audit log. A test confirms each batch itself.
+    package var auditBatches: [[AuditEvent]] = []
     /// The number of nodes that were removed from this machine.
     package internal(set) var lives = 0
 

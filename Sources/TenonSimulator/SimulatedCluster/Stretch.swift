@@ -115,7 +115,8 @@ extension Stretch {
         case .getMany(let keys, let at, let staleness):
             .getMany(keys: keys.map { key($0) }, at: at, staleness: staleness)
         case .scan(let scan): .scan(self.scan(scan))
-        case .write, .describe, .status, .transferLeadership, .contentDigest, .direct,
+        case .write, .describe, .status, .accessReport, .security, .transferLeadership,
+            .contentDigest, .direct,
             .injectFault, .clearFaults, .acceptClock:
             short
         }
@@ -158,7 +159,7 @@ extension Stretch {
                     },
                     then: transaction.then.map { operation($0) },
                     else: transaction.else.map { operation($0) }))
-        case .raiseHistoryFloor, .contentDigest: short
+        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: short
         }
     }
 
@@ -182,7 +183,7 @@ extension Stretch {
                     return item
                 }, next: next.map { token($0) { short(border: $0) } }, at: point)
         case .outcome(let outcome, let point): .outcome(short(outcome), at: point)
-        case .directory, .status, .done, .refusal: long
+        case .directory, .status, .document, .done, .refusal: long
         }
     }
 

@@ -39,6 +39,8 @@ package struct Scenario: Sendable {
     /// Whether the keyspace asks for three voters, and for a learner in every other city, from the
     /// start of the load.
     package var hasLocalReads = false
+    /// Whether principals get and lose their rights during the load (Rule P1).
+    package var hasRevocations = false
     /// The locality of each node, with the additional machines last. Empty if the nodes have no
     /// locality.
     package var localities: [String] = []

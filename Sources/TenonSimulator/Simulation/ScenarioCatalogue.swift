@@ -9,7 +9,7 @@ package enum ScenarioCatalogue {
         members, membersEverything, moves, time, relay, quietGroups, splits,
         splitSessions, cities, leases, stale, elsewhere, learners, witness,
         keyspaces, absences, scans, evictions, borders, stalls,
-        backlogs,
+        backlogs, revocations,
     ]
 
     /// Returns the scenario with this name; nil if there is none.
@@ -206,6 +206,25 @@ package enum ScenarioCatalogue {
         var scenario = Scenario(
             "splits", "Tablets that become two while nodes, links and disks fail.", mix: mix)
         scenario.tabletCount = 2
+        return scenario
+    }()
+
+    /// With seven nodes, two nodes have no replica of the directory, and get the rules only by
+    /// messages.
+    private static let revocations: Scenario = {
+        var mix = FaultMix([
+            (.split, 8), (.crash, 4), (.powerCut, 2), (.crashAll, 1), (.isolate, 3), (.handOver, 2),
+            (.diskStall, 2), (.loss, 1),
+        ])
+        mix.gapMax = .milliseconds(1_200)
+        mix.lasts = .milliseconds(50)...(.seconds(2))
+        var scenario = Scenario(
+            "revocations", "Rights that are revoked while tablets split and leaders change.",
+            mix: mix)
+        scenario.nodeCount = 7
+        scenario.tabletCount = 2
+        scenario.operationsPerSecond = 60
+        scenario.hasRevocations = true
         return scenario
     }()
 

@@ -15,6 +15,7 @@ package final class Simulation {
     private let checker: StepChecker
     let injector: ScheduleRunner
     private var runs: [WorkloadRun] = []
+    private var revoker: Revoker?
     private(set) var report: SimulationReport
 
     /// The time within which all tablets must accept a write after all faults are healed.
@@ -119,13 +120,19 @@ package final class Simulation {
         if scenario.readsByLease { injector.useLeases() }
         if scenario.acknowledgement != .majority { injector.ask(scenario.acknowledgement) }
         if scenario.hasLocalReads { injector.askForLocalReads() }
+        if scenario.hasRevocations { revoker = Revoker(cluster, seed: report.seed) }
+        revoker?.begin()
         injector.begin()
         // Every fault ends with the load at the latest.
         pass(scenario.span + .milliseconds(1))
         injector.end()
+        revoker?.end()
         cluster.areClientsPatient = true
         cluster.areDisksFast = true
         checkLiveness()
+        if let revoker, !pass(atMost: Simulation.closingBound, until: { revoker.isSettled }) {
+            fail(.liveness, "a revocation is not confirmed: \(everyReplica)")
+        }
         for run in runs { run.close() }
         let isClosed = pass(atMost: Simulation.closingBound) {
             self.runs.allSatisfy(\.isOver)
@@ -188,9 +195,9 @@ package final class Simulation {
     func pass(atMost span: TimeSpan, until condition: () -> Bool) -> Bool {
         guard report.failure == nil else { return false }
         let isMet = cluster.run(within: span, every: .milliseconds(5)) {
-            checker.failure != nil || condition()
+            checker.failure != nil || revoker?.failure != nil || condition()
         }
-        if let failure = checker.failure { report.failure = failure }
+        if let failure = checker.failure ?? revoker?.failure { report.failure = failure }
         return report.failure == nil && isMet
     }
 

@@ -69,7 +69,7 @@ extension HistoryOperation {
         case .outcome(let outcome, let point):
             note(point)
             note(outcome)
-        case .directory, .status, .done, .refusal:
+        case .directory, .status, .document, .done, .refusal:
             preconditionFailure("\(action) was answered \(answer)")
         }
     }

@@ -89,6 +89,9 @@ struct Bench: AsyncParsableCommand {
                 ) { cluster in
                     var connection = connection
                     connection.endpoints = cluster.endpoints.joined(separator: ",")
+                    (connection.certs, connection.insecure) = (
+                        cluster.certificates, cluster.layout.isInsecure
+                    )
                     try await connection.withClient(defaultTimeout: .seconds(30), measure)
                 }
             }

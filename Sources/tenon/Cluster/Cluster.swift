@@ -125,6 +125,7 @@ struct ClusterStart: AsyncParsableCommand {
             let answer: JSON = [
                 "directory": .string(cluster.directory),
                 "endpoints": .array(cluster.endpoints.map { .string($0) }),
+                "certs": cluster.certificates.map(JSON.string) ?? .null,
             ]
             return print(answer.text)
         }
@@ -133,6 +134,9 @@ struct ClusterStart: AsyncParsableCommand {
             \(cluster.layout.nodes.count) nodes serve at \(endpoints)
             export TENON_ENDPOINTS=\(endpoints)
             """)
+        if let certificates = cluster.certificates {
+            print("export TENON_CERTS=\(certificates.quotedForShell)")
+        }
     }
 }
 
@@ -287,5 +291,17 @@ func reportingClusterErrors(_ body: () async throws -> Void) async throws {
     } catch {
         Console.note("tenon: \(error)")
         throw ExitCode(2)
+    }
+}
+
+extension String {
+    /// The text as one word of a shell.
+    var quotedForShell: String {
+        guard contains(where: { !$0.isLetter && !$0.isNumber && !"/._-".contains($0) }) else {
+            return self
+        }
+        return "'"
+            + split(separator: "'", omittingEmptySubsequences: false).joined(separator: "'\\''")
+            + "'"
     }
 }

@@ -1,3 +1,4 @@
+import TenonSecurity
 import ArgumentParser
 import Foundation
 import TenonClient
@@ -13,15 +14,48 @@ struct ConnectionOptions: ParsableArguments {
     @Option(help: ArgumentHelp("The longest time for a request: 500ms, 5s, 2m.", valueName: "time"))
     var timeout: TimeOption?
 
+    @Option(
+        help: ArgumentHelp(
+            "The folder with the client's certificates (default: TENON_CERTS).", valueName: "dir"))
+    var certs: String?
+
+    @Flag(help: "Connect without TLS, to nodes that run with --insecure.") var insecure = false
+
+    /// The client's settings for TLS. A service token comes only from TENON_TOKEN, because `ps`
+    /// shows arguments.
+    var identity: TenonClient.Configuration {
+        var configuration = TenonClient.Configuration()
+        configuration.certificates = certs
+        configuration.isInsecure = insecure
+        if let token = ProcessInfo.processInfo.environment["TENON_TOKEN"] {
+            configuration.useToken(token)
+        }
+        return configuration
+    }
+
+    /// Returns the folder with the client's certificates.
+    func certificateFolder() throws(InputError) -> CertificateFolder {
+        guard let folder = identity.certificateFolder else {
+            throw InputError("no certificates are named: use --certs DIR or set TENON_CERTS")
+        }
+        return folder
+    }
+
+    /// Whether a cluster is named.
+    var hasEndpoints: Bool { !endpointText.isEmpty }
+
+    private var endpointText: String {
+        endpoints ?? ProcessInfo.processInfo.environment["TENON_ENDPOINTS"] ?? ""
+    }
+
     /// The endpoints of `--endpoints`, or else of TENON_ENDPOINTS.
     private func parsedEndpoints() throws -> [Endpoint] {
-        let text = endpoints ?? ProcessInfo.processInfo.environment["TENON_ENDPOINTS"] ?? ""
-        guard !text.isEmpty else {
+        guard hasEndpoints else {
             throw ValidationError(
                 "No cluster is named: use --endpoints HOST:PORT,… or set TENON_ENDPOINTS.")
         }
         do {
-            return try Endpoint.list(text)
+            return try Endpoint.list(endpointText)
         } catch let error as TenonError {
             throw ValidationError(error.message)
         }
@@ -38,7 +72,7 @@ struct ConnectionOptions: ParsableArguments {
     ) async throws {
         let endpoints = try parsedEndpoints()
         try await reportingErrors(isOrder: isOrder) {
-            var configuration = TenonClient.Configuration()
+            var configuration = identity
             configuration.timeout = timeout?.duration ?? defaultTimeout
             configuration.locality = locality
             let client = try TenonClient(endpoints: endpoints, configuration: configuration)

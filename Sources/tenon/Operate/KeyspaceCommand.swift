@@ -121,7 +121,9 @@ extension KeyspaceCommand {
         func run() async throws {
             try await connection.withClient { client in
                 let directory = try await client.describe()
-                let rows = directory.keyspaces.map { KeyspaceRow($0, in: directory) }
+                let rows = directory.keyspaces.filter { !$0.id.isSystem }.map {
+                    KeyspaceRow($0, in: directory)
+                }
                 if json { return print(JSON.array(rows.map(\.json)).text) }
                 print(
                     TextTable(

@@ -7,9 +7,9 @@ import TenonWire
 /// `tenon node`: lists the nodes of the cluster, drains them and removes them.
 struct NodeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "node", abstract: "List, drain, remove and replace nodes.",
+        commandName: "node", abstract: "List, invite, drain, remove and replace nodes.",
         discussion: """
-            To add a node, start it with `tenon serve --join HOST:PORT`.
+            To add a node, invite it, and start it with `tenon serve --join-token FILE`.
 
             EXAMPLES
               tenon node list
@@ -17,7 +17,7 @@ struct NodeCommand: AsyncParsableCommand {
               tenon node undrain n2
               tenon node replace n1 n4  # move n1's replicas to n4, then remove n1
             """,
-        subcommands: [List.self, Drain.self, Undrain.self, Remove.self, Replace.self])
+        subcommands: [List.self, Invite.self, Drain.self, Undrain.self, Remove.self, Replace.self])
 }
 
 extension NodeCommand {
@@ -98,8 +98,9 @@ extension NodeCommand {
             abstract:
                 "Move a node's replicas to other nodes, then remove the node from the cluster.",
             discussion: """
-                The node may run, or be lost for good. Each tablet of a keyspace keeps its number of copies \
-                during the change. The command returns when the node is no longer a member.
+                The node may run, or be lost for good. Each tablet of a keyspace keeps its number \
+                of copies during the change. The command returns when the node is no longer a \
+                member.
 
                 EXAMPLE
                   tenon node remove n3
@@ -121,7 +122,7 @@ extension NodeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Move a node's replicas to another node, then remove the first node.",
             discussion: """
-                Start the new node first: tenon serve --join HOST:PORT
+                Start the new node first: tenon serve --join-token FILE
 
                 EXAMPLE
                   tenon node replace n1 n4
@@ -215,7 +216,8 @@ struct WaitOptions: ParsableArguments {
     /// - Parameters:
     ///   - failure: the beginning of the error message after a timeout.
     ///   - success: the line that is printed at the end.
-    ///   - needsLeaders: whether `pending` reads the leaders of tablets. Each poll then asks all nodes.
+    ///   - needsLeaders: whether `pending` reads the leaders of tablets. Each poll then asks all
+    ///   nodes.
     ///   - pending: the work that the change still waits for; nil if the change is complete.
     /// - Throws: ``Exit/negative`` after a timeout. The change itself continues.
     func wait(

@@ -4,27 +4,29 @@ import TenonClient
 import TenonServer
 import TenonWire
 
-/// The start of a node with `--join`. Before the node serves, this process asks the directory for a
-/// node number, as a client.
+/// The start of a node with `--join-token` or `--join`. Before the node serves, this process asks
+/// the directory to add the node, as a client.
 extension Serve {
     /// The longest time for each request to the cluster.
     private static let tryTimeout = Duration.seconds(10)
     /// The time between two attempts to join.
     private static let pause = Duration.seconds(1)
 
-    /// Joins the cluster of `--join`, unless the node has already joined a cluster. Waits while the
+    /// Joins the cluster, unless the node has already joined a cluster. Waits while the
     /// directory is unreachable.
     ///
     /// - Throws: ``Exit/notApplied`` if the directory refuses the node, or the exit code of a
     ///   ``ServerError`` if the data folder cannot be used.
     func joinCluster(_ settings: ServeSettings, _ logger: Logger) async throws {
-        guard let join = settings.join else { return }
+        guard settings.isJoining else { return }
         do {
             var folder = try JoiningFolder(settings)
             guard !folder.isMember else { return }
-            try await withTenonClient(
-                endpoints: join.split(separator: ",").map { String($0) }
-            ) { client in
+            var configuration = TenonClient.Configuration()
+            configuration.certificates = settings.certificateFolder
+            configuration.isInsecure = settings.isInsecure
+            try await withTenonClient(endpoints: folder.prepare(), configuration: configuration) {
+                client in
                 while try await !attemptJoin(&folder, client, logger) {
                     try await Task.sleep(for: Serve.pause)
                 }

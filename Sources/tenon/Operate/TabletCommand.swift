@@ -127,7 +127,9 @@ struct TabletRow {
         self.directory = directory
         keyspace =
             tablet.keyspace == .directory
-            ? "(directory)" : directory.keyspace(tablet.keyspace)?.name ?? "?"
+            ? "(directory)"
+            : tablet.keyspace == .audit
+                ? "(audit)" : directory.keyspace(tablet.keyspace)?.name ?? "?"
     }
 
     static let header = [

@@ -50,6 +50,8 @@ struct StatusReport: Sendable {
         let status: NodeStatus?
         /// The reason why there is no status; otherwise empty.
         let problem: String
+        /// Whether the client lacks the right to ask.
+        var isDenied = false
     }
 
     let nodes: [Node]
@@ -68,6 +70,11 @@ struct StatusReport: Sendable {
             for await (place, node) in group { answers.append((place, node)) }
             return answers
         }
+        if let denied = answers.first(where: \.node.isDenied),
+            answers.allSatisfy({ $0.node.status == nil })
+        {
+            throw TenonError(.denied, .notApplied, denied.node.problem)
+        }
         self.init(answers.sorted { $0.place < $1.place }.map(\.node))
     }
 
@@ -84,7 +91,8 @@ struct StatusReport: Sendable {
         do throws(TenonError) {
             return Node(node: node, status: try await client.status(of: node.id), problem: "")
         } catch {
-            return Node(node: node, status: nil, problem: error.message)
+            return Node(
+                node: node, status: nil, problem: error.message, isDenied: error.kind == .denied)
         }
     }
 
@@ -117,6 +125,7 @@ extension StatusReport {
         }
         members += [
             .init("state", .string(status.state)), .init("security", .string(status.security)),
+            .init("warnings", .array(status.warnings.map(JSON.string))),
             .init("faultInjection", .bool(status.counters.faultInjection > 0)),
             .init("faultsInForce", .integer(max(1, status.counters.faultInjection) - 1)),
             .init("boot", .integer(status.boot.rawValue)),
@@ -125,6 +134,7 @@ extension StatusReport {
             .init("counters", StatusReport.json(status.counters)),
             .init("clock", status.clock.json),
             .init("peers", .array(status.peers.map(StatusReport.json))),
+            .init("auditTablet", .integer(status.auditTablet.rawValue)),
             .init("tablets", .array(status.tablets.map(json))),
         ]
         return .object(members)
@@ -162,6 +172,11 @@ extension StatusReport {
             ("writesHeld", counters.writesHeld), ("cacheHits", counters.cacheHits),
             ("cacheMisses", counters.cacheMisses),
             ("writeMemoryBytes", counters.writeMemoryBytes),
+            ("connectionsRefused", counters.connectionsRefused),
+            ("requestsDenied", counters.requestsDenied),
+            ("certificateSecondsLeft", counters.certificateSecondsLeft),
+            ("auditBytesWaiting", counters.auditBytesWaiting),
+            ("auditEventsLost", counters.auditEventsLost),
         ]
         return .object(named.map { .init($0.0, .integer($0.1)) })
     }
@@ -199,11 +214,15 @@ extension StatusReport {
         let security = nodes.lazy.compactMap { $0.status?.security }.first ?? "unknown"
         let problems = nodes.filter { $0.status == nil }.map { "\($0.node.name): \($0.problem)" }
         let parts =
-            ["security: \(security)"] + faultInjection + ["", nodeTable] + problems + linkProblems
-            + clockProblems
-            + ["", tabletTable]
-        return parts.joined(separator: "\n")
+            [
+                ["security: \(security)"], warnings, faultInjection, ["", nodeTable], problems,
+                linkProblems, clockProblems, ["", tabletTable],
+            ]
+        return parts.joined().joined(separator: "\n")
     }
+
+    /// The warnings of all nodes, each once.
+    private var warnings: [String] { Set(nodes.flatMap { $0.status?.warnings ?? [] }).sorted() }
 
     /// A warning that names the nodes with fault injection, which is only for tests.
     private var faultInjection: [String] {

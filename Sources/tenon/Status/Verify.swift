@@ -12,6 +12,8 @@ struct Verify: AsyncParsableCommand {
             this version, and compares all hashes. The cluster keeps serving meanwhile. If reading \
             a tablet takes longer than the nodes' --retention, raise that setting.
 
+            Without the right to scan, the command only compares the replicas with each other.
+
             The exit code is 1 if a replica differs, is damaged, or does not answer.
 
             EXAMPLE
@@ -89,17 +91,20 @@ struct TabletVerification: Sendable {
 
     let tablet: TabletID
     let version: Version
-    /// The digest of the scan.
-    let scanned: UInt64
+    /// The digest of the scan; nil if the client may not scan the tablet.
+    let scanned: UInt64?
     /// The number of keys in the scan.
     let items: Int
     /// Whether another tablet answered a part of the scan, because the tablet was split.
     let isSplit: Bool
     let replicas: [Replica]
 
-    /// Whether every replica is whole and has the same digest as the scan.
+    /// The digest that all replicas must have.
+    private var expected: UInt64 { scanned ?? replicas.compactMap(\.digest).first ?? 0 }
+
+    /// Whether every replica is whole and has the expected digest.
     var holds: Bool {
-        replicas.allSatisfy { $0.digest == scanned && $0.problem.isEmpty }
+        replicas.allSatisfy { $0.digest == expected && $0.problem.isEmpty }
     }
 
     /// Whether the tablet was split, moved or dropped during the verification. The replicas and the
@@ -172,19 +177,23 @@ extension TabletVerification {
     /// (Rule S5).
     private static func scan(
         _ tablet: TabletDescriptor, at version: Version, _ keyspace: Keyspace
-    ) async throws -> (digest: UInt64, items: Int, isSplit: Bool) {
+    ) async throws -> (digest: UInt64?, items: Int, isSplit: Bool) {
         var digest = Digest()
         var items = 0
         var isSplit = false
         let range = ScanRange(from: tablet.lower, to: tablet.upper)
-        for try await page in keyspace.scan(range, at: version).pages {
-            for item in page.items {
-                digest.combine(item.key)
-                digest.combine(item.value.bytes)
-                digest.combine(item.value.version.rawValue)
+        do {
+            for try await page in keyspace.scan(range, at: version).pages {
+                for item in page.items {
+                    digest.combine(item.key)
+                    digest.combine(item.value.bytes)
+                    digest.combine(item.value.version.rawValue)
+                }
+                items += page.items.count
+                isSplit = isSplit || page.at.tablet != tablet.id
             }
-            items += page.items.count
-            isSplit = isSplit || page.at.tablet != tablet.id
+        } catch let error as TenonError where error.kind == .denied {
+            return (nil, 0, isSplit)
         }
         return (digest.value, items, isSplit)
     }
@@ -192,7 +201,8 @@ extension TabletVerification {
     var json: JSON {
         [
             "tablet": .integer(tablet.rawValue), "version": .string("\(version)"),
-            "scanned": .string(hexadecimal(scanned, digits: 16)), "items": .integer(UInt64(items)),
+            "scanned": scanned.map { .string(hexadecimal($0, digits: 16)) } ?? .null,
+            "items": .integer(UInt64(items)),
             "equal": .bool(holds),
             "replicas": .array(
                 replicas.map {
@@ -208,11 +218,12 @@ extension TabletVerification {
     /// The rows of the text table: first the scan, then each replica.
     var rows: [[String]] {
         let scan = [
-            "\(tablet)", "scan", "\(version)", hexadecimal(scanned, digits: 16), "\(items)", "",
+            "\(tablet)", "scan", "\(version)", scanned.map { hexadecimal($0, digits: 16) } ?? "-",
+            "\(items)", scanned == nil ? "no right to scan" : "",
         ]
         return [scan]
             + replicas.map { replica in
-                let verdict = replica.digest == scanned ? "equal" : "DIFFERS"
+                let verdict = replica.digest == expected ? "equal" : "DIFFERS"
                 return [
                     "\(tablet)", replica.node, "\(version)",
                     replica.digest.map { hexadecimal($0, digits: 16) } ?? "-", "",

@@ -1,3 +1,5 @@
+import TenonAudit
+import TenonSecurity
 import ArgumentParser
 import TenonClient
 
@@ -48,8 +50,11 @@ func reportingErrors(isOrder: Bool, _ body: () async throws -> Void) async throw
     } catch let error as TenonError {
         Console.error(error.description + (error.advice(isOrder: isOrder).map { "; " + $0 } ?? ""))
         throw error.exitCode
-    } catch let error as InputError {
-        Console.error(error.description)
+    } catch let flaw as AuditFlaw {
+        Console.error("the audit log cannot be trusted: \(flaw)")
+        throw Exit.negative
+    } catch let error where error is InputError || error is SecurityError {
+        Console.error("\(error)")
         throw Exit.notApplied
     } catch OutputFailure.closed {
         // The reader of the output, such as `head`, has read enough.

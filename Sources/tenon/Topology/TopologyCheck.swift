@@ -55,13 +55,13 @@ struct TopologyCheck {
         self.down = down
         self.problems = problems + TopologyCheck.unlabelled(topology)
         let named =
-            [
+            [(KeyspaceID.directory, "(directory)"), (.audit, "(audit)")].map {
                 (
-                    KeyspaceID.directory, "(directory)", Directory.ownVoters,
-                    directory.ownGoal(in: topology), AcknowledgementRule.majority
+                    $0, $1, Directory.ownVoters, directory.ownGoal(in: topology),
+                    AcknowledgementRule.majority
                 )
-            ]
-            + directory.keyspaces.filter { !$0.isDropped }.map {
+            }
+            + directory.keyspaces.filter { !$0.isDropped && !$0.id.isSystem }.map {
                 ($0.id, $0.name, $0.replicas, $0.policy.survive, $0.policy.acknowledgement)
             }
         keyspaces = named.compactMap { id, name, replicas, goal, rule in

@@ -1,0 +1,54 @@
+// OpenSSL 3 of the distribution, and functions for those of its macros that Swift cannot import.
+#include <openssl/err.h>
+#include <openssl/evp.h>
+#include <openssl/pem.h>
+#include <openssl/ssl.h>
+#include <openssl/x509v3.h>
+#include <string.h>
+
+static inline EVP_PKEY *copenssl_new_p256_key(void) { return EVP_EC_gen("P-256"); }
+
+static inline int copenssl_begin_hmac(EVP_MAC_CTX *context, const unsigned char *key, size_t bytes) {
+    OSSL_PARAM settings[] = {OSSL_PARAM_utf8_string("digest", "SHA256", 6), OSSL_PARAM_END};
+    return EVP_MAC_init(context, key, bytes, settings);
+}
+
+// Allows only TLS 1.3 and full handshakes. Returns 1 on success.
+static inline int copenssl_restrict(SSL_CTX *context) {
+    SSL_CTX_set_options(context, SSL_OP_NO_TICKET);
+    SSL_CTX_set_session_cache_mode(context, SSL_SESS_CACHE_OFF);
+    // An idle connection keeps no buffers, and the chain is sent as it stands in its file.
+    SSL_CTX_set_mode(context, SSL_MODE_RELEASE_BUFFERS | SSL_MODE_NO_AUTO_CHAIN);
+    return SSL_CTX_set_num_tickets(context, 0)
+        && SSL_CTX_set_min_proto_version(context, TLS1_3_VERSION);
+}
+
+static inline int copenssl_add_to_chain(SSL_CTX *context, X509 *certificate) {
+    return (int)SSL_CTX_add1_chain_cert(context, certificate);
+}
+
+// The ALPN name of Tenon's protocol, after its length.
+#define COPENSSL_PROTOCOL ((const unsigned char *)"\x07tenon/1")
+#define COPENSSL_PROTOCOL_BYTES 8
+
+static inline int copenssl_select_protocol(
+    SSL *session, const unsigned char **chosen, unsigned char *chosen_bytes,
+    const unsigned char *offered, unsigned int offered_bytes, void *unused) {
+    int result = SSL_select_next_proto((unsigned char **)chosen, chosen_bytes, offered,
+        offered_bytes, COPENSSL_PROTOCOL, COPENSSL_PROTOCOL_BYTES);
+    return result == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
+}
+
+// Offers Tenon's protocol as a client, and selects it as a server. Returns 1 on success.
+static inline int copenssl_use_protocol(SSL_CTX *context) {
+    SSL_CTX_set_alpn_select_cb(context, copenssl_select_protocol, NULL);
+    return SSL_CTX_set_alpn_protos(context, COPENSSL_PROTOCOL, COPENSSL_PROTOCOL_BYTES) == 0;
+}
+
+// Whether both ends have agreed on Tenon's protocol. A client may offer no protocol at all.
+static inline int copenssl_has_protocol(const SSL *session) {
+    const unsigned char *name = NULL;
+    unsigned int bytes = 0;
+    SSL_get0_alpn_selected(session, &name, &bytes);
+    return bytes == COPENSSL_PROTOCOL_BYTES - 1 && memcmp(name, COPENSSL_PROTOCOL + 1, bytes) == 0;
+}

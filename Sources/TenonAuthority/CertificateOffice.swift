@@ -1,0 +1,171 @@
+package import TenonClient
+package import TenonCore
+package import TenonSecurity
+import TenonText
+package import TenonWire
+
+/// Changes the certificates of a running cluster.
+package struct CertificateOffice: Sendable {
+    /// The time for which an invitation or a renewal waits for the nodes. Neither depends on
+    /// tablets.
+    private static let patience = Duration.seconds(5)
+
+    private let authority: Authority
+    private let client: TenonClient
+    /// Receives a line after each step.
+    private let progress: @Sendable (String) -> Void
+
+    /// - Parameter client: a client with the role `security`.
+    package init(
+        _ authority: Authority, _ client: TenonClient,
+        progress: @escaping @Sendable (String) -> Void = { _ in }
+    ) {
+        self.authority = authority
+        self.client = client
+        self.progress = progress
+    }
+
+    // MARK: Nodes
+
+    /// Reserves a node number for a day.
+    package func reserveNumber(for name: String) async throws -> NodeID {
+        let report = try await client.changeAccess(.invite(node: name), patience: Self.patience)
+        guard let invitation = report?.rules.invitations.first(where: { $0.name == name }) else {
+            throw SecurityError("the invitation of \(name) has ended already: repeat the command")
+        }
+        return invitation.node
+    }
+
+    /// Reserves a node number, and returns the token with which the node joins.
+    package func invite(_ name: String, hosts: [String] = []) async throws -> JoinToken {
+        _ = try authority.trusted()
+        let node = try await reserveNumber(for: name)
+        return JoinToken(
+            endpoints: try await client.describe().nodes.map(\.address),
+            credentials: try authority.newCredentials(for: .node(node), hosts: hosts))
+    }
+
+    /// Gives a node a new key and a new certificate, and revokes its earlier certificates.
+    ///
+    /// - Parameter hosts: nil keeps the host names of the old certificate.
+    package func renew(_ node: Directory.Node, hosts: [String]? = nil) async throws {
+        try await requireRightClock(for: node.id)
+        let old = try await asking(node) { try await client.certificateReport(of: node.id) }
+        let key = try PublicKey(
+            pem: await asking(node) { try await client.ask(.createKey, of: node.id) })
+        let chain = try authority.issue(to: .node(node.id), key: key, hosts: hosts ?? old.hosts)
+        let pem = try chain.pem()
+        _ = try await asking(node) { try await client.ask(.installCertificate(pem), of: node.id) }
+        let earlier = Revocation(
+            .node(node.id),
+            issuedThrough: WallTime(milliseconds: chain[0].issuedAt.milliseconds - 1))
+        _ = try await client.changeAccess(.revokeCertificates(earlier), patience: Self.patience)
+        progress("\(node.name) has a new certificate until \(chain[0].expiresAt.secondsText)")
+    }
+
+    /// Checks that a certificate of this moment would not count as revoked, which would cut its
+    /// node off.
+    private func requireRightClock(for node: NodeID) async throws {
+        let revocations = try await client.accessReport().rules.revocations
+        for revocation in revocations where revocation.issuedThrough >= .now {
+            guard revocation.holder == .node(node) else { continue }
+            throw SecurityError(
+                "this machine's clock is before a revocation of "
+                    + "\(revocation.issuedThrough.secondsText): "
+                    + "set the clock, or wait")
+        }
+    }
+
+    /// Sends a request to a node, and repeats it for a moment, because each new certificate closes
+    /// connections.
+    private func asking<Value>(_ node: Directory.Node, _ request: () async throws -> Value)
+        async throws -> Value
+    {
+        let deadline = ContinuousClock.now + .seconds(2)
+        while true {
+            do {
+                return try await request()
+            } catch let error as TenonError where error.kind == .unavailable {
+                guard ContinuousClock.now < deadline else {
+                    throw SecurityError(
+                        "\(node.name) does not answer (\(error.message)): start or remove "
+                            + "the node, "
+                            + "then repeat the command")
+                }
+                try await Task.sleep(for: .milliseconds(50))
+            }
+        }
+    }
+
+    // MARK: Rotation
+
+    /// Creates a new CA, lets all nodes trust both CAs, and renews the nodes.
+    package func rotate() async throws {
+        let nodes = try await client.describe().nodes
+        let both = try authority.prepareNext()
+        try await install(both + authority.bridge(), on: nodes)
+        try authority.promoteNext()
+        progress("all nodes trust the old and the new CA")
+        for node in nodes { try await renew(node) }
+    }
+
+    /// Lets all nodes stop trusting the old CA.
+    ///
+    /// - Parameter isUrgent: whether to lock out the clients that still need the old CA.
+    /// - Throws: ``SecurityError`` with the nodes and clients that still need the old CA.
+    package func finish(isUrgent: Bool) async throws {
+        let trusted = try authority.trusted()
+        guard trusted.count > 1 else {
+            throw SecurityError("no rotation is under way: see `tenon cert ca rotate`")
+        }
+        let (nodes, new) = (try await client.describe().nodes, trusted[0])
+        var reports: [CertificateReport] = []
+        for node in nodes {
+            let report = try await asking(node) { try await client.certificateReport(of: node.id) }
+            guard report.authority == new.subject else {
+                throw SecurityError(
+                    "\(node.name) still needs the old CA: repeat `tenon cert ca rotate`")
+            }
+            reports.append(report)
+        }
+        // A client with a new certificate need not return to each node that it has used before.
+        let clients = try await unrenewedClients(of: new).union(reports.flatMap(\.oldConnections))
+            .union(Set(reports.flatMap(\.oldLogins)).subtracting(reports.flatMap(\.newLogins)))
+        guard isUrgent || clients.isEmpty else {
+            throw SecurityError(
+                "\(clients.sorted().joined(separator: ", ")) may still need the old CA: give "
+                    + "each a "
+                    + "new certificate with `tenon cert client`, or revoke it, or give --now")
+        }
+        try await install([new], on: nodes)
+        try authority.retireOld()
+        progress("all nodes trust only the new CA")
+    }
+
+    /// Returns the clients whose newest certificate is from an older CA, and still works. Nodes
+    /// forget their clients at a restart, but the CA's folder does not.
+    private func unrenewedClients(of new: Certificate) async throws -> Set<String> {
+        let rules = try await client.accessReport().rules
+        let trusted = try authority.trusted().map(\.subject)
+        var clients: Set<String> = []
+        for certificate in try authority.issued()
+        where certificate.issuer != new.subject && trusted.contains(certificate.issuer) {
+            guard let holder = certificate.holder, case .client = holder,
+                certificate.expiresAt > .now
+            else { continue }
+            let credential = Credential(
+                holder, serial: "\(certificate.serial)", issuedAt: certificate.issuedAt)
+            if rules.revocation(of: credential) == nil { clients.insert("\(holder)") }
+        }
+        return clients
+    }
+
+    private func install(_ authorities: [Certificate], on nodes: [Directory.Node]) async throws {
+        let pem = try authorities.pem()
+        for node in nodes {
+            _ = try await asking(node) {
+                try await client.ask(.installAuthorities(pem), of: node.id)
+            }
+        }
+    }
+}

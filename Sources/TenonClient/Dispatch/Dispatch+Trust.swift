@@ -1,0 +1,72 @@
+internal import TenonCore
+internal import TenonWire
+
+/// The nodes that the client trusts, and its reaction if the nodes do not trust the client.
+extension Dispatch {
+    /// Notes the certificate of a link's node after the handshake.
+    ///
+    /// - Returns: the reason why the client sends nothing on this link; nil if the node is
+    ///   accepted.
+    mutating func identified(_ link: Int, incarnation: Int, as credential: Credential) -> String? {
+        guard links[link].incarnation == incarnation else { return "the connection is closed" }
+        links[link].credential = credential
+        return distrust(of: credential)
+    }
+
+    private func distrust(of credential: Credential) -> String? {
+        guard case .node(let node) = credential.holder else {
+            return "\(credential.holder) may not act as a node"
+        }
+        guard let directory = routes.directory else { return nil }
+        if directory.revokedNodes.contains(where: { $0.covers(credential) }) {
+            return "certificate \(credential.serial) of node \(node) was revoked"
+        }
+        // A node with a higher number may have joined after the client got its directory.
+        let isRemoved = directory.node(node) == nil && node <= routes.highestNode
+        return isRemoved ? "node \(node) is no member of the cluster" : nil
+    }
+
+    /// Closes the links to nodes that a new directory shows as removed or revoked.
+    mutating func closeDistrustedLinks(at now: Instant) {
+        for link in links.indices {
+            if let problem = links[link].credential.flatMap(distrust) {
+                hangUp(link, problem, at: now)
+            }
+        }
+    }
+
+    /// Closes all connections, so that the next ones use the new certificates. Calls under way are
+    /// repeated.
+    mutating func certificatesChanged(at now: Instant) {
+        for link in links.indices {
+            if links[link].state == .ready || links[link].isOpening {
+                hangUp(link, "the client has new certificates", at: now)
+            }
+            links[link].isDenied = false
+        }
+    }
+
+    /// Ends all calls as `denied` if every known node has refused the client. Waiting for the
+    /// deadline would only hide the reason.
+    mutating func failCallsIfAllDeny() {
+        guard links.allSatisfy(\.isDenied), let reason = links.first?.problem else { return }
+        for slot in 0..<pending.capacity where pending.isUsed(slot) {
+            abandon(slot, .denied, reason)
+        }
+    }
+}
+
+extension TenonError {
+    /// Returns the error for a keyspace that `directory` does not list.
+    static func noKeyspace(_ name: String, in directory: Directory?) -> TenonError {
+        guard directory?.isClipped != true else {
+            return TenonError(
+                .denied, .notApplied,
+                "this client has no rights in a keyspace \"\(name)\": see `tenon access test`")
+        }
+        let names = (directory?.keyspaces ?? []).filter { !$0.id.isSystem }.prefix(10).map(\.name)
+        return TenonError(
+            .invalid, .notApplied,
+            "there is no keyspace \"\(name)\"; there is \(names.joined(separator: ", "))")
+    }
+}

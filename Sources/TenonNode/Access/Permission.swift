@@ -1,0 +1,111 @@
+import TenonCore
+import TenonWire
+
+/// The right that each request needs. Everything that this file does not allow is denied.
+///
+/// Each function returns the end of a sentence that begins with the principal's name, or nil if the
+/// request is allowed. The texts contain no keys.
+enum Permission {
+    /// Checks the request of a client.
+    ///
+    /// - Parameter operation: the decoded command, if the request is a write.
+    static func denial(
+        of body: RequestBody, _ operation: Operation?, in keyspace: KeyspaceID, for caller: Caller
+    ) -> String? {
+        switch body {
+        case .describe: nil
+        case .write: operation.map { denial(of: $0, in: keyspace, caller.rights) } ?? lacks(.write)
+        case .get(let key, _, _):
+            caller.rights.allows(.read, key, in: keyspace) ? nil : lacks(.read)
+        case .getMany(let keys, _, _):
+            !keys.isEmpty && keys.allSatisfy { caller.rights.allows(.read, $0, in: keyspace) }
+                || caller.rights.allows(.read, Bytes(), in: keyspace) ? nil : lacks(.read)
+        case .scan(let scan):
+            caller.rights.allows(.scan, from: scan.from, to: scan.to, in: keyspace)
+                ? nil : lacks(.scan)
+        case .status, .security(.showCertificate): needs(Duty.allCases, caller)
+        case .accessReport, .security(.auditHead): needs([.security, .auditor], caller)
+        case .security(.digest): needs([.auditor], caller)
+        case .direct(.access), .security(.createKey), .security(.installCertificate),
+            .security(.installAuthorities):
+            needs([.security], caller)
+        case .direct(.join) where !caller.credential.isInsecure:
+            "may not join as a node: see `tenon node invite`"
+        case .direct, .transferLeadership, .contentDigest, .acceptClock, .injectFault, .clearFaults:
+            needs([.operator], caller)
+        }
+    }
+
+    private static func denial(of operation: Operation, in keyspace: KeyspaceID, _ rights: Rights)
+        -> String?
+    {
+        switch operation {
+        case .put(let key, _, let condition), .delete(let key, let condition):
+            guard rights.allows(.write, key, in: keyspace) else { return lacks(.write) }
+            return condition == .none || rights.allows(.read, key, in: keyspace) ? nil : lacksRead
+        case .get(let key): return rights.allows(.read, key, in: keyspace) ? nil : lacks(.read)
+        case .deleteRange(let from, let to):
+            return rights.allows(.write, from: from, to: to, in: keyspace) ? nil : lacks(.write)
+        case .transaction(let transaction):
+            // Even an empty transaction is a log entry.
+            guard transaction.operationCount > 0 || rights.allows(.write, Bytes(), in: keyspace)
+            else { return lacks(.write) }
+            guard transaction.conditions.allSatisfy({ rights.allows(.read, $0.key, in: keyspace) })
+            else { return lacksRead }
+            // A transaction contains no transactions, so the recursion ends here.
+            return (transaction.then + transaction.else).lazy.compactMap {
+                denial(of: $0, in: keyspace, rights)
+            }.first
+        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: return lacks(.write)
+        }
+    }
+
+    /// Checks a client's request for data in the keyspace `audit`.
+    static func denialInAudit(of operation: Operation?, for caller: Caller, _ rules: AccessRules)
+        -> String?
+    {
+        guard let operation else { return needs([.auditor], caller) }
+        guard operation == .transaction(AuditKeys.trim(before: rules.auditStart)) else {
+            return "may not change the audit log"
+        }
+        return needs([.security], caller)
+    }
+
+    /// Checks the request of a node that acts as a client.
+    static func denialForNode(
+        of body: RequestBody, _ operation: Operation?, in keyspace: KeyspaceID, isMember: Bool,
+        _ rules: AccessRules
+    ) -> String? {
+        let isAllowed =
+            switch body {
+            case .describe, .direct(.join): true
+            case .scan: isMember && keyspace == .audit
+            case .write: isMember && keyspace == .audit && isAppend(operation, rules)
+            default: false
+            }
+        return isAllowed ? nil : "is a node, and may only join and write the audit log"
+    }
+
+    private static func isAppend(_ operation: Operation?, _ rules: AccessRules) -> Bool {
+        guard case .transaction(let transaction) = operation,
+            case .put(let key, let record, _) = transaction.then.first,
+            let number = AuditKeys.number(of: key),
+            // The first record has no predecessor that could prove its place after a trim.
+            number > 1 || rules.auditStart == 1
+        else { return false }
+        return transaction == AuditKeys.append(record, as: number)
+    }
+
+    private static let lacksRead = "may not read the key of a condition: see `tenon access test`"
+
+    private static func lacks(_ verb: Verb) -> String {
+        "may not \(verb.name) these keys: see `tenon access test`"
+    }
+
+    private static func needs(_ duties: [Duty], _ caller: Caller) -> String? {
+        guard !duties.contains(where: caller.rights.duties.contains) else { return nil }
+        return
+            "lacks the role \(duties.map(\.rawValue).joined(separator: " or ")): see `tenon "
+            + "access grant`"
+    }
+}

@@ -1,0 +1,101 @@
+import TenonCore
+import TenonWire
+
+/// A node's copy of the access rules, and the versions that other nodes have (Rule P1).
+///
+/// Nodes tell each other their versions, and fetch newer rules from any node. So the rules spread
+/// without the directory's leader.
+///
+///     node 1 ── haveRules(version, saved) ─▶ node 2
+///     node 1 ◀───────────────── wantRules ── node 2
+///     node 1 ── rules ─────────────────────▶ node 2 ─▶ file `rules` ─▶ haveRules to all
+struct RulesCopy {
+    /// The file with the copy in the data folder.
+    static let file = CheckedFile(name: "rules", magic: 0x4C55_5254)  // "TRUL"
+    /// The time after which the node repeats an announcement, or a write that has failed.
+    private static let repeatInterval = TimeSpan.seconds(1)
+    /// The time after which the node repeats a request for rules.
+    private static let requestInterval = TimeSpan.milliseconds(100)
+
+    /// The newest rules; the founding rules while ``isKnown`` is false.
+    private(set) var rules: AccessRules
+    /// Whether the node has rules. A node that has joined, or whose file is damaged, gets them from
+    /// another node first.
+    private(set) var isKnown: Bool
+    /// The version on this node's disk; nil if there is none.
+    private var saved: Timestamp?
+    /// The version that a job is writing; nil without a job.
+    private var saving: Timestamp?
+    private var peers: [NodeID: (version: Timestamp, saved: Timestamp)] = [:]
+    private var nextSave = Instant.zero
+    private var nextAnnouncement = Instant.zero
+    private var nextRequest = Instant.zero
+
+    /// - Parameter found: the rules with which the node starts; nil if they are unknown.
+    init(_ found: AccessRules?) {
+        rules = found ?? .founding
+        isKnown = found != nil
+        saved = found?.version
+    }
+
+    /// The version that this node would have after a crash.
+    var savedVersion: Timestamp { saved ?? .zero }
+
+    /// Replaces the copy by newer rules. Returns false if the rules are not newer.
+    mutating func adopt(_ newer: AccessRules) -> Bool {
+        guard !isKnown || newer.version > rules.version else { return false }
+        rules = newer
+        isKnown = true
+        nextAnnouncement = .zero
+        nextRequest = .zero
+        return true
+    }
+
+    // MARK: Other nodes
+
+    mutating func note(version: Timestamp, saved: Timestamp, of node: NodeID) {
+        peers[node] = (version, saved)
+    }
+
+    /// Returns the version by which another node checks requests, as far as this node knows.
+    func version(of node: NodeID) -> Timestamp { peers[node]?.version ?? .zero }
+
+    /// Returns the version on another node's disk, as far as this node knows.
+    func savedVersion(of node: NodeID) -> Timestamp { peers[node]?.saved ?? .zero }
+
+    /// Whether the node may ask for rules now. Returning true starts the interval anew.
+    mutating func beginRequest(now: Instant) -> Bool {
+        guard now >= nextRequest else { return false }
+        nextRequest = now + RulesCopy.requestInterval
+        return true
+    }
+
+    mutating func announceSoon() { nextAnnouncement = .zero }
+
+    /// Returns the message for all other nodes, if it is due. The founding rules need no message.
+    mutating func takeAnnouncement(now: Instant) -> AccessMessage? {
+        guard rules.version > .zero, now >= nextAnnouncement else { return nil }
+        nextAnnouncement = now + RulesCopy.repeatInterval
+        return .haveRules(rules.version, saved: savedVersion)
+    }
+
+    // MARK: The file
+
+    /// Returns the rules if they must be written now. The caller then writes them.
+    mutating func beginSaving(now: Instant) -> AccessRules? {
+        guard isKnown, saved != rules.version, saving == nil, now >= nextSave else { return nil }
+        saving = rules.version
+        return rules
+    }
+
+    mutating func endSaving(hasFailed: Bool, now: Instant) {
+        guard let version = saving else {
+            preconditionFailure("rules were saved, but no write had begun")
+        }
+        precondition(version >= savedVersion, "rules \(version) were saved after \(savedVersion)")
+        saving = nil
+        guard !hasFailed else { return nextSave = now + RulesCopy.repeatInterval }
+        saved = version
+        announceSoon()
+    }
+}

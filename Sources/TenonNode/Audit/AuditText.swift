@@ -1,0 +1,123 @@
+import TenonCore
+import TenonWire
+
+/// The words with which the audit log describes a request. The verbs are those of the commands, and
+/// the details contain no keys.
+extension RequestBody {
+    /// Whether the request changes a node or reveals a secret, and is not an order. The event of an
+    /// order is part of its transaction.
+    var isAlwaysAudited: Bool {
+        switch self {
+        case .security(.showCertificate), .security(.auditHead): false
+        case .transferLeadership, .acceptClock, .injectFault, .clearFaults, .security: true
+        case .write, .get, .getMany, .scan, .describe, .status, .contentDigest, .direct,
+            .accessReport:
+            false
+        }
+    }
+
+    var auditText: (verb: String, detail: String) {
+        switch self {
+        case .write: ("write", "")
+        case .get, .getMany: ("get", "")
+        case .scan: ("scan", "")
+        case .describe: ("describe", "")
+        case .status: ("status", "")
+        case .transferLeadership(let node): ("tablet lead", "to node \(node)")
+        case .contentDigest: ("verify", "")
+        case .direct(let order): order.auditText
+        case .injectFault: ("drill inject", "")
+        case .clearFaults: ("drill heal", "")
+        case .acceptClock: ("clock accept", "")
+        case .accessReport: ("access list", "")
+        case .security(.showCertificate): ("cert show", "")
+        case .security(.createKey): ("cert renew", "new key")
+        case .security(.installCertificate): ("cert renew", "new certificate")
+        case .security(.installAuthorities): ("cert ca", "new list of authorities")
+        case .security(.auditHead): ("audit head", "")
+        case .security(.digest): ("audit list", "by key")
+        }
+    }
+
+    /// The keys of a read. A scan names its first key.
+    var auditKeys: [Bytes] {
+        switch self {
+        case .get(let key, _, _): [key]
+        case .getMany(let keys, _, _): keys
+        case .scan(let scan): [scan.from]
+        default: []
+        }
+    }
+}
+
+extension Operation {
+    var auditVerb: String {
+        switch self {
+        case .put: "put"
+        case .delete: "delete"
+        case .deleteRange: "delete range"
+        case .transaction: "transaction"
+        case .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: "write"
+        }
+    }
+
+    /// The keys of a write. A range names its first key.
+    var auditKeys: [Bytes] {
+        switch self {
+        case .put(let key, _, _), .delete(let key, _), .get(let key), .deleteRange(let key, _):
+            [key]
+        case .transaction(let transaction):
+            transaction.conditions.map(\.key)
+                + (transaction.then + transaction.else).flatMap(\.auditKeys)
+        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: []
+        }
+    }
+}
+
+extension DirectoryOrder {
+    fileprivate var auditText: (verb: String, detail: String) {
+        switch self {
+        case .join(let name, let address, _, _, _): ("node join", "\(name) at \(address)")
+        case .drain(let node): ("node drain", node)
+        case .undrain(let node): ("node undrain", node)
+        case .remove(let node, nil): ("node remove", node)
+        case .remove(let node, let replacement?): ("node replace", "\(node) by \(replacement)")
+        case .createKeyspace(let name, _): ("keyspace create", name)
+        case .alterKeyspace(let name, _): ("keyspace alter", name)
+        case .dropKeyspace(let name): ("keyspace drop", name)
+        case .moveReplica(let tablet, let from, let to):
+            ("tablet move", "\(tablet) from \(from) to \(to)")
+        case .splitTablet(let tablet, _): ("tablet split", "\(tablet)")
+        case .access(let order): order.auditText
+        }
+    }
+}
+
+extension AccessOrder {
+    fileprivate var auditText: (verb: String, detail: String) {
+        switch self {
+        case .defineRole(let role, let isReplacing):
+            (isReplacing ? "role alter" : "role create", role.auditText)
+        case .dropRole(let name): ("role drop", name)
+        case .grant(let grant): ("access grant", "\(grant.role) to \(grant.principal)")
+        case .revoke(let principal, let role):
+            ("access revoke", "\(role ?? "all roles") from \(principal)")
+        case .addToken(let token): ("token create", token.principal)
+        case .revokeTokens(let principal): ("token revoke", principal)
+        case .revokeCertificates(let revocation): ("cert revoke", "\(revocation.holder)")
+        case .invite(let node): ("node invite", node)
+        case .setAudit(let keyspace, let mode): ("audit mode", "\(keyspace): \(mode)")
+        case .trimAudit(let number): (AuditEvent.trimVerb, "\(number)")
+        }
+    }
+}
+
+extension AccessRole {
+    /// The name, and the keyspaces and verbs of the first rules. Prefixes are parts of keys.
+    fileprivate var auditText: String {
+        let parts = rules.prefix(16).map {
+            "\($0.keyspaceName) \($0.verbs.map(\.name).joined(separator: ","))"
+        }
+        return "\(name): \(parts.joined(separator: "; "))"
+    }
+}

@@ -1,0 +1,65 @@
+import TenonCore
+import TenonDirectory
+import TenonKV
+import TenonWire
+
+/// Orders of operators, which the directory's leader carries out as transactions on tablet 1.
+extension Node {
+    private static let directoryMoves = Refusal(
+        .unavailable, "the directory is changing: try again", retryAfterMilliseconds: 20)
+
+    /// Returns a refusal unless `tablet` is the directory, and this node leads it.
+    func refusalUnlessDirectoryIsLed(_ tablet: Tablet) -> Refusal? {
+        guard tablet.id == .directory else {
+            return Refusal(.invalid, "orders go to the directory, not to tablet \(tablet.id)")
+        }
+        guard tablet.servesAsLeader else { return tablet.notServing }
+        guard isDirectoryRead(tablet) else {
+            wantTurn()
+            return Node.directoryMoves
+        }
+        return nil
+    }
+
+    /// Carries out an order, or refuses it.
+    func direct(
+        _ order: DirectoryOrder, on tablet: Tablet, _ waiter: RequestWaiter,
+        into output: inout TabletOutput
+    ) {
+        do throws(Refusal) {
+            if let refusal = refusalUnlessDirectoryIsLed(tablet) { throw refusal }
+            guard controller.mayChange(applied: tablet.machine.appliedIndex), let time = clock.time,
+                urgentAccessChange() == nil
+            else {
+                throw Node.directoryMoves
+            }
+            var change = try controller.state.change(
+                for: order, by: waiter.connection.caller.credential.holder, at: time,
+                isAlive: isAnswering)
+            guard !change.isEmpty else { return tablet.answer(waiter, .done, into: &output) }
+            var waiter = waiter
+            if access.audit.isEnabled {
+                let event = event(for: .direct(order), by: waiter.connection.caller)
+                if !change.record(event, under: generator.next()) {
+                    waiter.followUp = FollowUp(event, in: access.audit)
+                }
+            }
+            tablet.write(
+                try command(of: change), reading: change.conditions.map(\.key), for: waiter,
+                into: &output)
+        } catch {
+            tablet.answer(waiter, .refusal(error), into: &output)
+        }
+    }
+
+    private func command(of change: DirectoryChange) throws(Refusal) -> Bytes {
+        let command = Bytes(Command(operation: .transaction(change.transaction)).encoded())
+        guard command.count <= DirectoryChange.orderBytesMax else {
+            throw Refusal(
+                .invalid,
+                "the order changes \(command.count) bytes of the directory, more than "
+                    + "\(DirectoryChange.orderBytesMax): name fewer or shorter keys")
+        }
+        return command
+    }
+}

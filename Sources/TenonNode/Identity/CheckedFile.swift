@@ -1,0 +1,60 @@
+package import TenonCore
+import TenonWire
+
+/// A small file in the data folder that is replaced as a whole.
+///
+/// Layout: magic 4 · version 2 · content · CRC-32C of all bytes before 4.
+struct CheckedFile {
+    /// The result of a read.
+    enum Content<Value> {
+        case missing
+        case damaged
+        case whole(Value)
+    }
+
+    let name: String
+    let magic: UInt32
+    private static let formatVersion: UInt16 = 1
+    private static let bytesMax = 64 << 20
+
+    /// Replaces the file. Blocks until the new content is durable.
+    func write(_ content: some WireValue, in folder: String, _ fileSystem: any FileSystem)
+        throws(FileError)
+    {
+        var writer = ByteWriter()
+        writer.uint32(magic)
+        writer.uint16(CheckedFile.formatVersion)
+        content.encode(to: &writer)
+        writer.uint32(CRC32C(writer.bytes).rawValue)
+        try fileSystem.replace(name, in: folder, with: writer.take())
+    }
+
+    /// Reads and checks the file. Blocks.
+    func read<Value: WireValue>(from folder: String, _ fileSystem: any FileSystem) throws(FileError)
+        -> Content<Value>
+    {
+        guard try fileSystem.exists("\(folder)/\(name)") else { return .missing }
+        let file = try fileSystem.open("\(folder)/\(name)", .read)
+        let bytes = try file.read(at: 0, count: min(file.size(), CheckedFile.bytesMax))
+        do throws(DecodingError) {
+            var reader = try ByteReader.checked(
+                bytes, magic: magic, version: CheckedFile.formatVersion)
+            return .whole(try Value(decoding: reader.rest()))
+        } catch {
+            return .damaged
+        }
+    }
+}
+
+extension FileSystem {
+    /// Replaces a file by a durable file with `bytes`. After a crash, the file is old or new.
+    package func replace(_ name: String, in folder: String, with bytes: [UInt8]) throws(FileError) {
+        let temporary = "\(folder)/\(name).new"
+        if try exists(temporary) { try remove(temporary) }
+        let file = try open(temporary, .create)
+        try file.write(bytes, at: 0)
+        try file.sync()
+        try rename(temporary, to: "\(folder)/\(name)")
+        try syncDirectory(folder)
+    }
+}

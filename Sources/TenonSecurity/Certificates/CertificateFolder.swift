@@ -1,0 +1,72 @@
+package import TenonCore
+
+/// The folder with the certificates of one node or one client. All calls block.
+///
+///     ca.pem                   the trusted authorities
+///     node.pem or client.pem   the own certificate, and those of intermediate authorities
+///     node.key or client.key   the private key
+package struct CertificateFolder: Sendable {
+    /// The first part of the names of the own files.
+    package enum Kind: String, Sendable {
+        case node
+        case client
+    }
+
+    /// The time between two checks of the files.
+    package static let checkInterval = TimeSpan.seconds(10)
+
+    package let path: String
+    private let kind: Kind
+
+    package init(_ path: String, of kind: Kind) {
+        self.path = path
+        self.kind = kind
+    }
+
+    /// Names a folder of either kind.
+    package init(_ path: String) {
+        self.init(path, of: CertificateFolder(path, of: .node).exists ? .node : .client)
+    }
+
+    package var authoritiesFile: PrivateFile { PrivateFile("ca.pem", in: path) }
+    /// Authorities that are no longer trusted, but have signed old records of the audit log.
+    package var formerAuthoritiesFile: PrivateFile { PrivateFile("former-ca.pem", in: path) }
+    /// The serial number of the certificate that came with a join token.
+    package var invitedSerialFile: PrivateFile { PrivateFile("invited", in: path) }
+    private var chainFile: PrivateFile { PrivateFile(kind.rawValue + ".pem", in: path) }
+    private var keyFile: PrivateFile { PrivateFile(kind.rawValue + ".key", in: path) }
+    private var nextKeyFile: PrivateFile { PrivateFile(kind.rawValue + ".key.next", in: path) }
+
+    /// Whether the folder has a certificate of its kind.
+    package var exists: Bool { chainFile.exists }
+
+    /// Reads and checks all files.
+    package func load() throws(SecurityError) -> Credentials {
+        let chain = try chainFile.certificates()
+        let (key, authorities) = (try key(of: chain[0]), try authoritiesFile.certificates())
+        do {
+            return try Credentials(chain: chain, key: key, authorities: authorities)
+        } catch {
+            throw SecurityError("\(chainFile.path): \(error)")
+        }
+    }
+
+    /// Returns the key of `certificate`. If ``save(_:)`` was interrupted, this is the next key.
+    private func key(of certificate: Certificate) throws(SecurityError) -> PrivateKey {
+        if let next = try? nextKeyFile.key(), try certificate.publicKey().belongs(to: next) {
+            return next
+        }
+        return try keyFile.key()
+    }
+
+    /// Replaces all files. At each moment, the folder has the key of its certificate.
+    package func save(_ credentials: Credentials) throws(SecurityError) {
+        if nextKeyFile.exists, let current = try? load() {
+            try keyFile.write(current.key.pem().revealed)
+        }
+        try authoritiesFile.write(credentials.authorities.pem())
+        try nextKeyFile.write(credentials.key.pem().revealed)
+        try chainFile.write(credentials.chain.pem())
+        try keyFile.replace(by: nextKeyFile)
+    }
+}

@@ -1,0 +1,56 @@
+import COpenSSL
+package import TenonCore
+
+extension Bytes {
+    /// The SHA-256 of the bytes.
+    package var sha256: Bytes {
+        var digest = [UInt8](repeating: 0, count: Int(SHA256_DIGEST_LENGTH))
+        let result = unsafe withUnsafeBytes {
+            unsafe EVP_Digest($0.baseAddress, $0.count, &digest, nil, EVP_sha256(), nil)
+        }
+        precondition(
+            result == 1, "OpenSSL has no SHA-256: \(SecurityError(openSSL: "result \(result)"))")
+        return Bytes(digest)
+    }
+
+    /// The bytes in lower-case hexadecimal.
+    package var hexadecimalText: String {
+        array.map { hexadecimal(UInt64($0), digits: 2) }.joined()
+    }
+
+    /// Returns bytes from the kernel's generator of secure random numbers.
+    package static func random(count: Int) -> Bytes {
+        Bytes((0..<count).map { _ in UInt8.random(in: 0...255) })
+    }
+}
+
+/// Computes HMAC-SHA-256 of many messages with one secret.
+package struct KeyedDigest: ~Copyable {
+    private let context: OpenSSLObject
+
+    package init(secret: Secret) throws(SecurityError) {
+        let algorithm = try unsafe OpenSSLObject(
+            EVP_MAC_fetch(nil, "HMAC", nil), free: EVP_MAC_free, else: "OpenSSL has no HMAC")
+        let context = try unsafe OpenSSLObject(
+            algorithm.with(EVP_MAC_CTX_new), free: EVP_MAC_CTX_free)
+        try require(
+            unsafe context.with {
+                unsafe copenssl_begin_hmac($0, secret.revealed.array, secret.revealed.count)
+            } == 1)
+        self.context = context
+    }
+
+    /// Returns the first `count` bytes of the digest, at most 32.
+    package func digest(of message: Bytes, count: Int) throws(SecurityError) -> Bytes {
+        let size = Int(SHA256_DIGEST_LENGTH)
+        var (digest, written) = ([UInt8](repeating: 0, count: size), 0)
+        // Without a key, `EVP_MAC_init` begins a new message with the same secret.
+        try require(
+            unsafe context.with {
+                unsafe EVP_MAC_init($0, nil, 0, nil) == 1
+                    && EVP_MAC_update($0, message.array, message.count) == 1
+                    && EVP_MAC_final($0, &digest, &written, size) == 1
+            })
+        return Bytes(digest)[0..<count]
+    }
+}

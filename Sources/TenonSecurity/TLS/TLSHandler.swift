@@ -1,0 +1,128 @@
+package import NIOCore
+
+/// Encrypts and decrypts the bytes of a channel.
+///
+/// On a client, the handler also runs the handshake. Writes wait until `accept` has approved the
+/// other end. A failure reaches the next handler as a ``SecurityError``, and closes the channel.
+package final class TLSHandler: ChannelDuplexHandler {
+    package typealias InboundIn = ByteBuffer
+    package typealias InboundOut = ByteBuffer
+    package typealias OutboundIn = ByteBuffer
+    package typealias OutboundOut = ByteBuffer
+
+    private enum Phase {
+        case handshake(accept: (TLSPeer) throws(SecurityError) -> Void)
+        case open
+        case closed
+    }
+
+    /// An upper bound of the bytes that a record adds to its content.
+    private static let recordOverhead = 32
+
+    private let session: TLSSession
+    private var phase: Phase
+    /// The writes before the end of the handshake. The callers send only their hello so early.
+    private var early: [(bytes: ByteBuffer, promise: EventLoopPromise<Void>?)] = []
+
+    /// Creates the handler of a client.
+    package init(
+        connecting session: TLSSession, accept: @escaping (TLSPeer) throws(SecurityError) -> Void
+    ) {
+        self.session = session
+        phase = .handshake(accept: accept)
+    }
+
+    /// Creates the handler for a session whose other end is already approved.
+    package init(established session: TLSSession) {
+        self.session = session
+        phase = .open
+    }
+
+    package func channelActive(context: ChannelHandlerContext) {
+        context.fireChannelActive()
+        // A client begins the handshake. An established session may already contain data.
+        take(ByteBuffer(), context)
+    }
+
+    package func channelInactive(context: ChannelHandlerContext) {
+        phase = .closed
+        for write in early { write.promise?.fail(ChannelError.ioOnClosedChannel) }
+        early = []
+        context.fireChannelInactive()
+    }
+
+    package func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        take(unwrapInboundIn(data), context)
+    }
+
+    package func write(
+        context: ChannelHandlerContext, data: NIOAny, promise: EventLoopPromise<Void>?
+    ) {
+        send(unwrapOutboundIn(data), promise, context)
+    }
+
+    private func take(_ bytes: ByteBuffer, _ context: ChannelHandlerContext) {
+        do throws(SecurityError) {
+            switch phase {
+            case .open: try deliver(bytes, context)
+            case .closed: break
+            case .handshake(let accept):
+                try session.receive(bytes)
+                guard try session.continueHandshake() else { return flushSession(context) }
+                try accept(session.peer())
+                phase = .open
+                let waiting = early
+                early = []
+                for write in waiting { send(write.bytes, write.promise, context) }
+                flushSession(context)
+                take(ByteBuffer(), context)
+            }
+        } catch {
+            fail(error, context)
+        }
+    }
+
+    private func deliver(_ bytes: ByteBuffer, _ context: ChannelHandlerContext)
+        throws(SecurityError)
+    {
+        var plain = context.channel.allocator.buffer(capacity: bytes.readableBytes)
+        let isOpen = try session.decrypt(bytes, into: &plain)
+        if plain.readableBytes > 0 { context.fireChannelRead(wrapInboundOut(plain)) }
+        if !isOpen { context.close(promise: nil) }
+    }
+
+    private func send(
+        _ plain: ByteBuffer, _ promise: EventLoopPromise<Void>?, _ context: ChannelHandlerContext
+    ) {
+        switch phase {
+        case .handshake: return early.append((plain, promise))
+        case .closed: return promise?.fail(ChannelError.ioOnClosedChannel) ?? ()
+        case .open: break
+        }
+        let count = plain.readableBytes
+        var output = context.channel.allocator.buffer(
+            capacity: count + Self.recordOverhead * (1 + count >> 14))
+        do throws(SecurityError) {
+            try session.encrypt(plain, into: &output)
+            context.write(wrapOutboundOut(output), promise: promise)
+        } catch {
+            promise?.fail(error)
+            fail(error, context)
+        }
+    }
+
+    /// Sends the messages of TLS itself: the handshake, or an alert.
+    private func flushSession(_ context: ChannelHandlerContext) {
+        var output = ByteBuffer()
+        session.takeOutput(into: &output)
+        if output.readableBytes > 0 { context.write(wrapOutboundOut(output), promise: nil) }
+        context.flush()
+    }
+
+    private func fail(_ error: SecurityError, _ context: ChannelHandlerContext) {
+        phase = .closed
+        flushSession(context)
+        context.fireErrorCaught(error)
+        context.close(promise: nil)
+    }
+}

@@ -1,0 +1,234 @@
+import COpenSSL
+package import NIOCore
+package import TenonCore
+import TenonText
+
+/// One end of a TLS connection, without a socket. The owner moves the bytes:
+///
+///     try session.receive(bytes)                      // from the socket
+///     if try session.continueHandshake() { … }        // until it returns true
+///     let peer = try session.peer()
+///     try session.decrypt(bytes, into: &plain) … try session.encrypt(plain, into: &output)
+///
+/// After each step of the handshake, also a failed one, the owner sends ``takeOutput(into:)``.
+///
+/// `@unchecked Sendable`: a session has a single owner, but the owner can change after the
+/// handshake.
+package final class TLSSession: @unchecked Sendable {
+    package enum Role: Sendable {
+        case client
+        case server
+    }
+
+    /// The first byte of every TLS connection. Source: RFC 8446, section 5.1.
+    package static let firstByte: UInt8 = 0x16
+    /// The most bytes in a record. Larger data passes in pieces, so OpenSSL's buffers stay small.
+    private static let recordBytesMax = 16 << 10
+    /// The number of records after which a sender changes its key. AES-GCM is safe for 2^24.5
+    /// records (RFC 8446, section 5.5), which a busy link sends within an hour.
+    private static let recordsPerKeyDefault = 1 << 23
+
+    private let session: OpenSSLObject
+    private let credentials: Credentials
+    /// The time by which the handshake checks certificates.
+    private let time: WallTime
+    var recordsPerKey = TLSSession.recordsPerKeyDefault
+    private var recordsSent = 0
+    package private(set) var isEstablished = false
+
+    package init(_ role: Role, _ credentials: Credentials, at time: WallTime) throws(SecurityError)
+    {
+        (self.credentials, self.time) = (credentials, time)
+        session = try unsafe OpenSSLObject(credentials.context.with(SSL_new), free: SSL_free)
+        try require(
+            unsafe session.with { session in
+                unsafe SSL_set_bio(session, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()))
+                unsafe X509_VERIFY_PARAM_set_time(
+                    SSL_get0_param(session), Int(time.milliseconds / 1_000))
+                if role == .client {
+                    unsafe SSL_set_connect_state(session)
+                } else {
+                    unsafe SSL_set_accept_state(session)
+                }
+                return unsafe SSL_get_rbio(session) != nil && SSL_get_wbio(session) != nil
+            })
+    }
+
+    // MARK: Handshake
+
+    /// Stores bytes from the socket.
+    package func receive(_ bytes: ByteBuffer) throws(SecurityError) {
+        guard bytes.readableBytes > 0 else { return }
+        let count = unsafe bytes.withUnsafeReadableBytes { bytes in
+            unsafe session.with {
+                unsafe BIO_write(SSL_get_rbio($0), bytes.baseAddress, Int32(clamping: bytes.count))
+            }
+        }
+        try require(count == bytes.readableBytes)
+    }
+
+    /// Continues the handshake with the received bytes, which takes up to a millisecond. Returns
+    /// whether the handshake is complete.
+    package func continueHandshake() throws(SecurityError) -> Bool {
+        ERR_clear_error()
+        let result = unsafe session.with(SSL_do_handshake)
+        isEstablished = result == 1
+        guard isEstablished || state(after: result) == SSL_ERROR_WANT_READ else { throw failure() }
+        return isEstablished
+    }
+
+    /// Returns the other end after a complete handshake.
+    ///
+    /// - Throws: ``SecurityError`` if the other end has no name in this domain, or another
+    ///   protocol.
+    package func peer() throws(SecurityError) -> TLSPeer {
+        precondition(isEstablished, "the peer of an incomplete handshake")
+        guard unsafe session.with(copenssl_has_protocol) == 1 else {
+            throw SecurityError("the other end does not offer the protocol tenon/1 (ALPN)")
+        }
+        guard unsafe session.with(SSL_get_verify_result) == X509_V_OK else { throw failure() }
+        var chain: [Certificate] = []
+        for place
+            in 0..<max(
+                0, unsafe session.with { unsafe OPENSSL_sk_num(SSL_get0_verified_chain($0)) })
+        {
+            let shared = unsafe session.with {
+                unsafe OpaquePointer(OPENSSL_sk_value(SSL_get0_verified_chain($0), place))
+            }
+            try require(unsafe X509_up_ref(shared) == 1)
+            chain.append(try Certificate(unsafe OpenSSLObject(shared, free: X509_free)))
+        }
+        return try TLSPeer(chain: chain, domain: credentials.domain)
+    }
+
+    /// Appends the bytes that must go to the socket.
+    package func takeOutput(into output: inout ByteBuffer) {
+        let count = unsafe session.with { unsafe BIO_ctrl_pending(SSL_get_wbio($0)) }
+        guard count > 0 else { return }
+        unsafe output.writeWithUnsafeMutableBytes(minimumWritableBytes: count) { space in
+            max(
+                0,
+                Int(
+                    unsafe session.with {
+                        unsafe BIO_read(SSL_get_wbio($0), space.baseAddress, Int32(count))
+                    }))
+        }
+    }
+
+    // MARK: Data
+
+    /// Appends the content of all complete records in `bytes` and in earlier bytes.
+    ///
+    /// - Returns: false if the other end has closed the connection.
+    package func decrypt(_ bytes: ByteBuffer, into plain: inout ByteBuffer) throws(SecurityError)
+        -> Bool
+    {
+        precondition(isEstablished, "data before the end of the handshake")
+        var rest = bytes
+        repeat {
+            if let piece = rest.readSlice(length: min(rest.readableBytes, Self.recordBytesMax)) {
+                try receive(piece)
+            }
+            guard try readRecords(into: &plain) else { return false }
+        } while rest.readableBytes > 0
+        return true
+    }
+
+    private func readRecords(into plain: inout ByteBuffer) throws(SecurityError) -> Bool {
+        while case let waiting = unsafe session.with({
+            unsafe BIO_ctrl_pending(SSL_get_rbio($0)) + Int(SSL_pending($0))
+        }), waiting > 0 {
+            var result: Int32 = 0
+            ERR_clear_error()
+            unsafe plain.writeWithUnsafeMutableBytes(minimumWritableBytes: waiting) { space in
+                result = unsafe session.with {
+                    unsafe SSL_read($0, space.baseAddress, Int32(clamping: space.count))
+                }
+                return max(0, Int(result))
+            }
+            if result > 0 { continue }
+            switch state(after: result) {
+            case SSL_ERROR_WANT_READ: return true
+            case SSL_ERROR_ZERO_RETURN: return false
+            default: throw failure()
+            }
+        }
+        return true
+    }
+
+    /// Appends `plain` as encrypted records.
+    package func encrypt(_ plain: ByteBuffer, into output: inout ByteBuffer) throws(SecurityError) {
+        precondition(isEstablished, "data before the end of the handshake")
+        var rest = plain
+        while rest.readableBytes > 0 {
+            recordsSent += 1
+            if recordsSent % recordsPerKey == 0 {
+                try require(
+                    unsafe session.with { unsafe SSL_key_update($0, SSL_KEY_UPDATE_NOT_REQUESTED) }
+                        == 1)
+            }
+            let count = min(rest.readableBytes, Self.recordBytesMax)
+            let written = unsafe rest.withUnsafeReadableBytes { bytes in
+                unsafe session.with { unsafe SSL_write($0, bytes.baseAddress, Int32(count)) }
+            }
+            guard written == count else { throw failure() }
+            rest.moveReaderIndex(forwardBy: count)
+            takeOutput(into: &output)
+        }
+    }
+
+    // MARK: Failures
+
+    private func state(after result: Int32) -> Int32 {
+        unsafe session.with { unsafe SSL_get_error($0, result) }
+    }
+
+    /// Explains the last error. A TLS alert carries no text, so the refused end writes the message.
+    private func failure() -> SecurityError {
+        let reason = ERR_GET_REASON(ERR_peek_error())
+        let general = SecurityError(openSSL: "TLS has failed")
+        if let refusal = refusalOfPeer() { return refusal }
+        switch reason {
+        case SSL_R_TLSV1_ALERT_UNKNOWN_CA: return .otherAuthority
+        case SSL_R_SSLV3_ALERT_CERTIFICATE_EXPIRED, SSL_R_SSLV3_ALERT_BAD_CERTIFICATE:
+            return SecurityError(
+                credentials.certificate.problem(at: time)
+                    ?? "the other end refuses the certificate, which is valid at "
+                    + "\(time.secondsText): "
+                    + "compare the clocks")
+        case SSL_R_PEER_DID_NOT_RETURN_A_CERTIFICATE:
+            return SecurityError("the other end has no certificate")
+        case SSL_R_UNSUPPORTED_PROTOCOL, SSL_R_TLSV1_ALERT_PROTOCOL_VERSION:
+            return SecurityError("the other end lacks TLS 1.3")
+        case SSL_R_WRONG_VERSION_NUMBER where !isEstablished:
+            return SecurityError(
+                "the other end has no TLS: if it runs with --insecure, give --insecure too")
+        default: return general
+        }
+    }
+
+    /// Returns the reason why this end has refused the other end's certificate; nil if it has not.
+    private func refusalOfPeer() -> SecurityError? {
+        let result = unsafe session.with(SSL_get_verify_result)
+        let clock = "this machine's clock says \(time.secondsText)"
+        switch Int32(clamping: result) {
+        case X509_V_OK: return nil
+        case X509_V_ERR_CERT_HAS_EXPIRED:
+            return SecurityError(
+                "the other end's certificate has expired, \(clock): see tenon cert renew")
+        case X509_V_ERR_CERT_NOT_YET_VALID:
+            return SecurityError(
+                "the other end's certificate is not valid yet, \(clock): compare the clocks")
+        case X509_V_ERR_INVALID_PURPOSE:
+            return SecurityError(
+                "the other end's certificate does not allow this use: only a node may serve")
+        case X509_V_ERR_UNABLE_TO_GET_ISSUER_CERT_LOCALLY, X509_V_ERR_SELF_SIGNED_CERT_IN_CHAIN,
+            X509_V_ERR_DEPTH_ZERO_SELF_SIGNED_CERT:
+            return .otherAuthority
+        default:
+            return SecurityError(
+                "the other end's certificate is invalid: "
+                    + (unsafe String(cString: X509_verify_cert_error_string(result))))
+        }
+    }
+}

@@ -1,0 +1,115 @@
+package import TenonCore
+
+/// Everything that decides about access to a cluster. Tablet 1 stores this value as one record, and
+/// every node keeps a copy on disk.
+///
+///     certificate ─▶ principal ─ Grant ─▶ AccessRole ─▶ AccessRule: keyspace, prefix, verbs
+///     token ───────────┘                      └───────▶ Duty: operator, security, auditor, custodian
+package struct AccessRules: Hashable, Sendable {
+    /// Rises with each change; 0 for the rules of a new cluster.
+    package var version = Timestamp.zero
+    /// The version of the last change that took a right away. Every tablet must stop serving by
+    /// older rules (Rule P1).
+    package var floor = Timestamp.zero
+    /// The newest keyspace that these rules know. A node serves a newer keyspace only when it has
+    /// newer rules, so a new tablet needs no floor (Rule P1).
+    package var lastKeyspace = KeyspaceID.default
+    /// The roles besides ``AccessRole/builtIn``.
+    package var roles: [AccessRole] = []
+    package var grants: [Grant] = []
+    package var tokens: [ServiceToken] = []
+    /// At most one revocation for each name.
+    package var revocations: [Revocation] = []
+    package var invitations: [Invitation] = []
+    /// The keyspaces whose mode is not ``AuditMode/off``.
+    package var audited: [AuditSetting] = []
+    /// The number of the first audit record that must stay. Earlier records may be deleted.
+    package var auditStart: UInt64 = 1
+    /// The key of the HMAC that hides keys in the audit log; empty until the audit log exists.
+    package var auditSecret = Secret.empty
+
+    /// The largest size of the encoded rules, in bytes. Nodes send the rules in one message.
+    package static let bytesMax = 256 << 10
+    /// The size of a SHA-256 digest, and of a secret, in bytes.
+    package static let digestBytes = 32
+    /// The principal that has all built-in roles in a new cluster.
+    package static let firstPrincipal = "admin"
+
+    /// The rules of a new cluster.
+    package static let founding = AccessRules(
+        grants: AccessRole.builtIn.map {
+            Grant(principal: firstPrincipal, role: $0.name, until: .never)
+        })
+
+    /// Returns a built-in role or a role of this cluster.
+    package func role(named name: String) -> AccessRole? {
+        AccessRole.builtIn.first { $0.name == name } ?? roles.first { $0.name == name }
+    }
+
+    /// Returns the revocation that covers a certificate; nil if the certificate is not revoked.
+    package func revocation(of credential: Credential) -> Revocation? {
+        revocations.first { $0.covers(credential) }
+    }
+
+    /// - Complexity: O(audited keyspaces).
+    package func auditMode(of keyspace: KeyspaceID) -> AuditMode {
+        audited.first { $0.keyspace == keyspace }?.mode ?? .off
+    }
+
+    /// The principals that combine a duty with another role, sorted by name. An auditor may also
+    /// have roles that do not write, as a supervisor does.
+    package var principalsWithMixedDuties: [String] {
+        let withDuty = grants.filter { Duty(rawValue: $0.role) != nil }
+        let mixed = withDuty.filter { duty in
+            grants.contains { other in
+                guard other.principal == duty.principal, other.role != duty.role else {
+                    return false
+                }
+                return duty.role != Duty.auditor.rawValue
+                    || role(named: other.role)?.rules.contains { $0.permits(.write) } == true
+            }
+        }
+        return Set(mixed.map(\.principal)).sorted()
+    }
+}
+
+extension AccessRules: WireValue {
+    /// The bound for each list. ``bytesMax`` is reached earlier.
+    private static let itemsMax = 64 << 10
+
+    /// Layout:
+    ///
+    ///     version 8 · floor 8 · last keyspace 4 · roles · grants · tokens · revocations ·
+    ///     invitations · audited keyspaces · audit start 8 · audit secret
+    package func encode(to writer: inout ByteWriter) {
+        writer.identifier(version)
+        writer.identifier(floor)
+        writer.identifier(lastKeyspace)
+        writer.list(roles)
+        writer.list(grants)
+        writer.list(tokens)
+        writer.list(revocations)
+        writer.list(invitations)
+        writer.list(audited)
+        writer.uint64(auditStart)
+        writer.lengthPrefixed(auditSecret.revealed)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodingError) {
+        version = try reader.identifier(Timestamp.self)
+        floor = try reader.identifier(Timestamp.self)
+        lastKeyspace = try reader.identifier(KeyspaceID.self)
+        guard floor <= version, version.rawValue < Limits.numberBound, !lastKeyspace.isSystem else {
+            throw .malformed("rules of version \(version) with floor \(floor)")
+        }
+        roles = try reader.list("roles", atMost: Self.itemsMax)
+        grants = try reader.list("grants", atMost: Self.itemsMax)
+        tokens = try reader.list("tokens", atMost: Self.itemsMax)
+        revocations = try reader.list("revocations", atMost: Self.itemsMax)
+        invitations = try reader.list("invitations", atMost: Self.itemsMax)
+        audited = try reader.list("audited keyspaces", atMost: Self.itemsMax)
+        auditStart = try reader.uint64()
+        auditSecret = Secret(
+            try reader.lengthPrefixedBytes("secret", atMost: Self.digestBytes).compacted())
+    }
+}

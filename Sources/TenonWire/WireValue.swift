@@ -1,0 +1,94 @@
+package import TenonCore
+
+/// A value with a layout in bytes, so that lists of such values need no code of their own.
+package protocol WireValue {
+    func encode(to writer: inout ByteWriter)
+    init(from reader: inout ByteReader) throws(DecodingError)
+}
+
+extension WireValue {
+    /// Returns the value as bytes.
+    package func encoded() -> Bytes {
+        var writer = ByteWriter()
+        encode(to: &writer)
+        return Bytes(writer.take())
+    }
+
+    /// Reads a value that fills all of `bytes`.
+    package init(decoding bytes: Bytes) throws(DecodingError) {
+        var reader = ByteReader(bytes)
+        try self.init(from: &reader)
+        try reader.finish()
+    }
+}
+
+extension ByteWriter {
+    /// Layout: count 4 · values.
+    package mutating func list(_ values: [some WireValue]) {
+        uint32(UInt32(values.count))
+        for value in values { value.encode(to: &self) }
+    }
+
+    /// Layout: Unix milliseconds 8.
+    package mutating func time(_ time: WallTime) { uint64(time.milliseconds) }
+}
+
+extension ByteReader {
+    /// Reads at most `bound` values with their count.
+    package mutating func list<Value: WireValue>(_ field: String, atMost bound: Int)
+        throws(DecodingError) -> [Value]
+    {
+        var values: [Value] = []
+        for _ in 0..<(try count(field, itemBytes: 1, atMost: bound)) {
+            values.append(try Value(from: &self))
+        }
+        return values
+    }
+
+    /// Reads a time up to ``WallTime/never``.
+    package mutating func time() throws(DecodingError) -> WallTime {
+        let time = WallTime(milliseconds: try uint64())
+        guard time <= .never else { throw .malformed("a time after the year 9999") }
+        return time
+    }
+
+    /// Reads a name of at most ``Limits/nameBytesMax`` bytes.
+    package mutating func name() throws(DecodingError) -> String {
+        try lengthPrefixedText("name", atMost: Limits.nameBytesMax)
+    }
+
+    /// Reads the byte of an enum.
+    package mutating func choice<Choice: RawRepresentable<UInt8>>(_ field: String)
+        throws(DecodingError) -> Choice
+    {
+        let byte = try uint8()
+        guard let choice = Choice(rawValue: byte) else {
+            throw .unknownKind(field: field, value: UInt64(byte))
+        }
+        return choice
+    }
+}
+
+extension String: WireValue {
+    /// The longest text, in bytes. Longer texts are cut.
+    private static let wireBytesMax = 1_024
+
+    package func encode(to writer: inout ByteWriter) {
+        writer.lengthPrefixed(self, cutAt: String.wireBytesMax)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodingError) {
+        self = try reader.lengthPrefixedText("text", atMost: String.wireBytesMax)
+    }
+}
+
+extension TabletID: WireValue {
+    package func encode(to writer: inout ByteWriter) { writer.identifier(self) }
+
+    package init(from reader: inout ByteReader) throws(DecodingError) {
+        self = try reader.identifier(TabletID.self)
+    }
+}
+
+extension Directory.Keyspace: WireValue {}
+extension Directory: WireValue {}

@@ -1,0 +1,138 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonSecurity
+import TenonText
+import TenonWire
+
+/// `tenon access`: roles, grants and service tokens.
+struct AccessCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "access",
+        abstract: "Decide which clients may use which keys.",
+        discussion: """
+            Access is denied unless a role of the principal allows it. The built-in roles are \
+            operator, security, auditor, custodian and all-data. At first, admin has all of them.
+
+            EXAMPLE
+              tenon access role create clearing --allow 'accounts:sh/ read,write'
+              tenon access grant payments clearing
+              tenon access test payments write accounts sh/4711
+            """,
+        subcommands: [
+            RoleCommand.self, GrantRole.self, RevokeRole.self, List.self, Show.self, Test.self,
+            Token.self,
+        ])
+}
+
+extension AccessCommand {
+    struct GrantRole: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "grant",
+            abstract: "Give a principal a role.",
+            discussion: """
+                EXAMPLE
+                  tenon access grant payments clearing --until 2037-06-30
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @Argument(help: "The name in the client's certificate.") var principal: NameArgument
+        @Argument(help: "The role.") var role: NameArgument
+        @Option(help: EndDateOption.help) var until: EndDateOption?
+
+        func run() async throws {
+            let grant = Grant(
+                principal: "\(principal)", role: "\(role)", until: until?.time ?? .never)
+            try await change.carryOut(.grant(grant), saying: "\(principal) has the role \(role)")
+        }
+    }
+
+    struct RevokeRole: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "revoke",
+            abstract: "Take a role from a principal.",
+            discussion: """
+                After exit code 0, no write that needed the role commits, and no linearizable read \
+                succeeds. Exit code 1 lists the tablets that have not confirmed this yet.
+
+                EXAMPLE
+                  tenon access revoke payments clearing
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @Argument(help: "The name in the client's certificate.") var principal: NameArgument
+        @Argument(help: "The role (default: all roles).") var role: NameArgument?
+
+        func run() async throws {
+            let (name, role) = ("\(principal)", role?.description)
+            let state = "\(name) has no role\(role.map { " " + $0 } ?? "")"
+            try await change.connection.withClient { client in
+                let grants = try await client.accessReport().rules.grants
+                if !grants.contains(where: { $0.principal == name && $0.role == role ?? $0.role }) {
+                    Console.note("note: \(state) already; check the spelling")
+                }
+                try await change.carryOut(
+                    .revoke(principal: name, role: role), client, saying: state)
+            }
+        }
+    }
+
+    struct Token: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Create and revoke service tokens.",
+            discussion: """
+                A token lets a gateway act as a principal. The gateway connects with its own \
+                certificate, and passes the token in TENON_TOKEN.
+
+                EXAMPLE
+                  tenon access token create payments --for 30d
+                """,
+            subcommands: [Create.self, Revoke.self])
+    }
+}
+
+extension AccessCommand.Token {
+    struct Create: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Print a new token. The cluster keeps only its digest.",
+            discussion: """
+                EXAMPLE
+                  tenon access token create payments --for 30d > payments.token
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @Argument(help: "The principal as which the token acts.") var principal: NameArgument
+        @Option(
+            name: .customLong("for"),
+            help: ArgumentHelp("The lifetime (default: 30d).", valueName: "time"))
+        var lifetime: TimeOption?
+
+        func run() async throws {
+            let text = "tenon-token-" + Bytes.random(count: AccessRules.digestBytes).hexadecimalText
+            try await change.connection.withClient { client in
+                let until = try await client.accessReport().time.later(
+                    by: lifetime?.span ?? .days(30))
+                let token = ServiceToken(
+                    digest: Bytes(text).sha256, principal: "\(principal)", until: until)
+                try await change.carryOut(.addToken(token), client, saying: text)
+            }
+        }
+    }
+
+    struct Revoke: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Revoke all tokens of a principal.",
+            discussion: """
+                EXAMPLE
+                  tenon access token revoke payments
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @Argument(help: "The principal.") var principal: NameArgument
+
+        func run() async throws {
+            try await change.carryOut(
+                .revokeTokens(principal: "\(principal)"), saying: "\(principal) has no tokens")
+        }
+    }
+}

@@ -1,0 +1,132 @@
+import ArgumentParser
+import TenonAudit
+import TenonClient
+import TenonCore
+import TenonText
+import TenonWire
+
+/// `tenon audit`: reads, verifies and trims the audit log.
+struct AuditCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "audit",
+        abstract: "Read, verify and trim the audit log.",
+        discussion: """
+            The audit log always records logins, denials and changes of the cluster. \
+            `tenon audit mode` adds the requests for the data of a keyspace.
+
+            EXAMPLES
+              tenon audit mode accounts writes
+              tenon audit list --principal payments
+              tenon audit verify
+            """,
+        subcommands: [List.self, Export.self, Head.self, Verify.self, Mode.self, Trim.self])
+}
+
+extension AuditCommand {
+    struct Head: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Print the number and the digest of the last record.",
+            discussion: """
+                Store the line outside the cluster. `tenon audit verify --head` then finds any \
+                change up to this record, even by somebody who controls all nodes.
+
+                EXAMPLE
+                  tenon audit head
+                """)
+
+        @OptionGroup var connection: ConnectionOptions
+        @Flag(help: "Print JSON.") var json = false
+
+        func run() async throws {
+            try await connection.withClient { client in
+                let head = try await AuditLog(client).head()
+                print(
+                    json
+                        ? (["number": .integer(head.number), "head": .string(head.text)] as JSON)
+                            .text : head.text)
+            }
+        }
+    }
+
+    struct Mode: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Choose the requests that a keyspace records.",
+            discussion: """
+                With writes and all, a killed node can lose the events of its last second. With \
+                strict, each answer waits until its event is recorded.
+
+                EXAMPLE
+                  tenon audit mode accounts strict
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @Argument(help: "The keyspace.") var keyspace: String
+        @Argument(help: "The requests to record.") var mode: AuditMode
+
+        func run() async throws {
+            try await change.carryOut(
+                .setAudit(keyspace: keyspace, mode),
+                saying: "\(keyspace) has the audit mode \(mode)")
+        }
+    }
+
+    struct Trim: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete old records. The audit log records this.",
+            discussion: """
+                The command needs the role security. An auditor should export the records first.
+
+                EXAMPLE
+                  tenon audit trim --before 100000 --dry-run
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @Option(help: "The number of the first record that stays.") var before: UInt64
+        @Flag(help: "Print the effect, and change nothing.") var dryRun = false
+
+        func validate() throws {
+            guard before > 1 else { throw ValidationError("--before must be at least 2.") }
+        }
+
+        func run() async throws {
+            print("this deletes all records up to \(before - 1) for good")
+            guard !dryRun else { return }
+            try await change.connection.withClient { client in
+                // The event of the trim must come after the first record that stays.
+                guard try await client.auditHeads().contains(where: { $0.number >= before }) else {
+                    throw missingRecord
+                }
+
+                try await change.carryOut(.trimAudit(before: before), client, saying: nil)
+                try await awaitEvent(client)
+                guard try await AuditLog(client).trim(before: before) else { throw missingRecord }
+                print("the audit log begins at record \(before)")
+            }
+        }
+
+        private var missingRecord: InputError {
+            InputError(
+                "there is no record \(before), so nothing was deleted: see `tenon audit head`")
+        }
+
+        /// Waits until the chain has the event of the trim. Without it, the log would look damaged.
+        /// On full disks only the trim can make space for the event, so the wait has an end.
+        private func awaitEvent(_ client: TenonClient) async throws {
+            let deadline = ContinuousClock.now + .seconds(10)
+            while try await !client.accessReport().areEventsRecorded, ContinuousClock.now < deadline
+            { try await Task.sleep(for: .milliseconds(50)) }
+        }
+    }
+}
+
+extension AuditMode: ExpressibleByArgument {
+    package init?(argument: String) {
+        guard let mode = AuditMode.allCases.first(where: { "\($0)" == argument }) else {
+            return nil
+        }
+        self = mode
+    }
+
+    package static var allValueStrings: [String] { allCases.map { "\($0)" } }
+    package static var allValueDescriptions: [String: String] { [:] }
+}

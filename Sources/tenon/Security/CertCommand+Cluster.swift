@@ -1,0 +1,205 @@
+import ArgumentParser
+import TenonAuthority
+import TenonClient
+import TenonCore
+import TenonSecurity
+import TenonText
+import TenonWire
+
+/// The commands for the certificates of a running cluster.
+extension CertCommand {
+    struct Show: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show this client's certificate, and those of the nodes.",
+            discussion: """
+                Without endpoints, the command shows only the folder of --certs.
+
+                EXAMPLE
+                  tenon cert show --certs /var/lib/tenon/certs
+                """)
+
+        @OptionGroup var connection: ConnectionOptions
+        @Flag(help: "Print JSON.") var json = false
+
+        func run() async throws {
+            var rows: [CertificateRow] = []
+            try await reportingErrors(isOrder: false) {
+                rows = [CertificateRow(try connection.certificateFolder().load())]
+            }
+            // The own certificate matters most when the cluster refuses it.
+            defer {
+                print(
+                    json
+                        ? JSON.array(rows.map(\.json)).text
+                        : "\(TextTable(header: CertificateRow.header, rows: rows.map(\.cells)))")
+            }
+            guard connection.hasEndpoints, !rows[0].holder.isNode else { return }
+            try await connection.withClient { client in
+                for node in try await client.describe().nodes {
+                    do throws(TenonError) {
+                        rows.append(
+                            CertificateRow(
+                                holder: .node(node.id),
+                                report: try await client.certificateReport(of: node.id)))
+                    } catch {
+                        Console.note("\(node.name): \(error.message)")
+                    }
+                }
+            }
+        }
+    }
+
+    struct Renew: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Give running nodes new keys and certificates.",
+            discussion: """
+                Each node creates its own key. Its earlier certificates are revoked.
+
+                EXAMPLES
+                  tenon cert renew n4
+                  tenon cert renew --all
+                """)
+
+        @OptionGroup var options: OfficeOptions
+        @Argument(help: ArgumentHelp("The names of nodes.", valueName: "node")) var names:
+            [String] = []
+        @Flag(help: "Renew all nodes.") var all = false
+        @Option(
+            name: .customLong("host"),
+            help: "A host name or address for browsers. The option may be repeated.")
+        var hosts: [String] = []
+
+        func validate() throws {
+            guard all == names.isEmpty else { throw ValidationError("Name nodes, or give --all.") }
+        }
+
+        func run() async throws {
+            try await options.withOffice { office, client in
+                let directory = try await client.describe()
+                for node in all ? directory.nodes : try names.map(directory.member) {
+                    try await office.renew(node, hosts: hosts.isEmpty ? nil : hosts)
+                }
+            }
+        }
+    }
+
+    struct Revoke: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Revoke all certificates that a client or a node has so far.",
+            discussion: """
+                The nodes close its connections. The name keeps its roles, so a later certificate \
+                works again. A revoked node counts as lost until it has a new certificate.
+
+                EXAMPLES
+                  tenon cert revoke payments
+                  tenon cert revoke node/4
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @OptionGroup var authority: AuthorityOptions
+        @Argument(help: "The name of a client or a node, or client/NAME, or node/NUMBER.") var name:
+            String
+
+        func run() async throws {
+            try await change.connection.withClient { client in
+                let report = try await client.accessReport()
+                let issued = authority.existing.exists ? try authority.existing.issued() : []
+                let holder = try holder(in: await client.describe(), report.rules, issued)
+                // The clock of the issuing machine may have been ahead.
+                let newest = issued.first { $0.holder == holder }?.issuedAt ?? .now
+                let revocation = Revocation(holder, issuedThrough: max(.now, report.time, newest))
+                try await change.carryOut(
+                    .revokeCertificates(revocation), client,
+                    saying: "all certificates of \(holder) are revoked")
+            }
+        }
+
+        /// Returns the holder that the argument names. A misspelled name must not look like a
+        /// success.
+        private func holder(in directory: Directory, _ rules: AccessRules, _ issued: [Certificate])
+            throws(InputError) -> Holder
+        {
+            if let holder = Holder(name) { return holder }
+            let node =
+                directory.node(named: name)?.id ?? rules.invitations.first { $0.name == name }?.node
+            let isClient =
+                rules.grants.contains { $0.principal == name }
+                || issued.contains { $0.holder == .client(name) }
+            switch (node, isClient) {
+            case (let node?, false): return .node(node)
+            case (nil, true): return .client(name)
+            case (let node?, true):
+                throw InputError("\(name) has two meanings: write client/\(name) or node/\(node)")
+            case (nil, false):
+                throw InputError(
+                    "no node and no principal is called \(name): to insist, write client/\(name)")
+            }
+        }
+    }
+}
+
+extension NodeCommand {
+    struct Invite: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Print the token with which a new node joins.",
+            discussion: """
+                The token is valid for 24 hours and one data folder. It contains a private key, so \
+                run `tenon cert renew` when the node has joined.
+
+                EXAMPLE
+                  tenon node invite n4 > n4.token
+                """)
+
+        @OptionGroup var options: OfficeOptions
+        @Argument(help: "The name of the new node.") var node: String
+        @Flag(help: "Print only the name for a certificate from your own PKI.") var nameOnly = false
+        @Option(
+            name: .customLong("host"),
+            help: "A host name or address for browsers. The option may be repeated.")
+        var hosts: [String] = []
+
+        func run() async throws {
+            guard nameOnly else {
+                return try await options.withOffice { office, _ in
+                    try PrivateFile.protectStandardOutput()
+
+                    print(try await office.invite(node, hosts: hosts).line().revealed.text ?? "")
+                }
+            }
+            try await options.connection.withClient { client in
+                print(
+                    Holder.node(
+                        try await CertificateOffice(options.authority.existing, client)
+                            .reserveNumber(for: node)))
+            }
+        }
+    }
+}
+
+/// A certificate as a row of `tenon cert show`.
+private struct CertificateRow {
+    static let header = ["name", "serial", "expires", "issued by", "trusts"]
+
+    let holder: Holder
+    let report: CertificateReport
+
+    var cells: [String] {
+        [
+            "\(holder)", report.serial, report.expiresAt.secondsText, report.authority,
+            report.trusted.joined(separator: ", "),
+        ]
+    }
+
+    var json: JSON {
+        [
+            "name": .string("\(holder)"), "serial": .string(report.serial),
+            "expires": .string(report.expiresAt.secondsText), "issuer": .string(report.authority),
+            "hosts": .array(report.hosts.map(JSON.string)),
+            "trusts": .array(report.trusted.map(JSON.string)),
+        ]
+    }
+}
+
+extension CertificateRow {
+    fileprivate init(_ own: Credentials) { self.init(holder: own.holder, report: own.report) }
+}

@@ -1,0 +1,168 @@
+import ArgumentParser
+import TenonCore
+import TenonText
+import TenonWire
+
+/// `tenon access role`: named lists of rules.
+struct RoleCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "role",
+        abstract: "Create, alter and drop roles.",
+        discussion: """
+            A rule has the form 'KEYSPACE:PREFIX VERBS'. The keyspace * stands for all keyspaces. \
+            Without a prefix, the rule covers all keys. In a prefix, %XX stands for any byte.
+
+            VERBS
+              read    gets, and conditions of writes
+              scan    scans, up to --scan-limit
+              write   puts and deletes
+              export  scans without a limit
+
+            EXAMPLE
+              tenon access role create reports --allow 'accounts read,scan' --allow '*:public/ read'
+            """,
+        subcommands: [Create.self, Alter.self, Drop.self])
+}
+
+extension RoleCommand {
+    struct Create: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Create a role.",
+            discussion: """
+                EXAMPLE
+                  tenon access role create clearing --allow 'accounts:sh/ read,write' \\
+                    --until 2037-06-30 --purpose 'card clearing'
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @OptionGroup var definition: RoleDefinition
+
+        func run() async throws {
+            try await change.carryOut(
+                .defineRole(definition.role, isReplacing: false),
+                saying: "role \(definition.name) created")
+        }
+    }
+
+    struct Alter: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Replace all rules of a role.",
+            discussion: """
+                EXAMPLE
+                  tenon access role alter clearing --allow 'accounts:sh/ read'
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @OptionGroup var definition: RoleDefinition
+
+        func run() async throws {
+            try await change.carryOut(
+                .defineRole(definition.role, isReplacing: true),
+                saying: "role \(definition.name) altered")
+        }
+    }
+
+    struct Drop: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a role, and take it from all principals.",
+            discussion: """
+                EXAMPLE
+                  tenon access role drop clearing
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @Argument(help: "The role.") var name: NameArgument
+
+        func run() async throws {
+            try await change.carryOut(
+                .dropRole("\(name)"), saying: "there is no role \(name) any more")
+        }
+    }
+}
+
+/// The name and the rules of a role.
+struct RoleDefinition: ParsableArguments {
+    @Argument(help: "The name of the role: letters, digits, - and _.") var name: NameArgument
+    @Option(
+        help: ArgumentHelp(
+            "A rule: 'KEYSPACE:PREFIX VERBS'. The option may be repeated.", valueName: "rule"),
+        transform: AccessRule.init(text:))
+    var allow: [AccessRule]
+    @Option(help: EndDateOption.help) var until: EndDateOption?
+    @Option(help: "The reason for the rules.") var purpose = ""
+    @Option(help: "The items that a principal may scan in an hour on each node.") var scanLimit =
+        AccessRule.scanItemsPerHourDefault
+
+    var role: AccessRole {
+        let rules = allow.map { rule in
+            var rule = rule
+            (rule.until, rule.purpose, rule.scanItemsPerHour) = (
+                until?.time ?? .never, purpose, scanLimit
+            )
+            return rule
+        }
+        return AccessRole(name: "\(name)", rules: rules)
+    }
+}
+
+/// Rules as text: `accounts:sh/ read,write`.
+extension AccessRule {
+    init(text: String) throws {
+        let words = text.split(separator: " ")
+        let place =
+            words.first?.split(separator: ":", maxSplits: 1, omittingEmptySubsequences: false) ?? []
+        guard words.count == 2, let prefix = Bytes(escaped: place.count == 2 ? place[1] : "") else {
+            throw ValidationError(
+                "Write 'KEYSPACE:PREFIX VERBS', with %20 for a space and %25 for %.")
+        }
+        let named = words[1].split(separator: ",", omittingEmptySubsequences: false).map {
+            Verb(argument: String($0))
+        }
+        guard !named.contains(nil) else {
+            throw ValidationError("The verbs are read, scan, write and export.")
+        }
+        self.init(
+            keyspaceName: String(place[0]), prefix: prefix,
+            verbs: Verb.allCases.filter(named.contains))
+    }
+
+    var text: String {
+        "\(keyspaceName)\(prefix.isEmpty ? "" : ":" + prefix.escaped) "
+            + "\(verbs.map(\.name).joined(separator: ","))"
+    }
+}
+
+extension Verb: ExpressibleByArgument {
+    package init?(argument: String) {
+        guard let verb = Verb.allCases.first(where: { $0.name == argument }) else { return nil }
+        self = verb
+    }
+
+    package static var allValueStrings: [String] { allCases.map(\.name) }
+    package static var allValueDescriptions: [String: String] { [:] }
+}
+
+extension Bytes {
+    /// Reads a text in which `%XX` stands for a byte; nil if a `%` lacks its two digits.
+    init?(escaped text: some StringProtocol) {
+        let parts = Array(text.utf8).split(
+            separator: UInt8(ascii: "%"), omittingEmptySubsequences: false)
+        var bytes = Array(parts[0])
+        for part in parts.dropFirst() {
+            let digits = String(decoding: part.prefix(2), as: UTF8.self)
+            guard digits.count(where: \.isHexDigit) == 2, let byte = UInt8(digits, radix: 16) else {
+                return nil
+            }
+            bytes += [byte] + part.dropFirst(2)
+        }
+        self.init(bytes)
+    }
+
+    /// The bytes as printable ASCII without spaces.
+    var escaped: String {
+        array.map {
+            (0x21...0x7E).contains($0) && $0 != UInt8(ascii: "%")
+                ? String(UnicodeScalar($0)) : "%" + hexadecimal(UInt64($0), digits: 2)
+        }.joined()
+    }
+}

@@ -1,0 +1,134 @@
+import ArgumentParser
+import Foundation
+import TenonAuthority
+import TenonClient
+import TenonCore
+import TenonSecurity
+import TenonText
+import TenonWire
+
+/// The folder of the certificate authority.
+struct AuthorityOptions: ParsableArguments {
+    private static let ownFolder = "./tenon-ca"
+    private static let localClusterFolder = "./.tenon/certs"
+
+    @Option(
+        help: ArgumentHelp(
+            "The folder of the CA (default: TENON_CA, ./tenon-ca, or that of the local cluster).",
+            valueName: "dir"))
+    var ca: String?
+
+    private var named: String? { ca ?? ProcessInfo.processInfo.environment["TENON_CA"] }
+
+    /// The place for a new CA.
+    var new: Authority { Authority(named ?? Self.ownFolder) }
+
+    /// The named CA, or else the first CA that exists.
+    var existing: Authority {
+        let local = Authority(Self.localClusterFolder)
+        return named == nil && !new.exists && local.exists ? local : new
+    }
+}
+
+/// The options of a command that needs the CA and the running cluster.
+struct OfficeOptions: ParsableArguments {
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var authority: AuthorityOptions
+
+    /// Runs `body`, and prints each step.
+    func withOffice(_ body: (CertificateOffice, TenonClient) async throws -> Void) async throws {
+        try await connection.withClient { client in
+            let found = authority.existing
+            guard try found.trusted()[0].domain == connection.certificateFolder().load().domain
+            else {
+                throw InputError(
+                    "the CA in \(found.path) belongs to another cluster: give --ca DIR")
+            }
+            try await body(CertificateOffice(found, client) { print($0) }, client)
+        }
+    }
+}
+
+/// The options of a command that changes the access rules.
+struct AccessChangeOptions: ParsableArguments {
+    /// The largest number of tablets that an error names.
+    private static let tabletsNamedMax = 20
+
+    @OptionGroup var connection: ConnectionOptions
+    @Option(
+        help: ArgumentHelp(
+            "How long to wait until all tablets follow (default: 30s).", valueName: "time"))
+    var wait: TimeOption?
+
+    /// Connects, and calls ``carryOut(_:_:saying:)``.
+    func carryOut(_ order: AccessOrder, saying success: String) async throws {
+        try await connection.withClient { try await carryOut(order, $0, saying: success) }
+    }
+
+    /// Gives the order, and prints `success` when the change is in force everywhere (Rule P1).
+    ///
+    /// - Throws: ``Exit/negative`` if a tablet may still serve by the old rules.
+    func carryOut(_ order: AccessOrder, _ client: TenonClient, saying success: String?) async throws
+    {
+        let report = try await client.changeAccess(order, patience: wait?.duration ?? .seconds(30))
+        guard let report else {
+            Console.error(
+                "the change is committed, but this client may no longer ask whether all tablets "
+                    + "follow: repeat the command as another principal with the role security")
+            throw Exit.unknown
+        }
+        try present(report)
+        if let success { print(success) }
+    }
+
+    private func present(_ report: AccessReport) throws {
+        let nodes = report.nodesBehind + report.nodesSilent
+        if !nodes.isEmpty {
+            Console.note(
+                "note: no answer from \(nodes.joined(separator: ", ")); stale reads there "
+                    + "may follow the old rules"
+            )
+        }
+        guard !report.tabletsBehind.isEmpty else { return }
+        let named = report.tabletsBehind.prefix(Self.tabletsNamedMax).map { "\($0)" }.joined(
+            separator: ", ")
+        Console.error(
+            "the change is committed, but \(report.tabletsBehind.count) tablets may still "
+                + "serve by the "
+                + "old rules: \(named). See `tenon status`, then repeat the command")
+        throw Exit.negative
+    }
+}
+
+/// An end date on the command line: the end of a day in UTC, or a time.
+struct EndDateOption: ExpressibleByArgument {
+    static let help = ArgumentHelp(
+        "The last day in UTC, or the end: 2027-06-30, 2027-06-30T12:00:00Z.", valueName: "date")
+
+    let time: WallTime
+
+    init?(argument: String) {
+        guard let time = WallTime(endDate: argument) else { return nil }
+        self.time = time
+    }
+}
+
+/// The name of a principal or a role on the command line.
+struct NameArgument: ExpressibleByArgument, CustomStringConvertible {
+    let description: String
+
+    init?(argument: String) {
+        guard Limits.isName(argument) else { return nil }
+        description = argument
+    }
+}
+
+extension Directory {
+    /// Returns the node with a name.
+    func member(named name: String) throws(InputError) -> Directory.Node {
+        guard let node = node(named: name) else {
+            throw InputError("there is no node \(name): see `tenon node list`")
+        }
+        return node
+    }
+}

@@ -1,0 +1,82 @@
+import Foundation
+import Testing
+
+/// Keys, values and secrets with a known text must appear in no output and on no wire.
+@Suite(.serialized, .timeLimit(.minutes(10)), .enabled(if: Binary.isThere))
+struct CanaryTests {
+    private static let key = "canary-key-16byt"
+    private static let value = "canary-value"
+
+    @Test func `logs, errors, status and audit contain no key, value or secret`() async throws {
+        try await TestCluster.with(options: ["log-level=trace"]) { cluster in
+            let (key, value) = (Self.key, Self.value)
+            try await cluster.succeed("audit", "mode", "default", "strict")
+            try await cluster.succeed(
+                "access", "role", "create", "narrow", "--allow", "default:other read")
+            let narrow = try await cluster.client("narrow", roles: "narrow")
+            let token = try await cluster.succeed("access", "token", "create", "admin")
+                .trimmingCharacters(in: .newlines)
+            let asAdmin = narrow.environment.merging(["TENON_TOKEN": token]) { $1 }
+            #expect(try await Binary.run(["put", key, value], environment: asAdmin).exitCode == 0)
+            try await cluster.succeed("tablet", "split", "default", "--at", key)
+            try await cluster.succeed("cert", "renew", "n1")
+            var outputs = try await [
+                narrow.failure("put", key, value), narrow.failure("get", key),
+                narrow.failure("scan", "--prefix", key), narrow.failure("tablet", "list"),
+                cluster.failure("tablet", "split", "2", "--at", key),
+            ]
+            #expect(try await cluster.comesToShow("denied  scan", "audit", "list", "--key", key))
+            outputs += try await [
+                cluster.succeed("status", "--json"), cluster.succeed("access", "list"),
+                cluster.succeed("cert", "show"), cluster.succeed("audit", "list", "--json"),
+            ]
+            let records = try await cluster.succeed("audit", "export").split(separator: "\n")
+                .compactMap { Data(base64Encoded: String($0)) }
+            outputs +=
+                records.map { String(decoding: $0, as: UTF8.self) }
+                + ["n1", "n2", "n3"].map(cluster.log)
+            let privateKey = try String(
+                contentsOfFile: cluster.folder + "/certs/n1/node.key", encoding: .utf8
+            ).split(separator: "\n")[2]
+            for canary in [key, value, token, String(privateKey)] {
+                #expect(
+                    !records.isEmpty
+                        && outputs.filter { Array($0.utf8).contains(Array(canary.utf8)) } == [])
+            }
+            // Data is not encrypted at rest, but secrets are not stored at all.
+            #expect(
+                await Binary.shell("grep -rlF -e \(token) -e \(privateKey) \(cluster.folder)/n?")
+                    == "")
+            let limits = await Binary.shell(
+                "cat /proc/$(cut -d' ' -f1 \(cluster.folder)/n1/pid)/limits")
+            #expect(limits.contains(/core file size +0 +0/))
+        }
+    }
+
+    /// The run without TLS proves that the capture would show a leak.
+    @Test(.enabled(if: geteuid() == 0), arguments: [false, true])
+    func `a capture shows keys and values only without TLS`(isInsecure: Bool) async throws {
+        try await TestCluster.with(options: isInsecure ? ["insecure"] : []) { cluster in
+            let ports = cluster.endpoints.split(separator: ",").map {
+                "port " + $0.split(separator: ":")[1]
+            }
+            let (file, messages) = (cluster.folder + "/capture", cluster.folder + "/tcpdump")
+            let filter = ports.joined(separator: " or ")
+            let capture = try Process.run(
+                URL(filePath: "/bin/bash"),
+                arguments: ["-c", "exec tcpdump -i lo -U -w - \(filter) > \(file) 2> \(messages)"])
+            defer { kill(capture.processIdentifier, SIGKILL) }
+            func has(_ text: String, in path: String) -> Bool {
+                FileManager.default.contents(atPath: path)?.range(of: Data(text.utf8)) != nil
+            }
+            try #require(await Eventually.holds { has("listening", in: messages) })
+            try await cluster.succeed("put", Self.key, Self.value)
+            try await cluster.succeed("get", Self.key)
+            RawConnection(to: try #require(UInt16(ports[0].dropFirst(5))))?.send(
+                Array("end of the capture".utf8))
+            try #require(await Eventually.holds { has("end of the capture", in: file) })
+            #expect(
+                [has(Self.key, in: file), has(Self.value, in: file)] == [isInsecure, isInsecure])
+        }
+    }
+}

@@ -1,0 +1,160 @@
+import Foundation
+import TenonClient
+import TenonCore
+import TenonSecurity
+import TenonWire
+import Testing
+
+/// Certificates of real nodes and clients that change, break and expire.
+@Suite(.serialized, .timeLimit(.minutes(10)), .enabled(if: Binary.isThere))
+struct CertificateLifeTests {
+    @Test func `a client is disconnected on the date, and returns with new files`() async throws {
+        try await TestCluster.with(nodes: 1) { cluster in
+            let payments = try await cluster.client("payments", roles: "all-data")
+            try await cluster.succeed("cert", "client", "payments", "--for", "8s")
+            try await withTenonClient(
+                endpoints: [cluster.endpoints], certificates: payments.certificates
+            ) { client in
+                func problem() async -> String? {
+                    do { try await client.keyspace("default").put("a", "1") } catch {
+                        return "\(error)"
+                    }
+                    return nil
+                }
+                #expect(await problem() == nil)
+                #expect(
+                    await Eventually.holds {
+                        await problem()?.contains("the certificate expired on") == true
+                    })
+                #expect(cluster.log(of: "n1").contains("client/payments expires within a day"))
+                try await cluster.succeed("cert", "client", "payments")
+                #expect(await Eventually.holds { await problem() == nil })
+            }
+        }
+    }
+
+    @Test func `links outlive expired certificates, and new files end the outage`() async throws {
+        try await TestCluster.with { cluster in
+            let list = "n1=a:1,n2=a:2,n3=a:3"
+            try await cluster.succeed("cert", "node", "--cluster", list, "--for", "20s")
+            try await cluster.cluster("restart", "n1", "n2", "n3")
+            try await withTenonClient(
+                endpoints: [cluster.endpoint(of: "n1")], certificates: cluster.certificates
+            ) { client in
+                for node in try await client.describe().nodes {
+                    #expect(
+                        await Eventually.holds { (try? await client.status(of: node.id)) != nil })
+                }
+                #expect(
+                    try await Eventually.holds {
+                        try await cluster.failure("node", "list").contains(
+                            "certificate has expired")
+                    })
+                #expect(
+                    await Eventually.holds { cluster.log(of: "n1").contains("node/1 has expired") })
+                try await client.keyspace("default").put("a", "kept")
+            }
+            try await cluster.succeed("cert", "node", "--cluster", list)
+            #expect(try await cluster.comesToShow("kept", "get", "a"))
+        }
+    }
+
+    @Test func `a node keeps its certificate while its files are broken`() async throws {
+        try await TestCluster.with { cluster in
+            let certs = cluster.folder + "/certs"
+            _ = await Binary.shell(
+                "cd \(certs); cp n1/node.* n3; truncate -s 200 n1/node.pem; rm n2/node.key; mkdir n2/node.key"
+            )
+            for problem in [
+                "node.pem: it is no complete list", "node.key cannot be read",
+                "is for node/1, and this is node/3",
+            ] {
+                #expect(try await cluster.comesToShow(problem, "status"), "\(problem)")
+            }
+            try await cluster.succeed("put", "a", "1")
+            #expect(
+                try await cluster.failure("cert", "renew", "n2").contains("keeps its certificates"))
+            try await cluster.succeed("cert", "renew", "n1", "n3")
+            try await cluster.cluster("restart", "n1")
+        }
+    }
+
+    @Test func `a node whose clock jumps by two years keeps accepting clients`() async throws {
+        try await TestCluster.with(options: ["enable-fault-injection"]) { cluster in
+            let first = cluster.endpoint(of: "n1")
+            try await withTenonClient(endpoints: [first], certificates: cluster.certificates) {
+                try await $0.injectFault(
+                    FaultOrder(.clock(ClockDisorder(shiftMilliseconds: 730 * 86_400_000))),
+                    on: NodeID(1))
+            }
+            // The counter changes each time that the node has looked at the dates.
+            var seen: Set<UInt64> = []
+            #expect(
+                try await Eventually.holds {
+                    seen.insert(
+                        try await cluster.report(at: ["n1"])["n1"]?.counters?[
+                            "certificateSecondsLeft"] ?? 0)
+                    return seen.count > 2
+                })
+            try await cluster.succeed("put", "a", "1", "--endpoints", first)
+        }
+    }
+
+    @Test func `the server checks duties before it injects faults or changes keys`() async throws {
+        try await TestCluster.with(nodes: 1, options: ["enable-fault-injection"]) { cluster in
+            for role in AccessRole.builtIn.map(\.name) {
+                let view = try await cluster.client(role, roles: role)
+                try await withTenonClient(
+                    endpoints: [cluster.endpoints], certificates: view.certificates
+                ) { client in
+                    let fault = FaultOrder(.link(LinkDisorder(peer: NodeID(2))))
+                    let done = [
+                        "operator": (try? await client.injectFault(fault, on: NodeID(1))) != nil,
+                        "security": (try? await client.ask(.createKey, of: NodeID(1))) != nil,
+                        "auditor": (try? await client.auditDigest(of: "a")) != nil,
+                    ]
+                    #expect(done.allSatisfy { $1 == ($0 == role) }, "\(role): \(done)")
+                }
+            }
+        }
+    }
+
+    @Test func `a rotation waits for a node that is down, and the audit log stays whole`()
+        async throws
+    {
+        try await TestCluster.with { cluster in
+            try await cluster.cluster("kill", "n3")
+            #expect(
+                try await cluster.failure("cert", "ca", "rotate").contains("n3 does not answer"))
+            try await cluster.restart("n3")
+            let old = try await cluster.client("old", roles: "all-data")
+            try await cluster.succeed("cert", "ca", "rotate")
+            try await old.succeed("put", "a", "1")
+            try await cluster.succeed("cert", "client", "admin")
+            try await cluster.succeed("cert", "ca", "finish", "--now")
+            #expect(try await old.failure("get", "a").contains("another authority"))
+            #expect(try await cluster.comesToShow("1 trusted", "audit", "list"))
+            try await cluster.succeed("audit", "verify")
+        }
+    }
+
+    @Test func `a node without TLS says so, and stays on loopback`() async throws {
+        try await TestCluster.with(nodes: 1, options: ["insecure"]) { cluster in
+            #expect(try await cluster.succeed("status").hasPrefix("security: NONE (--insecure)"))
+            try await cluster.succeed("cert", "ca")
+            #expect(
+                try await cluster.failure("get", "a", "--certs", cluster.folder + "/certs/admin")
+                    .contains("give --insecure too"))
+            let serve = [
+                "serve", "--name", "n1", "--data", cluster.folder + "/new", "--allow-volatile",
+                "--cluster", "n1=127.0.0.1:1",
+            ]
+            #expect(
+                try await Binary.run(serve + ["--listen", "0.0.0.0:1", "--insecure"]).errors
+                    .contains("needs TLS"))
+            #expect(
+                try await Binary.run(serve + ["--listen", "127.0.0.1:1"]).errors.contains(
+                    "has no node.pem"))
+        }
+    }
+}

@@ -1,0 +1,78 @@
+import Foundation
+import TenonAuthority
+import TenonCore
+import TenonSecurity
+import TenonText
+import TenonWire
+import Testing
+
+@Suite struct CertificateFileTests {
+    private let authority: TestAuthority
+    private let folder: CertificateFolder
+
+    init() throws {
+        authority = try TestAuthority()
+        folder = CertificateFolder(authority.folder.path + "/n1", of: .node)
+        try folder.save(authority.node())
+    }
+
+    @Test func `a certificate keeps its name, its hosts and its time of issue`() throws {
+        let (time, hosts) = (WallTime.now, ["db1.example", "10.0.0.1", "::1"])
+        let certificate = try authority.folder.newCredentials(
+            for: .node(NodeID(4)), hosts: hosts, at: time
+        ).certificate
+        #expect(
+            certificate.holder == .node(NodeID(4)) && certificate.hosts == hosts
+                && certificate.issuedAt == time)
+        #expect(throws: SecurityError.self) {
+            try authority.folder.newCredentials(
+                for: .node(NodeID(4)), hosts: ["a,URI:spiffe://tenon/x/client/admin"])
+        }
+    }
+
+    @Test(arguments: [
+        "node/0", "node/04", "node/+4", "node/4/", "client/", "client/a b", "admin", "client/a/b",
+    ])
+    func `an ambiguous name is no holder`(_ text: String) { #expect(Holder(text) == nil) }
+
+    @Test(arguments: ["node.pem", "node.key", "ca.pem"])
+    func `a file is private, and a half-written file is named`(_ name: String) throws {
+        let file = PrivateFile(name, in: folder.path)
+        #expect(
+            try FileManager.default.attributesOfItem(atPath: file.path)[.posixPermissions] as? Int
+                == 0o600)
+        let whole = try file.read()
+        for count in stride(from: 0, to: whole.count - 1, by: 23) {
+            try file.write(whole[0..<count])
+            let error = #expect(throws: SecurityError.self) { try folder.load() }
+            #expect(error?.description.contains(name) == true)
+        }
+    }
+
+    @Test func `an interrupted renewal leaves a matching pair`() throws {
+        let (old, new) = (try folder.load(), try authority.node())
+        try PrivateFile("node.key.next", in: folder.path).write(new.key.pem().revealed)
+        #expect(try folder.load().equals(old))
+        try PrivateFile("node.pem", in: folder.path).write(new.chain.pem())
+        #expect(try folder.load().equals(new))
+    }
+
+    @Test func `a join token is read whole or not at all, and never printed`() throws {
+        let line = try JoinToken(endpoints: ["[::1]:7501"], credentials: folder.load()).line()
+        #expect(try JoinToken(line: line).credentials.equals(folder.load()))
+        #expect(
+            (0..<line.revealed.count).allSatisfy {
+                (try? JoinToken(line: Secret(line.revealed[0..<$0]))) == nil
+            })
+        #expect("\(line) \([line])" == "<secret> [<secret>]")
+    }
+
+    /// Source: RFC 4231, test case 2.
+    @Test func `each digest of a key is an HMAC of its own`() throws {
+        let keyed = try KeyedDigest(secret: Secret("Jefe"))
+        for _ in 0..<2 {
+            let digest = try keyed.digest(of: "what do ya want for nothing?", count: 16)
+            #expect(digest.hexadecimalText == "5bdcc146bf60754e6a042426089575c7")
+        }
+    }
+}
