@@ -30,10 +30,10 @@ extension LocalCluster {
         return killed
     }
 
-    /// Sends SIGKILL to all nodes. The method neither waits nor throws, so that a failed run can
-    /// always clean up.
+    /// Sends SIGKILL to all nodes. The method does not throw, so that a failed run can always clean
+    /// up.
     package func kill() {
-        for node in layout.nodes { process(of: node)?.signal(SIGKILL) }
+        for node in layout.nodes { lastProcess(of: node)?.killAndReap() }
     }
 
     /// Kills a node with SIGKILL, and returns when its process has ended.

@@ -135,8 +135,7 @@ extension LocalCluster {
             try LocalFile.write(identity.fileText, to: pidPath(of: node))
         } catch {
             // Without a pid file, no command could find the process again.
-            identity.signal(SIGKILL)
-            identity.reap()
+            identity.killAndReap()
             throw error
         }
     }

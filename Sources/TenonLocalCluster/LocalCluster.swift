@@ -83,10 +83,12 @@ public struct LocalCluster: Hashable, Sendable {
     /// Returns the process of a node; nil if the node does not run. A pid file can remain after the
     /// end of its process, and then does not count.
     package func process(of node: Node) -> ProcessIdentity? {
-        guard let text = try? LocalFile.read(pidPath(of: node)),
-            let identity = ProcessIdentity(fileText: text), identity.state != .ended
-        else { return nil }
-        return identity
+        lastProcess(of: node).flatMap { $0.state == .ended ? nil : $0 }
+    }
+
+    /// Returns the process in the pid file of a node, which may have ended.
+    func lastProcess(of node: Node) -> ProcessIdentity? {
+        (try? LocalFile.read(pidPath(of: node))).flatMap(ProcessIdentity.init(fileText:))
     }
 
     var runningNodes: [Node] { layout.nodes.filter { process(of: $0) != nil } }

@@ -51,6 +51,16 @@ package struct ProcessIdentity: Hashable, Sendable {
         return kill(pid, number) == 0
     }
 
+    /// Kills the process. If it is a child of this process, waits for its end and collects its exit
+    /// status, also if it has ended earlier.
+    ///
+    /// A zombie stops the exit tests of Swift Testing, which wait for any child.
+    func killAndReap() {
+        guard ProcessStat.read(of: pid)?.startTicks == startTicks else { return }
+        kill(pid, SIGKILL)
+        _ = waitpid(pid, nil, 0)
+    }
+
     /// Collects the exit status if the process is an ended child of this process. Otherwise, the
     /// child would remain as a zombie.
     package func reap() {
