@@ -133,7 +133,10 @@ struct CertificateLifeTests {
             try await cluster.succeed("cert", "client", "admin")
             try await cluster.succeed("cert", "ca", "finish", "--now")
             #expect(try await old.failure("get", "a").contains("another authority"))
-            #expect(try await cluster.comesToShow("1 trusted", "audit", "list"))
+            let isLastStepRecorded = try await Eventually.holds {
+                try await cluster.succeed("audit", "list").contains(/trusting [^,\n]+\n/)
+            }
+            #expect(isLastStepRecorded)
             try await cluster.succeed("audit", "verify")
         }
     }

@@ -20,7 +20,7 @@ func example1(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 enum Program2 {
     func `transfers survive the loss of the leader`() async throws {
         try await LocalCluster.withCluster(nodes: 3) { cluster in
-            try await withTenonClient(endpoints: cluster.endpoints) { tenon in
+            try await cluster.withClient { tenon in
                 let accounts = tenon.keyspace("default")
                 try await accounts.putMany(["alice": "1000", "bob": "1000"])
 

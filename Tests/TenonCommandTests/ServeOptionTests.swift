@@ -13,6 +13,13 @@ import Testing
         return request
     }
 
+    @Test func `a start that fails leaves no zombie`() async throws {
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        _ = try? await LocalCluster.start(directory: folder, as: request("--insecure"))
+        let text = try String(contentsOfFile: folder + "/n1/pid", encoding: .utf8)
+        #expect(!FileManager.default.fileExists(atPath: "/proc/" + text.prefix { $0 != " " }))
+    }
+
     @Test func `a serve option replaces the saved option of its name, and others stay`() throws {
         defer { try? FileManager.default.removeItem(atPath: folder) }
         _ = try LocalCluster.make(in: folder, as: request("--retention", "1s", "--insecure"))
