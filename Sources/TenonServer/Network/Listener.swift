@@ -7,8 +7,6 @@ import TenonSecurity
 struct Listener: Sendable {
     /// The number of connections that the kernel keeps until the node accepts them.
     private static let backlog: Int32 = 4_096
-    /// The number of connections that the entrance accepts between two rounds of handshakes.
-    private static let acceptsPerTurn: UInt = 256
 
     /// The limits of a connection's write buffer, in bytes. Above the upper limit, the node counts
     /// the unread answers. It then reads no more from the client until the buffer is below the
@@ -23,7 +21,9 @@ struct Listener: Sendable {
 
     func bind(to address: NetworkAddress) async throws -> any Channel {
         let entrance = driver.security?.entrance
-        let accepts: UInt = entrance == nil ? 4 : Listener.acceptsPerTurn
+        // The kernel's queue is not fair: a new client waits behind a whole flood. So the entrance
+        // empties the queue before each round of handshakes, and its gate decides the order.
+        let accepts = entrance == nil ? 4 : UInt(Listener.backlog)
         return try await ServerBootstrap(group: entrance?.loop ?? driver.loop)
             .serverChannelOption(.backlog, value: Listener.backlog)
             .serverChannelOption(.maxMessagesPerRead, value: accepts)

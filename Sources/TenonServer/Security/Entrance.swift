@@ -35,7 +35,7 @@ final class Entrance: @unchecked Sendable {
     }
 
     /// The number of handshake steps after which the thread serves its sockets again.
-    private static let stepsPerTurn = 16
+    private static let stepsPerTurn = 4
     /// The largest number of different rejections between two calls of ``exchange(time:)``.
     private static let rejectionsMax = 64
     /// The niceness of the thread, as in nice(2).
