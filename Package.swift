@@ -42,6 +42,7 @@ let package = Package(
         // The edge's (Docs/Decisions/0001). The engine takes none of them.
         .package(url: "https://github.com/apple/swift-nio", from: "2.101.2"),
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
+        .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
         .package(url: "https://github.com/apple/swift-configuration", from: "1.4.0"),
         .package(url: "https://github.com/apple/swift-system", from: "1.6.0"),
@@ -106,9 +107,26 @@ let package = Package(
             dependencies: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"],
             swiftSettings: strict),
         .target(
+            name: "TenonRequests", dependencies: ["TenonClient", "TenonText", "TenonCore"],
+            swiftSettings: strict),
+        .target(
+            name: "TenonOperations",
+            dependencies: ["TenonClient", "TenonText", "TenonPlacement", "TenonWire", "TenonCore"],
+            swiftSettings: strict),
+        .target(name: "CTenonSite", exclude: ["files"]),
+        .target(
+            name: "TenonHTTP",
+            dependencies: [
+                "CTenonSite", "TenonOperations", "TenonRequests", "TenonClient", "TenonSecurity",
+                "TenonText", "TenonWire", "TenonCore",
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+            ], swiftSettings: strict),
+        .target(
             name: "TenonServer",
             dependencies: [
-                "TenonSecurity", "TenonClient", "TenonAudit",
+                "TenonSecurity", "TenonClient", "TenonAudit", "TenonHTTP", "TenonOperations",
                 "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode", "TenonText",
                 "CTenon",
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -121,22 +139,22 @@ let package = Package(
         .target(
             name: "TenonClient",
             dependencies: [
-                "TenonSecurity", "TenonText",
-                "TenonCore", "TenonWire",
+                "TenonSecurity", "TenonText", "TenonCore", "TenonWire",
+                .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ], swiftSettings: strict),
         .target(
             name: "TenonLocalCluster",
             dependencies: [
-                "TenonAuthority", "TenonSecurity",
+                "TenonAuthority", "TenonSecurity", "TenonOperations",
                 "TenonServer", "TenonClient", "TenonText", "TenonNode", "TenonRecovery",
                 "TenonWire", "TenonCore", "CTenon",
             ], swiftSettings: strict),
         .target(
             name: "TenonDrills",
             dependencies: [
-                "TenonAuthority", "TenonSecurity",
+                "TenonAuthority", "TenonSecurity", "TenonOperations",
                 "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
                 "TenonRecovery", "TenonWire", "TenonCore",
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -144,7 +162,7 @@ let package = Package(
         .executableTarget(
             name: "tenon",
             dependencies: [
-                "TenonAudit", "TenonAuthority", "TenonSecurity",
+                "TenonAudit", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonRequests",
                 "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
                 "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
@@ -222,8 +240,21 @@ let package = Package(
             name: "TenonClientTests",
             dependencies: [
                 "TenonClient", "TenonCore", "TenonWire",
+                .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
+            ], swiftSettings: strict),
+        .testTarget(
+            name: "TenonOperationsTests",
+            dependencies: ["TenonOperations", "TenonText", "TenonWire", "TenonCore"],
+            swiftSettings: strict),
+        .testTarget(
+            name: "TenonHTTPTests",
+            dependencies: [
+                "TenonHTTP", "TenonOperations", "TenonClient", "TenonWire", "TenonCore",
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
             ], swiftSettings: strict),
         .testTarget(
             name: "TenonDrillsTests",
@@ -234,7 +265,8 @@ let package = Package(
         .testTarget(
             name: "TenonCommandTests",
             dependencies: [
-                "tenon", "TenonLocalCluster", "TenonClient", "TenonText", "TenonPlacement",
+                "tenon", "TenonOperations", "TenonRequests", "TenonLocalCluster", "TenonClient",
+                "TenonText", "TenonPlacement",
                 "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],

@@ -31,11 +31,19 @@ static inline int copenssl_add_to_chain(SSL_CTX *context, X509 *certificate) {
 #define COPENSSL_PROTOCOL ((const unsigned char *)"\x07tenon/1")
 #define COPENSSL_PROTOCOL_BYTES 8
 
+// Makes a session serve HTTP/1.1, with an optional certificate of the client.
+static inline int copenssl_serve_http(SSL *session) {
+    SSL_set_verify(session, SSL_VERIFY_PEER, NULL);
+    return SSL_set_app_data(session, (void *)"\x08http/1.1");
+}
+
 static inline int copenssl_select_protocol(
     SSL *session, const unsigned char **chosen, unsigned char *chosen_bytes,
     const unsigned char *offered, unsigned int offered_bytes, void *unused) {
+    const unsigned char *own = SSL_get_app_data(session);
+    if (own == NULL) own = COPENSSL_PROTOCOL;
     int result = SSL_select_next_proto((unsigned char **)chosen, chosen_bytes, offered,
-        offered_bytes, COPENSSL_PROTOCOL, COPENSSL_PROTOCOL_BYTES);
+        offered_bytes, own, own[0] + 1u);
     return result == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 

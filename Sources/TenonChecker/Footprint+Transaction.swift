@@ -119,7 +119,10 @@ private struct TransactionRun {
         case .deleteRange(let from, let to):
             done.removeRange(from, to)
             return [done]
-        case .get, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: return [self]
+        case .get, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire,
+            .step:
+            return [self]
+        case .putExpiring, .add: preconditionFailure("no replay supports \(operation)")
         }
         return [done, skipped].filter { $0.footprint.flaw == nil }
     }

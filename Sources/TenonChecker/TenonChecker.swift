@@ -10,6 +10,7 @@
 //     simulation ──┐                  ├──▶  RegisterCheck   each key alone, in real time
 //                  ├──▶  history  ────┤
 //     drill ───────┘                  ├──▶  CounterCheck    sums of counters
+//                                     ├──▶  TransactionCheck   cycles among transactions
 //                                     └──▶  DrillMeasures   lost writes, stale reads, gaps
 //
 // ## Inputs

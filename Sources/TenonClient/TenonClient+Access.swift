@@ -79,12 +79,12 @@ extension TenonClient {
 }
 
 extension Answer {
-    fileprivate func bytes() throws(TenonError) -> Bytes {
+    func bytes() throws(TenonError) -> Bytes {
         guard case .document(let bytes) = self else { throw unexpectedAnswer }
         return bytes
     }
 
-    fileprivate func value<Value: WireValue>() throws(TenonError) -> Value {
+    func value<Value: WireValue>() throws(TenonError) -> Value {
         let bytes = try bytes()
         do {
             return try Value(decoding: bytes)

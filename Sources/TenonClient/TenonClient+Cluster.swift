@@ -19,6 +19,41 @@ extension TenonClient {
         return status
     }
 
+    /// Requests the status, the newest events and the history of a node.
+    package func report(of node: NodeID, timeout: Duration? = nil) async throws(TenonError)
+        -> NodeReport
+    {
+        try await perform(.ask(.monitor(.report)), .node(node), timeout: timeout).value()
+    }
+
+    /// Requests the last events of a node, oldest first.
+    package func events(of node: NodeID) async throws(TenonError) -> [NodeEvent] {
+        let list: WireList<NodeEvent> = try await observation(.events, of: node).value()
+        return list.values
+    }
+
+    /// Requests the last slow operations of a node, oldest first.
+    package func slowOperations(of node: NodeID) async throws(TenonError) -> [SlowOperation] {
+        let list: WireList<SlowOperation> = try await observation(.slowOperations, of: node).value()
+        return list.values
+    }
+
+    /// Requests the metrics of a node as text for Prometheus.
+    package func metrics(of node: NodeID) async throws(TenonError) -> Bytes {
+        try await observation(.metrics, of: node).bytes()
+    }
+
+    /// Requests the last lines of a node's log.
+    package func log(of node: NodeID) async throws(TenonError) -> Bytes {
+        try await observation(.log, of: node).bytes()
+    }
+
+    private func observation(_ request: MonitorRequest, of node: NodeID) async throws(TenonError)
+        -> Answer
+    {
+        try await perform(.ask(.monitor(request)), .node(node), timeout: nil)
+    }
+
     /// Orders the leader of a tablet to hand over to a node. The call returns when the leader has
     /// accepted the order. The status shows whether the leadership has moved.
     package func transferLeadership(

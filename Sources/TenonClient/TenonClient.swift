@@ -42,7 +42,7 @@
 // - `Shell/ClientLoop.swift`: the event loop with its sockets.
 
 internal import TenonSecurity
-internal import NIOCore
+package import NIOCore
 internal import NIOPosix
 internal import Synchronization
 internal import TenonCore
@@ -67,8 +67,11 @@ internal import TenonWire
 public final class TenonClient: Sendable {
     let loop: ClientLoop
     let configuration: Configuration
+    let transactionSessions = TransactionSessions()
+    private let endpoints: [Endpoint]
     private let timeout: TimeSpan
-    private let group: MultiThreadedEventLoopGroup
+    /// The thread of the event loop; nil if the loop belongs to the creator of the client.
+    private let group: MultiThreadedEventLoopGroup?
     /// The shutdown, once it has begun. All callers of ``shutdown()`` wait for the same one.
     private let ending = Mutex<Task<Void, Never>?>(nil)
 
@@ -79,24 +82,42 @@ public final class TenonClient: Sendable {
     ///   - configuration: Timeouts and limits.
     /// - Throws: ``TenonError/Kind/invalid`` for an empty list, an invalid setting, or unusable
     ///   certificates.
-    public init(
+    public convenience init(
         endpoints: [Endpoint], configuration: Configuration = Configuration()
     ) throws {
+        try self.init(endpoints: endpoints, configuration: configuration, on: nil)
+    }
+
+    /// Creates a client on an event loop that several clients share; nil for a thread of its own.
+    package init(endpoints: [Endpoint], configuration: Configuration, on shared: (any EventLoop)?)
+        throws
+    {
         try configuration.validate()
         guard !endpoints.isEmpty else {
             throw TenonError(
                 .invalid, .notApplied,
                 "the list of endpoints is empty: name at least one node as HOST:PORT")
         }
+        self.endpoints = endpoints
         self.configuration = configuration
         timeout = TimeSpan(configuration.timeout)
         let certificates = try configuration.certificateFolder.map(ClientCertificates.init)
-        group = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+        let eventLoop: any EventLoop
+        if let shared {
+            (group, eventLoop) = (nil, shared)
+        } else {
+            let own = MultiThreadedEventLoopGroup(numberOfThreads: 1)
+            (group, eventLoop) = (own, own.next())
+        }
         var random = SystemRandomNumberGenerator()
         loop = try ClientLoop(
             endpoints: endpoints, configuration: configuration, certificates: certificates,
-            eventLoop: group.next(),
-            seed: random.next())
+            eventLoop: eventLoop, seed: random.next())
+    }
+
+    /// Returns a new client of the same cluster, with the same settings and its own connections.
+    package func sibling() throws -> TenonClient {
+        try TenonClient(endpoints: endpoints, configuration: configuration)
     }
 
     /// Returns a keyspace. If it does not exist, the first call that uses it fails.
@@ -111,7 +132,7 @@ public final class TenonClient: Sendable {
                 ?? Task { [loop, group] in
                     await loop.shutdown()
                     // The group fails to shut down only if it is already shut down.
-                    try? await group.shutdownGracefully()
+                    try? await group?.shutdownGracefully()
                 }
             ending = task
             return task

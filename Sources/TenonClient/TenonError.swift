@@ -16,6 +16,10 @@ public struct TenonError: Error, Hashable, Sendable {
         public static let unavailable = Kind(description: "unavailable")
         /// The client or a node is overloaded: try again after ``TenonError/retryAfter``.
         public static let overloaded = Kind(description: "overloaded")
+        /// Other transactions locked or changed the keys until the timeout: try again.
+        public static let conflict = Kind(description: "conflict")
+        /// The holder of a lock could not renew the lock in time. Another process may have it now.
+        public static let lockLost = Kind(description: "lockLost")
         /// The request is invalid. A repetition fails as well.
         public static let invalid = Kind(description: "invalid")
         /// A key, a value or a transaction is too large.

@@ -8,9 +8,16 @@ package enum CommandKind: UInt8, Sendable {
     case get = 5
     case raiseHistoryFloor = 6
     case contentDigest = 7
+    case expire = 8
+    // The numbers 9 and 10 are reserved.
     case raiseRulesFloor = 11
-    // Reserved numbers, which logic version 1 refuses: 8 expire, 9 split, 10 session upkeep,
-    // 16 prepare, 17 commit, 18 abort, 19 resolve (Rule S10).
+    case add = 12
+    case putExpiring = 13
+    case prepare = 16
+    case commit = 17
+    case abort = 18
+    case refuse = 19
+    case forget = 20
 }
 
 /// The fields before the body of a command. Code that needs only these fields does not decode the
@@ -86,6 +93,10 @@ extension Operation {
         case .raiseHistoryFloor: .raiseHistoryFloor
         case .raiseRulesFloor: .raiseRulesFloor
         case .contentDigest: .contentDigest
+        case .putExpiring: .putExpiring
+        case .add: .add
+        case .expire: .expire
+        case .step(let step): step.kind
         }
     }
 
@@ -110,6 +121,17 @@ extension Operation {
             writer.identifier(floor)
         case .contentDigest:
             break
+        case .putExpiring(let key, let value, let lifetime):
+            writer.lengthPrefixed(key)
+            writer.lengthPrefixed(value)
+            writer.uint64(UInt64(lifetime.wholeMilliseconds))
+        case .add(let addition):
+            addition.encode(to: &writer)
+        case .expire(let expiries):
+            writer.uint32(UInt32(expiries.count))
+            for expiry in expiries { expiry.encode(to: &writer) }
+        case .step(let step):
+            step.encodeBody(to: &writer)
         }
     }
 
@@ -139,6 +161,21 @@ extension Operation {
             self = .raiseRulesFloor(to: try reader.identifier(Timestamp.self))
         case .contentDigest:
             self = .contentDigest
+        case .putExpiring:
+            self = .putExpiring(
+                key: try reader.key(),
+                value: try reader.lengthPrefixedBytes("value", atMost: Limits.valueBytesMax),
+                lifetime: try reader.lifetime())
+        case .add:
+            self = .add(try Addition(from: &reader))
+        case .expire:
+            var expiries: [Expiry] = []
+            for _ in 0..<(try reader.count("expiries", itemBytes: 30, atMost: Expiry.countMax)) {
+                expiries.append(try Expiry(from: &reader))
+            }
+            self = .expire(expiries)
+        case .prepare, .commit, .abort, .refuse, .forget:
+            self = .step(try CommitStep(kind: kind, from: &reader))
         }
     }
 }
@@ -191,9 +228,10 @@ extension Transaction {
             // Only plain reads and writes may be nested, so a message cannot make the decoder
             // recurse.
             switch kind {
-            case .put, .delete, .deleteRange, .get:
+            case .put, .delete, .deleteRange, .get, .putExpiring, .add:
                 operations.append(try Operation(kind: kind, from: &reader))
-            case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
+            case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire,
+                .prepare, .commit, .abort, .refuse, .forget:
                 throw .unknownKind(field: "operation", value: UInt64(kind.rawValue))
             }
         }
@@ -214,5 +252,10 @@ extension Command {
     package static func isDelete(_ encoded: Bytes) -> Bool {
         guard !encoded.isEmpty, let kind = CommandKind(rawValue: encoded[0]) else { return false }
         return kind == .delete || kind == .deleteRange
+    }
+
+    /// Whether an encoded command asks for a vote (Rule S10).
+    package static func isPrepare(_ encoded: Bytes) -> Bool {
+        !encoded.isEmpty && encoded[0] == CommandKind.prepare.rawValue
     }
 }

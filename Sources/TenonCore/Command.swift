@@ -28,14 +28,45 @@ package enum Operation: Hashable, Sendable {
     /// Asks every replica for its content digest at this command's version (Rule S5). Leaders and
     /// operators propose this command, clients do not.
     case contentDigest
+    /// Sets a key's value inside a transaction. The value expires after `lifetime` (Rule S12).
+    case putExpiring(key: Bytes, value: Bytes, lifetime: TimeSpan)
+    /// Adds to a key's number inside a transaction. In the list `then`, a failed addition counts as
+    /// a failed condition.
+    indirect case add(Addition)
+    /// Deletes values whose lifetime has ended (Rule S12). Leaders propose this command, clients do
+    /// not.
+    case expire([Expiry])
+    /// A step of a transaction over several tablets (Rule S10).
+    indirect case step(CommitStep)
+
+    /// The key of an operation on a single key; nil for all other operations.
+    package var key: Bytes? {
+        switch self {
+        case .put(let key, _, _), .delete(let key, _), .get(let key), .putExpiring(let key, _, _):
+            key
+        case .add(let addition): addition.key
+        case .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest,
+            .expire, .step:
+            nil
+        }
+    }
+
+    /// The conditions and steps of a transaction, or of one tablet's part of a transaction.
+    package var steps: Transaction? {
+        switch self {
+        case .transaction(let transaction): transaction
+        case .step(.prepare(let prepare)): prepare.part
+        default: nil
+        }
+    }
 }
 
-/// A transaction on one tablet. If all `conditions` hold, `then` runs, otherwise `else`. All
+/// A transaction. If all `conditions` hold, `then` runs, otherwise `else`. All
 /// operations of the list take effect at once.
 package struct Transaction: Hashable, Sendable {
     /// The conditions, each on one key.
     package var conditions: [KeyCondition]
-    /// Puts, deletes, deleteRanges and gets, which run in order if all conditions hold.
+    /// Writes and gets, which run in order if all conditions hold.
     package var then: [Operation]
     /// The operations that run in order if a condition fails.
     package var `else`: [Operation]

@@ -83,7 +83,7 @@ package struct CommandBatchBuilder: Sendable {
     package private(set) var count = 0
     private let logicVersion: LogicVersion
 
-    package init(logicVersion: LogicVersion = .newest) {
+    package init(logicVersion: LogicVersion = .inForce) {
         self.logicVersion = logicVersion
         writer = ByteWriter(capacity: 4_096)
         writer.zeros(CommandBatch.headerBytes)

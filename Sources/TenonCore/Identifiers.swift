@@ -115,7 +115,10 @@ package struct LogicVersion: NumericIdentifier {
     package let rawValue: UInt16
     package init(_ rawValue: UInt16) { self.rawValue = rawValue }
     /// The newest version that this build applies.
-    package static let newest = LogicVersion(1)
+    package static let newest = LogicVersion(2)
+    /// The version by which leaders write entries. A new build does not raise this version, because
+    /// an upgraded leader would then stop its older followers.
+    package static let inForce = LogicVersion(2)
 }
 
 /// The number of a log write of one Raft group. The tickets of a group complete in order. A ticket

@@ -11,6 +11,10 @@ public enum Limits {
     public static let transactionOperationsMax = 4_096
     /// The largest size of a transaction, in bytes.
     public static let transactionBytesMax = 8 << 20
+    /// The largest number of tablets that a transaction may use.
+    public static let transactionTabletsMax = 32
+    /// The longest lifetime of a value that expires: a hundred years.
+    package static let lifetimeMax = TimeSpan.days(36_525)
     /// The largest number of keys in one request. `getMany` sends several requests if necessary.
     public static let getManyKeysMax = 4_096
     /// The largest number of keys in a page of a scan.

@@ -51,6 +51,9 @@ package enum Mark: Int, CaseIterable, Sendable {
     case applyNeedsBlocks
     case appliedOutsideTablet
     case applyHeldForLogSpace
+    case commandMetLock
+    case voteDeclined
+    case expiryMetLock
 
     // TenonNode
     case handOverRefused
@@ -144,4 +147,9 @@ package enum Mark: Int, CaseIterable, Sendable {
     case trimWaitsForFollower
     case newLeaderStaysWhenStalled
     case rulesBelowFloor
+    case readMetLock
+    case voteDemanded
+    case commitReportedGone
+    case splitWaitsForTransactions
+    case watchReadsStore
 }

@@ -21,6 +21,10 @@ package enum Outcome: Hashable, Sendable {
     /// The command did not run, and the tablet does not remember the command. Another copy may
     /// still run, in this tablet or in another tablet.
     case notRun(Obstacle)
+    /// The tablet has voted yes for a transaction over tablets (Rule S10).
+    indirect case voted(Vote)
+    /// The tablet has voted no, because another participant did not want to wait for its vote.
+    case declined
 
     /// The reason why a command did not run.
     package enum Obstacle: UInt8, Hashable, Sendable {
@@ -28,6 +32,8 @@ package enum Outcome: Hashable, Sendable {
         case outsideTablet = 1
         /// The time of the client's first attempt is too far ahead of the tablet's time (Rule S3).
         case firstIssuedAhead = 2
+        /// An open transaction locks a key of the command, or too many transactions are open.
+        case locked = 3
     }
 }
 
@@ -37,7 +43,7 @@ public enum OperationResult: Hashable, Sendable {
     case written
     /// The result of a `delete`: whether the key had a value.
     case deleted(found: Bool)
-    /// The result of a `get`; nil if the key has no value.
+    /// The result of a `get`, which is nil if the key has no value. For an `add`, the new value.
     case value(StoredValue?)
     /// The condition of this step did not hold, so this step was skipped.
     case conditionFailed(current: StoredValue?)
@@ -77,6 +83,10 @@ extension Outcome {
         case .notRun(let obstacle):
             writer.uint8(9)
             writer.uint8(obstacle.rawValue)
+        case .voted(let vote):
+            writer.uint8(10)
+            vote.encode(to: &writer)
+        case .declined: writer.uint8(11)
         }
     }
 
@@ -115,12 +125,31 @@ extension Outcome {
                 throw .unknownKind(field: "obstacle", value: UInt64(byte))
             }
             self = .notRun(obstacle)
+        case 10: self = .voted(try Vote(from: &reader))
+        case 11: self = .declined
         default: throw .unknownKind(field: "outcome", value: UInt64(kind))
         }
     }
 }
 
 extension OperationResult {
+    /// The value that the result returns to the client; nil if there is none.
+    package var storedValue: StoredValue? {
+        switch self {
+        case .value(let value), .conditionFailed(let value): value
+        case .written, .deleted: nil
+        }
+    }
+
+    /// Returns the result with `change` applied to its value.
+    package func mapValue(_ change: (StoredValue) -> StoredValue) -> OperationResult {
+        switch self {
+        case .value(let value): .value(value.map(change))
+        case .conditionFailed(let current): .conditionFailed(current: current.map(change))
+        case .written, .deleted: self
+        }
+    }
+
     /// Layout: kind 1 · body.
     package func encode(to writer: inout ByteWriter) {
         switch self {

@@ -168,6 +168,31 @@ package enum PlantedFault: Sendable {
     case newTabletWithoutFloor
     /// A leader raises the rules floor before a majority of voters has saved the rules (Rule P1).
     case floorBeforeRules
+
+    // Transactions, watches and expiry
+
+    /// A leader answers no without a log entry, so its tablet can still vote yes (Rule S10).
+    case refusedInMemory
+    /// A tablet forgets a commit before the other participants have the commit (Rule S10).
+    case commitForgottenEarly
+    /// A tablet does not keep its no vote in the session table (Rule S10).
+    case sessionForgetsNo
+    /// A yes vote does not lock the keys that the transaction only reads (Rule S10).
+    case sharedLocksLeftOut
+    /// A read does not wait for an open transaction that writes its key (Rule S10).
+    case readPassesLock
+    /// Each participant writes at the version of its own vote (Rule S10).
+    case commitAtOwnVersion
+    /// A leader splits its tablet while a transaction is open (Rule S10).
+    case splitWhileOpen
+    /// A watch reports progress beyond an open transaction (Rule S11).
+    case watchPassesOpen
+    /// A replica keeps its list of recent changes after a snapshot has skipped entries (Rule S11).
+    case watchPassesSnapshot
+    /// An expiry deletes a newer value of its key (Rule S12).
+    case expiryIgnoresVersion
+    /// An expiry deletes a key that an open transaction has locked (Rule S12).
+    case expiryIgnoresLocks
 }
 
 /// Whether `fault` is planted in this process. Always `false` without the trait `PlantedFaults`.

@@ -29,6 +29,9 @@ public struct Timestamp: NumericIdentifier {
 
     package func advanced(by steps: UInt64) -> Timestamp { Timestamp(rawValue + steps) }
 
+    /// The version before this one; ``zero`` stays zero.
+    package var previous: Timestamp { Timestamp(max(1, rawValue) - 1) }
+
     /// Returns the version that is earlier by `span`, but at least ``zero``.
     package func earlier(by span: TimeSpan) -> Timestamp {
         let steps = (span.nanoseconds / 1_000_000) << Timestamp.logicalBitCount

@@ -88,6 +88,12 @@ package struct DirectoryChange {
         put(.split(split.tablet), writer)
     }
 
+    mutating func put(_ drills: [DrillRecord]) {
+        var writer = ByteWriter()
+        writer.list(drills)
+        put(.drills, writer)
+    }
+
     /// Writes the access rules with a new version.
     ///
     /// The version is at least `time`. After a recovery has set tablet 1 back, a new version is

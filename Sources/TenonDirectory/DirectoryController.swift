@@ -18,6 +18,9 @@ package import TenonWire
 package struct DirectoryController {
     /// Time between two rounds.
     static let interval = TimeSpan.milliseconds(100)
+    /// The time between two rounds for each tablet, if there are thousands. A round takes a tenth of
+    /// this time, and must leave the event loop free for the tablets themselves.
+    private static let intervalPerTablet = TimeSpan.microseconds(50)
     /// With this many tablets, a round takes milliseconds. The controller then skips rounds while
     /// its inputs do not change.
     private static let manyTablets = 256
@@ -170,7 +173,7 @@ package struct DirectoryController {
     /// Starts a round and returns true. With many tablets, returns false if nothing has changed
     /// since a recent round.
     mutating func beginRound(isAlive: (NodeID) -> Bool, now: Instant) -> Bool {
-        nextRound = now + DirectoryController.interval
+        nextRound = now + max(Self.interval, Self.intervalPerTablet * state.directory.tablets.count)
         let alive = state.directory.nodes.map(\.id).filter(isAlive)
         let isDue =
             hasNews || alive != self.alive

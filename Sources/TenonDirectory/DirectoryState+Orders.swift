@@ -52,8 +52,24 @@ extension DirectoryState {
         case .moveReplica(let tablet, let from, let to): try move(tablet, from, to, &change)
         case .splitTablet(let tablet, let key): try split(tablet, at: key, numbers, &change)
         case .access(let order): try changeAccess(order, at: time, numbers, &change)
+        case .recordDrill(let record): change.put(try drills(with: record, at: time))
         }
         return change
+    }
+
+    /// Returns the results of all drills after a run that has ended at `time`.
+    private func drills(with result: DrillRecord, at time: WallTime) throws(Refusal)
+        -> [DrillRecord]
+    {
+        let others = directory.drills.filter { $0.name != result.name }
+        guard Limits.isName(result.name), others.count < DrillRecord.keptMax else {
+            throw invalid("the directory keeps \(DrillRecord.keptMax) drills with simple names")
+        }
+        let earlier = directory.drills.first { $0.name == result.name }
+        var record = result
+        record.ranAt = time
+        record.passedAt = result.hasPassed ? time : earlier?.passedAt ?? WallTime(milliseconds: 0)
+        return (others + [record]).sorted { $0.name < $1.name }
     }
 
     func invalid(_ message: String) -> Refusal { Refusal(.invalid, message) }

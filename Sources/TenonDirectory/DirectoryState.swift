@@ -41,6 +41,7 @@ package struct DirectoryState {
             case .tablet: directory.tablets.append(try TabletDescriptor(from: &reader))
             case .split: splits.append(try TabletSplit(from: &reader))
             case .access: rules = try AccessRules(from: &reader)
+            case .drills: directory.drills = try reader.list("drills", atMost: DrillRecord.keptMax)
             case .event(let number):
                 var event = try AuditEvent(from: &reader)
                 event.number = record.value.version.rawValue

@@ -130,14 +130,16 @@ struct DrillFault: Sendable {
         guard !others.isEmpty else { throw ClusterError.badSetting("one node cannot be drained") }
         let drained = session.number(of: node)
         let leaders = ClusterProbe.leaders(in: await session.probe.statuses())
-        var turn = 0
-        for (tablet, leader) in leaders.sorted(by: { $0.key < $1.key }) where leader == drained {
+        var left = leaders.filter { $0.value == drained }.keys.sorted()
+        for (turn, tablet) in left.enumerated() {
             try await session.probe.client.transferLeadership(
                 of: tablet, to: others[turn % others.count])
-            turn += 1
         }
-        try await until("the drained node leads nothing") { statuses in
-            !ClusterProbe.leaders(in: statuses).values.contains(drained)
+        // The directory soon gives the node another tablet, to restore the balance.
+        try await until("the tablets of the drained node have other leaders") { statuses in
+            let leaders = ClusterProbe.leaders(in: statuses)
+            left.removeAll { leaders[$0].map { $0 != drained } ?? false }
+            return left.isEmpty
         }
         try await Task.sleep(for: plan.duration)
     }

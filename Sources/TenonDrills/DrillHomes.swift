@@ -2,6 +2,7 @@ import TenonClient
 import TenonCore
 import TenonLocalCluster
 import TenonWire
+import TenonOperations
 
 /// The keyspace that a drill loads: `default`, or the drill's own keyspace with a home in each
 /// city.

@@ -88,7 +88,8 @@ struct DrillSession: Sendable {
             let business = own.first.map { client in
                 BusinessSuite(
                     scenarios, on: client.keyspace(homes.keyspace), run: run,
-                    prefixes: cities.isEmpty ? [""] : cities.map(DrillKeys.home), seed: seed)
+                    prefixes: cities.isEmpty ? [""] : cities.map(DrillKeys.home),
+                    starts: homes.starts, seed: seed)
             }
             try await business?.prepare()
             let members = DrillMembers(cluster)

@@ -85,7 +85,8 @@ extension HistoryFields {
         case .delete:
             guard let found else { throw .field("found") }
             return .deleted(found: found)
-        case .put, .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
+        case .put, .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest,
+            .expire, .step, .add, .putExpiring:
             return .written
         }
     }
@@ -120,8 +121,9 @@ extension Operation {
         case .get(let key): .object([.init("op", "get"), .init("key", bytes: key)])
         case .deleteRange(let from, let to):
             .object([.init("op", "deleteRange")] + JSON.range(from: from, to: to))
-        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
-            preconditionFailure("an operation that is no part of a transaction")
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step,
+            .add, .putExpiring:
+            preconditionFailure("an operation that no history records")
         }
     }
 }

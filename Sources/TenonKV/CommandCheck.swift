@@ -7,6 +7,8 @@ package struct CheckedCommand: Hashable, Sendable {
     /// The keys that the command reads when it is applied; empty for a plain put. The node loads
     /// their blocks before the proposal (Rule S9).
     package var keysRead: [Bytes]
+    /// The tablets that a prepare names; empty for every other command.
+    package var participants: [Participant] = []
 }
 
 /// The sender of a command, which decides the kinds that are allowed.
@@ -41,21 +43,26 @@ extension StateMachine {
         try check(header, origin)
         try check(operation, in: bounds)
         let bound =
-            if case .transaction = operation { Limits.transactionBytesMax } else {
-                Limits.commandBytesMax
-            }
+            header.kind == .transaction ? Limits.transactionBytesMax : Limits.commandBytesMax
         guard command.count <= bound else { throw .tooLarge(bytes: command.count, bound: bound) }
-        return CheckedCommand(session: header.session, keysRead: CommandReads.keys(of: operation))
+        var checked = CheckedCommand(
+            session: header.session, keysRead: CommandReads.keys(of: operation))
+        if case .step(.prepare(let prepare)) = operation {
+            checked.participants = prepare.participants
+        }
+        return checked
     }
 
     private static func check(
         _ header: CommandHeader, _ origin: CommandOrigin
     ) throws(CommandRefusal) {
         switch header.kind {
-        case .put, .delete, .deleteRange, .transaction: break
-        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
+        case .put, .delete, .deleteRange, .transaction, .prepare: break
+        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .commit, .abort,
+            .refuse,
+            .forget:
             guard origin == .leader else { throw .notForClients }
-        case .get: throw .notForClients
+        case .get, .add, .putExpiring: throw .notForClients
         }
         guard let session = header.session else {
             if origin == .client { throw .noSession }
@@ -70,7 +77,10 @@ extension StateMachine {
         _ operation: Operation, in bounds: KeyInterval
     ) throws(CommandRefusal) {
         switch operation {
-        case .put(let key, _, _), .delete(let key, _), .get(let key): try check(key, in: bounds)
+        case .put(let key, _, _), .delete(let key, _), .get(let key), .putExpiring(let key, _, _):
+            try check(key, in: bounds)
+        case .add(let addition): try check(addition.key, in: bounds)
+        case .step(.prepare(let prepare)): try check(.transaction(prepare.part), in: bounds)
         case .deleteRange(let from, let to):
             let interval = KeyInterval(lower: from, upper: to)
             guard interval.isEmpty || interval.clipped(to: bounds) == interval else {
@@ -82,7 +92,7 @@ extension StateMachine {
                 // A transaction contains no transactions, so the recursion ends here.
                 for operation in operations { try check(operation, in: bounds) }
             }
-        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: break
+        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step: break
         }
     }
 

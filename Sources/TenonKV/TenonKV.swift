@@ -29,8 +29,10 @@
 //
 // - Equal entries give equal state. Nothing else has an influence: no clock, no random number, no
 //   file layout and no restart (Rule S5).
-// - The versions of a tablet only increase (Rule S1).
+// - The versions of a tablet's commands only increase, and so do those of each key (Rule S1).
 // - A write runs at most once. If its outcome is forgotten, a repetition is refused (Rule S3).
+// - No command changes or reads a key against the lock of an open transaction (Rule S10).
+// - Only a command in the log deletes an expired value (Rule S12).
 // - Only a command in the log raises the history floor (Rule S4).
 // - An entry of an unknown logic version stops the tablet before any effect (Rule S6).
 // - Data, sessions, floors and digest of a flush belong to the same applied index (Rule L5).
@@ -42,5 +44,6 @@
 //   on all nodes.
 // - `StateMachine/StateMachine+Apply.swift`: the way of an entry from its check to its outcomes.
 // - `Sessions/SessionTable.swift`: the decision whether a write is new, repeated or expired.
+// - `Transactions/StateMachine+Votes.swift`: the tablet's part in a transaction over tablets.
 // - `StateMachine/StateMachine+Reads.swift`: the versions at which reads are allowed.
 // - `StateMachine/StateMachine+Flush.swift`: the state that a flush saves and a restart restores.

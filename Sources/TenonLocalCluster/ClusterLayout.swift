@@ -19,6 +19,8 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
         package var distances: String?
         /// Whether the node is a witness. Nil means no.
         package var witness: Bool?
+        /// The value of `tenon serve --http`; nil for its default.
+        package var http: String?
     }
 
     /// The version of the file format. A program refuses any other version.
@@ -100,6 +102,7 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
             if node.witness == true { arguments.append("--witness") }
         }
         if let locality = node.locality { arguments += ["--locality", locality] }
+        if let http = node.http, !serveOptions.contains("--http") { arguments += ["--http", http] }
         if let distances = node.distances { arguments += ["--distances", distances] }
         return arguments + serveOptions
     }

@@ -1,5 +1,6 @@
 package import TenonClient
 package import TenonCore
+internal import TenonOperations
 package import TenonWire
 
 /// Reads the state of a local cluster from its nodes.
@@ -24,6 +25,8 @@ package struct ClusterProbe: Sendable {
 
     /// The longest wait for an answer. A healthy node on this machine answers much sooner.
     private static let timeout = Duration.seconds(1)
+    /// The number of tablets that the probe reads at the same time.
+    private static let tabletsAtOnce = 64
 
     /// Runs `body` with a probe of `cluster`.
     package static func with<Result>(
@@ -48,11 +51,15 @@ package struct ClusterProbe: Sendable {
     func problem() async -> String? {
         do throws(TenonError) {
             let directory = try await client.describe(timeout: ClusterProbe.timeout)
-            for tablet in directory.tablets where tablet.keyspace == .default {
-                // The first tablet begins at the empty key. The probe reads the next key instead, a
-                // byte 0, so that it does not depend on rules for empty keys.
-                let key = tablet.lower.isEmpty ? Bytes([0]) : tablet.lower
-                _ = try await client.keyspace("default").read(key, timeout: ClusterProbe.timeout)
+            // The first tablet begins at the empty key. The probe reads the next key instead, a
+            // byte 0, so that it does not depend on rules for empty keys.
+            let keys = directory.tablets.filter { $0.keyspace == .default }.map {
+                $0.lower.isEmpty ? Bytes([0]) : $0.lower
+            }
+            for first in stride(from: 0, to: keys.count, by: ClusterProbe.tabletsAtOnce) {
+                _ = try await client.keyspace("default").readMany(
+                    Array(keys[first...].prefix(ClusterProbe.tabletsAtOnce)),
+                    timeout: ClusterProbe.timeout)
             }
             if expectsAuditLog, !directory.isClipped, directory.tablets.last?.keyspace != .audit {
                 return "the audit log does not exist yet"
@@ -113,18 +120,10 @@ package struct ClusterProbe: Sendable {
 
     private static let leaderSecondsMax = 60
 
-    /// Returns the leader of each data tablet. A deposed leader can still report that it leads, so
-    /// the report with the highest term counts.
+    /// Returns the leader of each data tablet.
     package static func leaders(in statuses: [NodeStatus?]) -> [TabletID: NodeID] {
-        var claims: [TabletID: (term: UInt64, node: NodeID)] = [:]
-        for status in statuses.compactMap({ $0 }) {
-            let led = status.dataTablets.filter { $0.role == "leader" }
-            for tablet in led {
-                if tablet.term >= claims[tablet.tablet]?.term ?? 0 {
-                    claims[tablet.tablet] = (tablet.term, status.node)
-                }
-            }
-        }
-        return claims.mapValues(\.node)
+        let answers = statuses.compactMap { $0 }
+        let system = Set([.directory] + answers.map(\.auditTablet))
+        return NodeStatus.leaders(in: answers).filter { !system.contains($0.key) }
     }
 }

@@ -35,6 +35,9 @@ extension LocalCluster {
         return configuration
     }
 
+    /// The names under which browsers and `curl` reach the nodes.
+    private static let hosts = ["localhost"] + LoopbackHost.allCases.map(\.rawValue)
+
     package var authority: Authority { Authority(directory + "/certs") }
 
     /// Returns the folder with the certificates of a node.
@@ -54,7 +57,8 @@ extension LocalCluster {
         for node in layout.nodes where !CertificateFolder(certificates(of: node), of: .node).exists
         {
             if let number = layout.number(of: node) {
-                try authority.issueFolder(for: .node(number), in: certificates(of: node))
+                try authority.issueFolder(
+                    for: .node(number), in: certificates(of: node), hosts: Self.hosts)
             }
         }
     }
@@ -66,6 +70,6 @@ extension LocalCluster {
         let number = try await withClient {
             try await CertificateOffice(authority, $0).reserveNumber(for: node.name)
         }
-        try authority.issueFolder(for: .node(number), in: certificates(of: node))
+        try authority.issueFolder(for: .node(number), in: certificates(of: node), hosts: Self.hosts)
     }
 }

@@ -27,7 +27,7 @@ extension LocalCluster {
         let port = try portAfterTheOthers(on: host)
         var node = Node(
             name: name, address: host.address(port: port), locality: lost?.locality,
-            distances: lost?.distances)
+            distances: lost?.distances, http: try layout.freeHTTPAddress(beside: port, on: host))
         try await invite(node)
         // The node is saved before its start, so that every command can find and stop its process.
         var cluster = self

@@ -179,9 +179,12 @@ extension LocalCluster {
         try await ClusterProbe.with(self) { probe in
             while ContinuousClock.now < deadline {
                 for node in watched { try requireRunning(node) }
+                let begin = ContinuousClock.now
                 guard let problem = await probe.problem() else { return }
                 reason = problem
-                try await Task.sleep(for: .milliseconds(20))
+                // With many tablets, each probe takes time from the elections that it waits for.
+                let cost = min(ContinuousClock.now - begin, .seconds(2))
+                try await Task.sleep(for: max(.milliseconds(20), cost))
             }
             throw ClusterError.notServing(seconds: seconds, reason: reason)
         }
@@ -228,6 +231,25 @@ extension ClusterLayout {
             addresses: ports.map { host.address(port: $0) }, tablets: request.tablets,
             serveOptions: request.serveOptions)
         if let topology = request.topology { spread(over: topology) }
+        for place in nodes.indices {
+            nodes[place].http = try freeHTTPAddress(beside: ports[place], on: host)
+        }
+    }
+
+    /// Returns a free HTTP address for the node that listens on `port`: the default port of
+    /// `tenon serve` if possible.
+    func freeHTTPAddress(beside port: Int, on host: LoopbackHost) throws(ClusterError) -> String {
+        let planned = Set(nodes.flatMap { [$0.address, $0.http] } + [host.address(port: port)])
+        var candidate = port + HTTPSettings.portDistance
+        while true {
+            let address = host.address(port: candidate)
+            if candidate <= Int(UInt16.max), !planned.contains(address),
+                try LoopbackPorts.isFree(candidate, on: host)
+            {
+                return address
+            }
+            candidate = try LoopbackPorts.free(1, on: host)[0]
+        }
     }
 
     /// Returns this layout with the serve options of the request. Each option replaces the saved

@@ -31,6 +31,8 @@ package struct Effects: Sendable {
     package var hasNewRules = false
     /// Lines for the operator's log.
     package var notices: [Notice] = []
+    /// Requests that took longer than ``NodeConfiguration/slowBound``.
+    package var slowOperations: [SlowOperation] = []
     /// The reason why the process must end, for example a failed write to the log; otherwise nil.
     package var halt: String?
     /// Whether a restart cannot help, for example because the node was removed from the cluster.
@@ -107,21 +109,4 @@ package enum JobOutcome: Sendable {
     case done
     case storeFailure(StoreError)
     case fileFailure(FileError)
-}
-
-/// A line for the operator's log. Notices never contain keys or values of clients.
-package struct Notice: Sendable, Hashable {
-    package enum Level: Sendable, Hashable {
-        case info
-        case warning
-        case error
-    }
-
-    package var level: Level
-    package var text: String
-
-    package init(_ level: Level, _ text: String) {
-        self.level = level
-        self.text = text
-    }
 }

@@ -11,6 +11,18 @@ struct FIFO<Element> {
     var count: Int { front.count + back.count }
     var first: Element? { front.last ?? back.first }
 
+    /// The element at a distance from the first element.
+    subscript(place: Int) -> Element {
+        get { place < front.count ? front[front.count - 1 - place] : back[place - front.count] }
+        set {
+            if place < front.count {
+                front[front.count - 1 - place] = newValue
+            } else {
+                back[place - front.count] = newValue
+            }
+        }
+    }
+
     mutating func append(_ element: Element) { back.append(element) }
     mutating func append(contentsOf more: [Element]) { back.append(contentsOf: more) }
 

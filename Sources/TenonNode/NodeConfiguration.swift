@@ -27,21 +27,15 @@ package struct ClusterMember: Hashable, Sendable {
             }
     }
 
-    /// Returns a digest of the settings that must be equal on all founders.
-    ///
-    /// The digest covers names, addresses, the number of tablets, and the bounds that decide
-    /// outcomes. Replicas with different bounds would compute different outcomes (Rule S3). The
-    /// defaults of these bounds change only with a new logic version (Rule S6).
-    package static func digest(
-        of members: [ClusterMember], tabletCount: Int, sessions: StateMachine.Configuration
-    ) -> UInt64 {
+    /// Returns a digest of the settings that must be equal on all founders: names, addresses, and
+    /// the number of tablets.
+    package static func digest(of members: [ClusterMember], tabletCount: Int) -> UInt64 {
         var digest = Digest()
         for member in members {
             digest.combine(Bytes(member.name))
             digest.combine(Bytes(member.address))
         }
         digest.combine(UInt64(tabletCount))
-        for bound in sessions.bounds { digest.combine(bound) }
         return digest.value
     }
 }
@@ -104,8 +98,8 @@ package struct NodeConfiguration: Sendable {
     package var scrubBytesPerSecond = 4 << 20
     /// The pause between two passes of the scrubber over the tables of a tablet.
     package var scrubInterval = TimeSpan.seconds(3_600)
-    /// Bounds that decide the outcomes of writes. ``memberListDigest`` ensures that all nodes have
-    /// equal bounds.
+    /// Bounds that decide the outcomes of writes. They belong to the logic version (Rule S6), so
+    /// only tests and simulations change them, and then on all nodes.
     package var sessions = StateMachine.Configuration()
 
     /// Random bytes, which become the secret of the audit log if this node creates the log. Nil for
@@ -113,6 +107,11 @@ package struct NodeConfiguration: Sendable {
     package var auditSecret: Secret?
     /// Bytes of events that may wait for the audit log. The node only counts further events.
     package var auditBytesMax = 64 << 20
+
+    /// The duration from which a request counts as a slow operation.
+    package var slowBound = TimeSpan.milliseconds(100)
+    /// The value of ``NodeStatus/httpOrigin``.
+    package var httpOrigin = ""
 
     /// The timers of Rule C1.
     package struct Timers: Hashable, Sendable {
@@ -143,7 +142,7 @@ package struct NodeConfiguration: Sendable {
     /// A digest of the settings that must be equal on all founders, and must never change. If a
     /// node's digest differs, its peers and its own data folder refuse the node.
     package var memberListDigest: UInt64 {
-        ClusterMember.digest(of: members, tabletCount: tabletCount, sessions: sessions)
+        ClusterMember.digest(of: members, tabletCount: tabletCount)
     }
 
     /// Checks all settings.

@@ -76,6 +76,8 @@ package struct MoveHistory: Sendable {
     private var absences: [NodeID: Instant] = [:]
     /// The transfers of leadership that are under way.
     private var wanted: [TabletID: Handover] = [:]
+    /// The leader of each tablet, and the time at which the planner first saw this leader.
+    private var leaders: [TabletID: (node: NodeID, since: Instant)] = [:]
     /// The target of each tablet whose members are changing.
     private var targets: [TabletID: Target] = [:]
 
@@ -131,6 +133,9 @@ package struct MoveHistory: Sendable {
                 known?.voters == tablet.target ? known : Target(voters: tablet.target, since: now)
         }
         self.targets = targets
+        guard leaders.count > tablets.count else { return }
+        let existing = Set(tablets.map(\.id))
+        leaders = leaders.filter { existing.contains($0.key) }
     }
 
     /// Whether a tablet has not reached its target within ``window``. For example, the disk of a
@@ -180,7 +185,11 @@ package struct MoveHistory: Sendable {
     }
 
     /// Records the current leader of a tablet. A transfer to this node is then complete.
-    package mutating func note(_ tablet: TabletID, ledBy node: NodeID) {
+    package mutating func note(_ tablet: TabletID, ledBy node: NodeID, now: Instant) {
         if wanted[tablet]?.node == node { wanted[tablet] = nil }
+        if leaders[tablet]?.node != node { leaders[tablet] = (node, now) }
     }
+
+    /// Returns the time since which the current leader of a tablet has led.
+    func ledSince(_ tablet: TabletID) -> Instant { leaders[tablet]?.since ?? .zero }
 }

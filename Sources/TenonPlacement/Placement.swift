@@ -168,7 +168,7 @@ package struct Placement: Sendable {
     /// - Complexity: O(tablets · nodes).
     package func steps(_ history: inout MoveHistory, now: Instant) -> [Step] {
         for tablet in tablets {
-            history.note(tablet.id, ledBy: tablet.leader)
+            history.note(tablet.id, ledBy: tablet.leader, now: now)
             history.note(tablet.id, voters: tablet.voters)
         }
         history.note(nodes, now: now)

@@ -30,9 +30,17 @@ extension Planner {
     }
 
     /// Transfers leadership from nodes that lead more tablets to nodes that lead fewer.
+    ///
+    /// The oldest leaderships move first. So after an operator's transfer, another tablet restores
+    /// the balance.
     mutating func balanceLeaders(_ history: inout MoveHistory, now: Instant) {
+        guard let fewest = leaderCounts.min() else { return }
+        let candidates = tablets.indices.filter { place in
+            !isHandled[place]
+                && index(of: tablets[place].leader).map { leaderCounts[$0] >= fewest + 2 } ?? false
+        }.map { (since: history.ledSince(tablets[$0].id), place: $0) }
         var transfers = 0
-        for place in tablets.indices where !isHandled[place] {
+        for (_, place) in candidates.sorted(by: <) {
             guard transfers < Placement.transfersMax else { return }
             let view = view(of: tablets[place])
             guard let from = self.index(of: tablets[place].leader),

@@ -22,7 +22,8 @@
 //
 // ## Invariants
 //
-// - A connection uses TLS 1.3, and both ends present a certificate of the same domain.
+// - A connection uses TLS 1.3, and both ends present a certificate of the same domain. Only
+//   the HTTP address also completes a handshake with a client that has no certificate.
 // - Only the authorities of `ca.pem` are trusted, never those of the system.
 // - No session is resumed, so every connection proves its certificate anew.
 // - No byte is sent or delivered before the other end's name is checked.

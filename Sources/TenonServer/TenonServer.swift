@@ -36,6 +36,7 @@
 //
 // - `Loop/NodeDriver.swift`: a turn of the event loop, and each effect of the node.
 // - `TenonServer.swift` (this file): the start and the end of a node.
+// - `Monitor/NodeMonitoring.swift`: the way of metrics and events to the HTTP address.
 // - `Security/Entrance.swift`: the thread for TLS handshakes.
 // - `Network/InboundConnection.swift`: the first bytes of a connection, and the limits before them.
 // - `Network/PeerDialer.swift`: the links to other nodes, and their failures.
@@ -69,7 +70,8 @@ package struct ServerError: Error, Sendable, CustomStringConvertible {
             switch error {
             // The other process may be about to end, and the disk may be about to come back.
             case .inUse, .file: false
-            case .otherNode, .otherMembers, .damaged, .recoveryUnfinished, .fenced: true
+            case .otherNode, .otherMembers, .otherFormat, .damaged, .recoveryUnfinished, .fenced:
+                true
             }
         self.init("\(error)", isFinal: isFinal)
     }
@@ -105,8 +107,8 @@ package struct TenonServer: Service {
         if !settings.allowsCoreDumps { try ProcessResources.forbidCoreDumps() }
         let (driver, listener) = try await begin()
         if settings.takesFaults {
-            logger.warning(
-                "fault injection is on: every operator can make this node fail")
+            let text = "fault injection is on: every operator can make this node fail"
+            driver.loop.execute { driver.report(Notice(.warning, .faultInjected, text)) }
         }
         if settings.isInsecure {
             logger.warning(
@@ -125,7 +127,7 @@ package struct TenonServer: Service {
     /// Opens the node's files, listens, and connects to the other nodes.
     func begin() async throws -> (driver: NodeDriver, listener: any Channel) {
         let loop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
-        let driver = try start(on: loop)
+        let driver = try await start(on: loop)
         let listener = try await listen(driver)
         logger.info("node \(settings.name) listens on \(settings.listen)")
         try await connectPeers(driver, loop)
@@ -136,56 +138,46 @@ package struct TenonServer: Service {
     func end(_ driver: NodeDriver, _ listener: any Channel) async throws {
         try await listener.close()
         driver.stop()
+        await driver.monitoring.shutdown()
         await driver.security?.recorder.stop()
     }
 
     /// Opens the folder, the log and the stores. This may wait for the disk, because the node does
     /// not serve yet.
-    private func start(on loop: any EventLoop) throws -> NodeDriver {
-        let inbound = InboundBounds(
-            descriptors: ProcessResources.raiseDescriptorLimit(), memory: settings.memory)
+    private func start(on loop: any EventLoop) async throws -> NodeDriver {
+        let descriptors = ProcessResources.raiseDescriptorLimit()
         let machine = Machine(settings)
-        let fileSystem = machine.fileSystem
-        let clock = machine.clock
+        let (fileSystem, clock) = (machine.fileSystem, machine.clock)
         var generator = SystemRandomNumberGenerator()
-        let configuration = settings.nodeConfiguration
+        var configuration = settings.nodeConfiguration
         do {
             try configuration.validate()
-            try fileSystem.createDirectory(settings.data)
-            if try PosixFileSystem().isVolatile(settings.data) && !settings.allowsVolatile {
-                throw ServerError(
-                    "\(settings.data) is on a file system that forgets everything at power-off "
-                        + "(tmpfs): give another --data. For a test, use --allow-volatile, or "
-                        + "--serve-option allow-volatile with `tenon cluster` and `tenon drill`",
-                    isFinal: true)
-            }
-            let folder = try NodeFolder.open(
-                fileSystem: fileSystem, directory: settings.data, configuration: configuration,
-                generator: &generator)
-            guard folder.identity.node != NodeID(0) else {
-                throw ServerError(
-                    "\(settings.data) has not joined a cluster yet: start with --join-token FILE",
-                    isFinal: true)
-            }
+            let folder = try openFolder(fileSystem, configuration)
             let certificates =
                 settings.isInsecure
                 ? nil
                 : try NodeCertificates(
                     in: settings.certificateFolder, of: folder.identity.node, at: clock.wallTime)
+            let monitoring = try NodeMonitoring(
+                settings, certificates, descriptors: descriptors, logger)
+            configuration.httpOrigin = try await monitoring.listen(settings)
             let (log, recovery) = try Log.open(
                 fileSystem: fileSystem, directory: folder.logDirectory,
                 configuration: settings.logConfiguration)
             let start = try NodeStart(
                 configuration: configuration, folder: folder, fileSystem: fileSystem,
                 recovery: recovery, logStatus: log.status, seed: generator.next(), now: clock.now)
-            for notice in start.notices { logger.log(notice) }
-            logger.info(
-                "boot \(folder.identity.boot): the log goes on after batch \(log.status.lastBatch)")
+            let boot =
+                "boot \(folder.identity.boot): the log goes on after batch \(log.status.lastBatch)"
+            for notice in start.notices + [Notice(.info, .nodeStarted, boot)] {
+                monitoring.report(notice, at: clock.wallTime)
+            }
             let data = settings.data
             let driver = NodeDriver(
                 node: Node(start: start, now: clock.now), in: folder,
                 logThread: LogThread(log: log), loop: loop, clock: clock, logger: logger,
-                inbound: inbound, faults: machine.faults, certificates: certificates,
+                inbound: InboundBounds(descriptors: descriptors, memory: settings.memory),
+                faults: machine.faults, certificates: certificates, monitoring: monitoring,
                 // After an error, `tenon status` shows no free space.
                 freeBytes: { UInt64((try? fileSystem.freeBytes(at: data)) ?? 0) })
             driver.start()
@@ -199,6 +191,30 @@ package struct TenonServer: Service {
         } catch {
             throw ServerError("\(error)", isFinal: error is NodeConfigurationError)
         }
+    }
+
+    /// Creates and locks the data folder of a member.
+    private func openFolder(_ fileSystem: any FileSystem, _ configuration: NodeConfiguration) throws
+        -> NodeFolder
+    {
+        try fileSystem.createDirectory(settings.data)
+        if try PosixFileSystem().isVolatile(settings.data) && !settings.allowsVolatile {
+            throw ServerError(
+                "\(settings.data) is on a file system that forgets everything at power-off "
+                    + "(tmpfs): give another --data. For a test, use --allow-volatile, or "
+                    + "--serve-option allow-volatile with `tenon cluster` and `tenon drill`",
+                isFinal: true)
+        }
+        var generator = SystemRandomNumberGenerator()
+        let folder = try NodeFolder.open(
+            fileSystem: fileSystem, directory: settings.data, configuration: configuration,
+            generator: &generator)
+        guard folder.identity.node != NodeID(0) else {
+            throw ServerError(
+                "\(settings.data) has not joined a cluster yet: start with --join-token FILE",
+                isFinal: true)
+        }
+        return folder
     }
 
     /// The files and clocks that the node uses.
@@ -241,6 +257,7 @@ package struct TenonServer: Service {
     private func connectPeers(_ driver: NodeDriver, _ loop: any EventLoop) async throws {
         try await loop.submit {
             try driver.security?.start(at: settings.listen)
+            driver.beginMonitoring()
             driver.wantTurn()
             driver.prepareLogAhead()
             driver.keepLinks(to: driver.otherNodes)

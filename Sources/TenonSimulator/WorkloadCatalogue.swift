@@ -5,8 +5,10 @@ package enum WorkloadCatalogue {
     package static let names = makers.map(\.name)
 
     /// The names of the workloads that fit every scenario. `stale` is missing, because it needs
-    /// tablets that are never split.
-    package static let general = names.filter { $0 != StaleWorkload.name }
+    /// tablets that are never split. `ledger` needs several tablets.
+    package static let general = names.filter {
+        $0 != StaleWorkload.name && $0 != LedgerWorkload.name
+    }
 
     /// Returns a new workload; nil if no workload has this name.
     package static func make(_ name: String, _ parameters: WorkloadParameters) -> (any Workload)? {
@@ -23,5 +25,6 @@ package enum WorkloadCatalogue {
         (BankScript.name, { ScriptedWorkload<BankScript>($0) }),
         (SessionWorkload.name, { SessionWorkload($0) }),
         (StaleWorkload.name, { StaleWorkload($0) }),
+        (LedgerWorkload.name, { LedgerWorkload($0) }),
     ]
 }

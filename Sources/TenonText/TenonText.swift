@@ -31,3 +31,10 @@
 // - `JSON/JSON.swift`: a JSON value, and its text.
 // - `JSON/JSONParser.swift`: the parser and its limits.
 // - `TimeSpan+Text.swift` and `ByteSize.swift`: the units of options.
+
+/// The reason why a command or a request cannot use its input.
+package struct InputError: Error, CustomStringConvertible {
+    package let description: String
+
+    package init(_ description: String) { self.description = description }
+}

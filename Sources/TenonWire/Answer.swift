@@ -37,6 +37,8 @@ package enum Answer: Hashable, Sendable {
     /// A page of a scan. `next` is the token of the next page; nil at the end of the requested
     /// range. If the range extends beyond the tablet, the last token leads to the next tablet.
     case page([ScanItem], next: Bytes?, at: ReadPoint)
+    /// The next changes of a watched range.
+    indirect case changes(ChangeBatch)
     indirect case directory(Directory)
     /// Indirect, because the size of a status would enlarge every answer.
     indirect case status(NodeStatus)
@@ -88,6 +90,9 @@ extension Answer {
         case .document(let bytes):
             writer.uint8(9)
             writer.lengthPrefixed(bytes)
+        case .changes(let batch):
+            writer.uint8(10)
+            batch.encode(to: &writer)
         }
     }
 
@@ -122,6 +127,7 @@ extension Answer {
         case 9:
             self = .document(
                 try reader.lengthPrefixedBytes("document", atMost: Limits.frameBytesMax))
+        case 10: self = .changes(try ChangeBatch(from: &reader))
         default: throw .unknownKind(field: "answer", value: UInt64(kind))
         }
         try reader.finish()

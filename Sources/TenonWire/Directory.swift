@@ -7,8 +7,8 @@ package struct Directory: Hashable, Sendable {
     /// `memberListDigest` (Rule I1).
     package var cluster = ClusterID.none
     package var epoch = Epoch.first
-    /// A digest of the settings that must always be equal on all nodes: the `--cluster` list, the
-    /// number of tablets and the session bounds.
+    /// A digest of the settings that must always be equal on all nodes: the `--cluster` list and
+    /// the number of tablets.
     package var memberListDigest: UInt64 = 0
     /// The version of tablet 1 at which this copy was taken; 0 if the copy does not come from
     /// tablet 1.
@@ -20,6 +20,8 @@ package struct Directory: Hashable, Sendable {
     /// The tablets, sorted by keyspace and lower bound. The tablets of a keyspace cover all keys
     /// without gaps or overlaps.
     package var tablets: [TabletDescriptor]
+    /// The last result of each drill, sorted by name.
+    package var drills: [DrillRecord] = []
     /// Whether the copy has only the keyspaces that a client may use. Only answers carry this
     /// field.
     package var isClipped = false
@@ -79,7 +81,7 @@ package struct Directory: Hashable, Sendable {
     /// Layout, with each node, keyspace and tablet as its record:
     ///
     ///     cluster 16 · epoch 8 · member list digest 8 · version 8 · node count 4 · nodes ·
-    ///     keyspace count 4 · keyspaces · tablet count 4 · tablets
+    ///     keyspace count 4 · keyspaces · tablet count 4 · tablets · drill count 4 · drills
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(cluster)
         writer.identifier(epoch)
@@ -91,6 +93,7 @@ package struct Directory: Hashable, Sendable {
         for keyspace in keyspaces { keyspace.encode(to: &writer) }
         writer.uint32(UInt32(tablets.count))
         for tablet in tablets { tablet.encode(to: &writer) }
+        writer.list(drills)
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
@@ -110,5 +113,6 @@ package struct Directory: Hashable, Sendable {
         let tabletCount = try reader.count("tablets", itemBytes: 29, atMost: Directory.tabletsMax)
         tablets.reserveCapacity(tabletCount)
         for _ in 0..<tabletCount { tablets.append(try TabletDescriptor(from: &reader)) }
+        drills = try reader.list("drills", atMost: DrillRecord.keptMax)
     }
 }

@@ -15,11 +15,14 @@ package enum DirectoryKey: Hashable, Sendable {
     case access
     /// The ``AuditEvent`` of a cluster change under a random number, until the audit log has it.
     case event(UInt64)
+    /// The list of ``DrillRecord``; missing before the first drill.
+    case drills
 
     package var bytes: Bytes {
         switch self {
         case .numbers: Bytes("numbers")
         case .access: Bytes("access")
+        case .drills: Bytes("drills")
         case .event(let number): Bytes("event/" + DirectoryKey.decimal(number))
         case .node(let id): Bytes("node/" + DirectoryKey.decimal(UInt64(id.rawValue)))
         case .keyspace(let id): Bytes("keyspace/" + DirectoryKey.decimal(UInt64(id.rawValue)))
@@ -34,6 +37,8 @@ package enum DirectoryKey: Hashable, Sendable {
             self = .numbers
         } else if bytes == DirectoryKey.access.bytes {
             self = .access
+        } else if bytes == DirectoryKey.drills.bytes {
+            self = .drills
         } else if let number = DirectoryKey.number(bytes, after: "event/") {
             self = .event(number)
         } else if let number = DirectoryKey.number(bytes, after: "node/"),

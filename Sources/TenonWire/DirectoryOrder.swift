@@ -28,6 +28,8 @@ package enum DirectoryOrder: Hashable, Sendable {
     case splitTablet(TabletID, at: Bytes)
     /// Changes the access rules.
     case access(AccessOrder)
+    /// Replaces the last result of a drill.
+    case recordDrill(DrillRecord)
 
     /// Layout: kind 1 · associated values in the order of the case.
     package func encode(to writer: inout ByteWriter) {
@@ -72,6 +74,9 @@ package enum DirectoryOrder: Hashable, Sendable {
         case .access(let order):
             writer.uint8(50)
             order.encode(to: &writer)
+        case .recordDrill(let record):
+            writer.uint8(60)
+            record.encode(to: &writer)
         }
     }
 
@@ -106,6 +111,7 @@ package enum DirectoryOrder: Hashable, Sendable {
             let tablet = try reader.identifier(TabletID.self)
             self = .splitTablet(tablet, at: try reader.key())
         case 50: self = .access(try AccessOrder(from: &reader))
+        case 60: self = .recordDrill(try DrillRecord(from: &reader))
         default: throw .unknownKind(field: "directory order", value: UInt64(kind))
         }
     }

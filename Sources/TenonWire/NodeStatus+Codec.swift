@@ -16,7 +16,7 @@ extension NodeStatus {
     ///
     ///     node 4 · name · cluster 16 · boot 8 · epoch 8 · uptime 8 · state · security ·
     ///     counters (count 4, 8 each) · peers (count 4) · tablets (count 4) · clock ·
-    ///     warnings (count 4) · audit tablet 8
+    ///     warnings (count 4) · audit tablet 8 · unready reasons (count 4) · release · HTTP origin
     func encode(to writer: inout ByteWriter) {
         writer.identifier(node)
         writer.lengthPrefixed(name)
@@ -38,6 +38,9 @@ extension NodeStatus {
         clock.encode(to: &writer)
         writer.list(Array(warnings.prefix(NodeStatus.warningsMax)))
         writer.identifier(auditTablet)
+        writer.list(unreadyReasons)
+        release.encode(to: &writer)
+        httpOrigin.encode(to: &writer)
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -63,6 +66,9 @@ extension NodeStatus {
         clock = try Clock(from: &reader)
         warnings = try reader.list("warnings", atMost: NodeStatus.warningsMax)
         auditTablet = try reader.identifier(TabletID.self)
+        unreadyReasons = try reader.list("reasons", atMost: NodeStatus.warningsMax)
+        release = try String(from: &reader)
+        httpOrigin = try String(from: &reader)
     }
 }
 
@@ -88,12 +94,14 @@ extension NodeStatus.Clock {
 }
 
 extension NodeStatus.Peer {
-    /// Layout: node 4 · connected 1 · round trip 8 · problem.
+    /// Layout: node 4 · connected 1 · round trip 8 · problem · answering 1 · relay 4.
     func encode(to writer: inout ByteWriter) {
         writer.identifier(node)
         writer.flag(isConnected)
         writer.uint64(roundTripMicroseconds)
         writer.lengthPrefixed(problem, cutAt: NodeStatus.shortTextBytesMax)
+        writer.flag(isAnswering)
+        writer.identifier(relay)
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -101,6 +109,8 @@ extension NodeStatus.Peer {
         isConnected = try reader.flag("connected")
         roundTripMicroseconds = try reader.uint64()
         problem = try reader.lengthPrefixedText("problem", atMost: NodeStatus.shortTextBytesMax)
+        isAnswering = try reader.flag("answering")
+        relay = try reader.identifier(NodeID.self)
     }
 }
 
@@ -109,7 +119,8 @@ extension NodeStatus.Tablet {
     private static let shortHealthBytes = 8
     private static let roleBytesMax = 16
 
-    /// Layout: tablet 8 · role · leader 4 · fourteen numbers of 8 · health.
+    /// Layout: tablet 8 · role · leader 4 · fourteen numbers of 8 · keyspace 4 ·
+    /// requests per second 4 · health.
     ///
     /// - Parameter healthBytesLeft: The space that longer ``health`` texts may still use in this
     ///   status, in bytes.
@@ -124,6 +135,8 @@ extension NodeStatus.Tablet {
         ] {
             writer.uint64(number)
         }
+        writer.identifier(keyspace)
+        writer.uint32(requestsPerSecond)
         let healthBytes = min(
             health.utf8.count, NodeStatus.textBytesMax, Self.shortHealthBytes + healthBytesLeft)
         healthBytesLeft -= max(0, healthBytes - Self.shortHealthBytes)
@@ -148,6 +161,8 @@ extension NodeStatus.Tablet {
         contentDigestVersion = try reader.identifier(Timestamp.self)
         bytesOnDisk = try reader.uint64()
         sessions = try reader.uint64()
+        keyspace = try reader.identifier(KeyspaceID.self)
+        requestsPerSecond = try reader.uint32()
         health = try reader.lengthPrefixedText("health", atMost: NodeStatus.textBytesMax)
     }
 }

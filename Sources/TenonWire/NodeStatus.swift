@@ -14,6 +14,12 @@ package struct NodeStatus: Hashable, Sendable {
     package var security = NodeStatus.insecure
     /// Problems with certificates, duties and the audit log, each with its remedy.
     package var warnings: [String] = []
+    /// The reasons why a load balancer should not use the node; empty if the node is ready.
+    package var unreadyReasons: [String] = []
+    /// The version of the node's program.
+    package var release = Release.version
+    /// The start of the node's HTTP addresses, such as `https://10.0.0.1:7601`; empty for none.
+    package var httpOrigin = ""
     /// The tablet of the audit log; 0 if this node has no replica of it.
     package var auditTablet = TabletID(0)
     package var counters = Counters()
@@ -119,6 +125,16 @@ package struct NodeStatus: Hashable, Sendable {
         package var auditBytesWaiting: UInt64 = 0
         /// Events that the node dropped because too many were waiting.
         package var auditEventsLost: UInt64 = 0
+        /// The size of the file system with the data folder.
+        package var diskSizeBytes: UInt64 = 0
+        /// Bytes for clients and other nodes, without the overhead of TLS and TCP.
+        package var networkBytesSent: UInt64 = 0
+        /// The energy that the machine's processors have used; 0 if the machine does not report it.
+        package var energyMicrojoules: UInt64 = 0
+        /// Served reads and writes in the keyspaces of users.
+        package var operations: UInt64 = 0
+        /// 1 while the node's disk or network is so slow that the node may soon fail, otherwise 0.
+        package var predictedFailure: UInt64 = 0
 
         package init() {}
 
@@ -137,7 +153,8 @@ package struct NodeStatus: Hashable, Sendable {
                 \.answerBytes, \.longestTurnCPUMicroseconds, \.storeBytesWaiting,
                 \.storeBytesTaken, \.cacheHits, \.cacheMisses, \.writesHeld, \.writeMemoryBytes,
                 \.connectionsRefused, \.requestsDenied, \.certificateSecondsLeft,
-                \.auditBytesWaiting, \.auditEventsLost,
+                \.auditBytesWaiting, \.auditEventsLost, \.diskSizeBytes, \.networkBytesSent,
+                \.energyMicrojoules, \.operations, \.predictedFailure,
             ]
         }
     }
@@ -180,6 +197,11 @@ package struct NodeStatus: Hashable, Sendable {
         package var roundTripMicroseconds: UInt64
         /// The reason why the node is not connected; empty if it is connected.
         package var problem: String
+        /// Whether the node has answered a recent heartbeat. A connection can be open, and still
+        /// lose all messages.
+        package var isAnswering = false
+        /// The node that forwards messages to the node (Rule C8); 0 for none.
+        package var relay = NodeID(0)
 
         package init(
             node: NodeID, isConnected: Bool, roundTripMicroseconds: UInt64, problem: String
@@ -221,6 +243,9 @@ package struct NodeStatus: Hashable, Sendable {
         package var health: String = "whole"
         /// The number of remembered outcomes of writes (Rule S3).
         package var sessions: UInt64 = 0
+        package var keyspace = KeyspaceID.default
+        /// The requests to this replica in the last second.
+        package var requestsPerSecond: UInt32 = 0
 
         package init(tablet: TabletID, role: String) {
             self.tablet = tablet

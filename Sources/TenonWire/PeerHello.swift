@@ -26,8 +26,8 @@ package struct PeerIdentity: Hashable, Sendable {
     /// The number of the last batch in the node's log. Peers remember this number. A lower number
     /// after a restart shows that the folder was replaced by an older copy.
     package var logPosition: UInt64
-    /// A digest of the settings that must be equal on all nodes: the `--cluster` list, the number
-    /// of tablets and the session bounds.
+    /// A digest of the settings that must be equal on all nodes: the `--cluster` list and
+    /// the number of tablets.
     package var memberListDigest: UInt64
 
     package init(

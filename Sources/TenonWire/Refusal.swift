@@ -3,7 +3,7 @@ package import TenonCore
 /// A refused request. The reason tells the caller how to continue.
 package struct Refusal: Error, Hashable, Sendable {
     /// The reason of a refusal.
-    package enum Reason: UInt8, Hashable, Sendable {
+    package enum Reason: UInt8, CaseIterable, Sendable {
         /// This node does not lead the tablet. Ask the node in ``Refusal/leader``, if known.
         case notLeader = 1
         /// This node cannot serve the request at the moment, for example without a quorum. Try
@@ -27,6 +27,8 @@ package struct Refusal: Error, Hashable, Sendable {
         case wrongEpoch = 10
         /// The deadline passed while the request waited on this node.
         case deadlinePassed = 11
+        /// An open transaction locks a key of the write (Rule S10). Try again on this node.
+        case locked = 12
     }
 
     package var reason: Reason

@@ -4,20 +4,14 @@ package import TenonCore
 ///
 /// Layout (60 bytes):
 ///
-///     epoch 8 · milliseconds until the deadline 4 · tenant 4 · principal 8 · trace 16 ·
-///     keyspace 4 · tablet 8 · generation 8
+///     epoch 8 · milliseconds until the deadline 4 · trace 28 · keyspace 4 · tablet 8 ·
+///     generation 8
 package struct RequestHeader: Hashable, Sendable {
     package var epoch: Epoch
     /// The time that the client still waits, counted from the moment when the node reads the
     /// request.
     package var timeoutMilliseconds: UInt32
-    /// Reserved for later versions; 0 means none.
-    package var tenant: UInt32
-    /// Reserved for later versions. Nodes ignore this field: the connection decides the principal.
-    package var principal: UInt64
-    /// Reserved for later versions; 0 means none.
-    package var traceHigh: UInt64
-    package var traceLow: UInt64
+    package var trace = TraceContext.none
     package var keyspace: KeyspaceID
     package var tablet: TabletID
     package var generation: Generation
@@ -31,10 +25,6 @@ package struct RequestHeader: Hashable, Sendable {
     ) {
         self.epoch = epoch
         self.timeoutMilliseconds = timeoutMilliseconds
-        tenant = 0
-        principal = 0
-        traceHigh = 0
-        traceLow = 0
         self.keyspace = keyspace
         self.tablet = tablet
         self.generation = generation
@@ -43,10 +33,7 @@ package struct RequestHeader: Hashable, Sendable {
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(epoch)
         writer.uint32(timeoutMilliseconds)
-        writer.uint32(tenant)
-        writer.uint64(principal)
-        writer.uint64(traceHigh)
-        writer.uint64(traceLow)
+        trace.encode(to: &writer)
         writer.identifier(keyspace)
         writer.identifier(tablet)
         writer.identifier(generation)
@@ -55,10 +42,7 @@ package struct RequestHeader: Hashable, Sendable {
     package init(from reader: inout ByteReader) throws(DecodingError) {
         epoch = try reader.identifier(Epoch.self)
         timeoutMilliseconds = try reader.uint32()
-        tenant = try reader.uint32()
-        principal = try reader.uint64()
-        traceHigh = try reader.uint64()
-        traceLow = try reader.uint64()
+        trace = try TraceContext(from: &reader)
         keyspace = try reader.identifier(KeyspaceID.self)
         tablet = try reader.identifier(TabletID.self)
         generation = try reader.identifier(Generation.self)
@@ -76,6 +60,8 @@ package enum RequestBody: Hashable, Sendable {
     /// Reads a page of a scan. Indirect, because a scan request is three times as large as the
     /// others.
     indirect case scan(ScanRequest)
+    /// Reads the next changes of a key range.
+    indirect case watch(WatchRequest)
     /// Reads the directory, which any node returns.
     case describe
     /// Reads the ``NodeStatus`` of the receiving node.
@@ -101,18 +87,22 @@ package enum RequestBody: Hashable, Sendable {
     case accessReport
     /// Reads or changes the certificates of the receiving node, or asks about the audit log.
     indirect case security(SecurityRequest)
+    /// Reads the observations of the receiving node.
+    case monitor(MonitorRequest)
 
-    /// Whether the server carries out an encoded request, and not the node: faults, and requests
-    /// that need cryptography. Reads only the kind of the request.
+    /// Whether the server carries out an encoded request, and not the node: faults,
+    /// observations, and requests that need cryptography. Reads only the kind of the request.
     package static func isForServer(_ request: Bytes) -> Bool {
         guard request.count > RequestHeader.byteCount else { return false }
         let kind = request[RequestHeader.byteCount]
         return kind == injectFaultKind || kind == clearFaultsKind || kind == securityKind
+            || kind == monitorKind
     }
 
     fileprivate static let injectFaultKind: UInt8 = 20
     fileprivate static let clearFaultsKind: UInt8 = 21
     fileprivate static let securityKind: UInt8 = 41
+    fileprivate static let monitorKind: UInt8 = 50
 }
 
 extension RequestBody {
@@ -121,6 +111,7 @@ extension RequestBody {
         switch self {
         case .get(_, _, let staleness), .getMany(_, _, let staleness): staleness
         case .scan(let scan): scan.staleness
+        case .watch(let watch): watch.staleness
         default: .none
         }
     }
@@ -198,6 +189,9 @@ package struct Request: Hashable, Sendable {
         case .scan(let scan):
             writer.uint8(4)
             scan.encode(to: &writer)
+        case .watch(let watch):
+            writer.uint8(11)
+            watch.encode(to: &writer)
         case .describe: writer.uint8(5)
         case .status: writer.uint8(6)
         case .transferLeadership(let node):
@@ -216,6 +210,9 @@ package struct Request: Hashable, Sendable {
         case .security(let request):
             writer.uint8(RequestBody.securityKind)
             request.encode(to: &writer)
+        case .monitor(let request):
+            writer.uint8(RequestBody.monitorKind)
+            writer.uint8(request.rawValue)
         }
     }
 
@@ -243,12 +240,14 @@ package struct Request: Hashable, Sendable {
         case 7: self.body = .transferLeadership(to: try reader.identifier(NodeID.self))
         case 8: self.body = .contentDigest
         case 10: self.body = .direct(try DirectoryOrder(from: &reader))
+        case 11: self.body = .watch(try WatchRequest(from: &reader))
         case RequestBody.injectFaultKind:
             self.body = .injectFault(try FaultOrder(from: &reader))
         case RequestBody.clearFaultsKind: self.body = .clearFaults
         case 30: self.body = .acceptClock
         case 40: self.body = .accessReport
         case RequestBody.securityKind: self.body = .security(try SecurityRequest(from: &reader))
+        case RequestBody.monitorKind: self.body = .monitor(try reader.choice("observation"))
         default: throw .unknownKind(field: "request", value: UInt64(kind))
         }
         try reader.finish()

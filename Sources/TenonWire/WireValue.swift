@@ -69,6 +69,19 @@ extension ByteReader {
     }
 }
 
+/// A list that is a whole document.
+package struct WireList<Value: WireValue>: WireValue {
+    package var values: [Value]
+
+    package init(_ values: [Value]) { self.values = values }
+
+    package func encode(to writer: inout ByteWriter) { writer.list(values) }
+
+    package init(from reader: inout ByteReader) throws(DecodingError) {
+        values = try reader.list("values", atMost: 64 << 10)
+    }
+}
+
 extension String: WireValue {
     /// The longest text, in bytes. Longer texts are cut.
     private static let wireBytesMax = 1_024

@@ -247,6 +247,11 @@
             case .rulesFloorIgnored, .newTabletWithoutFloor, .floorBeforeRules: "revocations"
             case .repeatedAppendRefused, .resetBeforeRecord: "evictions"
             case .directoryUnpaged: "borders"
+            case .refusedInMemory, .commitForgottenEarly, .sessionForgetsNo, .sharedLocksLeftOut,
+                .readPassesLock, .commitAtOwnVersion, .watchPassesOpen, .watchPassesSnapshot,
+                .expiryIgnoresVersion, .expiryIgnoresLocks:
+                "transactions"
+            case .splitWhileOpen: "participants"
             case .clientTimeGuessed, .answersUnbounded, .strangerEndsNode: ScenarioCatalogue.wide
             default: "everything"
             }
@@ -254,7 +259,22 @@
 
         /// The checks that must find the fault. Failures of other checks do not count: their cause
         /// may be chance or another defect.
-        fileprivate var checks: [Check] {
+        fileprivate var checks: [Check] { transactionChecks ?? engineChecks }
+
+        /// The checks for faults of transactions, watches and expiry; nil for all other faults.
+        private var transactionChecks: [Check]? {
+            switch self {
+            case .refusedInMemory, .commitForgottenEarly, .sessionForgetsNo, .sharedLocksLeftOut,
+                .readPassesLock, .splitWhileOpen:
+                [.noCycles, .bankTotal]
+            case .commitAtOwnVersion: [.bankTotal]
+            case .watchPassesOpen, .watchPassesSnapshot: [.watchesComplete]
+            case .expiryIgnoresVersion, .expiryIgnoresLocks: [.valuesStay]
+            default: nil
+            }
+        }
+
+        private var engineChecks: [Check] {
             switch self {
             case .voteNotPersisted: [.durableVote, .oneVote]
             case .voteCountedTwice: [.electionQuorum, .durableVote, .electionSafety]
@@ -294,11 +314,6 @@
             case .acknowledgedInMemory, .fullLogPassesForWritten:
                 [.durableAccept, .durableQuorum, .durableVote]
             case .isolatedLeaderServes: [.replay, .linearizability, .closedTruly]
-            case .transferTargetNotTold, .stalledLeaderStays, .silentLeaderKept,
-                .exposedLayoutAllowed, .leadersStayAway, .deafLeaderStays,
-                .everyTimeoutRaisesTerm,
-                .slowestVoterCounts, .epochFenceOff, .oldAuthorityTrusted:
-                []
             case .ownClockTrusted: [.timelyVersions]
             case .acknowledgedWithinSite: [.durableElsewhere]
             case .witnessDropsEarly: [.keptByWitness]
@@ -333,6 +348,8 @@
                     .committedKept, .leaderCompleteness, .stateMachineSafety, .durableQuorum,
                     .durableAccept, .equalDigests, .damageNoticed, .noVoteWhileLost, .trap,
                 ]
+            // Only a drill finds the other faults.
+            default: []
             }
         }
     }

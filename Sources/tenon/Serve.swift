@@ -67,6 +67,19 @@ struct Serve: AsyncParsableCommand {
     @Option(help: "The size of the log entries kept for slow followers (default: 32MiB).")
     var retainedLogBytes: String?
     @Option(help: "trace, debug, info, warning or error (default: info).") var logLevel: String?
+    @Option(help: "text or json (default: text).") var logFormat: String?
+    @Option(help: "The time from which `tenon slow` lists a request (default: 100ms).")
+    var slow: String?
+    @Option(
+        help: """
+            The address for metrics, health, console and HTTP: HOST:PORT or off \
+            (default: 127.0.0.1, and the port of --listen + 100).
+            """)
+    var http: String?
+    @Option(help: "The names of proxies before the HTTP address: NAME,…") var httpHost: String?
+    @Flag(
+        help: "Accept HTTPS clients on the network that have a service token, but no certificate.")
+    var httpTokenAlone = false
     @Flag(help: "Use no TLS and no audit log, and take every client for admin. Only on loopback.")
     var insecure = false
     @Flag(help: "Allow core dumps, which contain keys and values.") var allowCoreDumps = false
@@ -90,7 +103,8 @@ struct Serve: AsyncParsableCommand {
         guard let level = Logger.Level(rawValue: settings.logLevel) else {
             throw ValidationError("log-level: \"\(settings.logLevel)\" is not a log level")
         }
-        var logger = Logger(label: "tenon") { StreamLogHandler.standardError(label: $0) }
+        var logger = Logger(label: "tenon") { _ in NodeLog(settings.logFormat, node: settings.name)
+        }
         logger.logLevel = level
         try await joinCluster(settings, logger)
         let group = ServiceGroup(
@@ -142,6 +156,8 @@ struct Serve: AsyncParsableCommand {
             ("memtable-bytes", memtableBytes), ("cache-bytes", cacheBytes),
             ("retained-log-bytes", retainedLogBytes), ("log-level", logLevel),
             ("memory-bytes", memoryBytes), ("distances", distances),
+            ("log-format", logFormat), ("slow", slow), ("http", http), ("http-host", httpHost),
+            ("http-token-alone", httpTokenAlone ? "true" : nil),
             ("witness", witness ? "true" : nil),
             ("insecure", insecure ? "true" : nil),
             ("allow-core-dumps", allowCoreDumps ? "true" : nil),

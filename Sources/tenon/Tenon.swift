@@ -38,11 +38,12 @@
 // - `Data/ConnectionOptions.swift`: the client that most commands use, and its endpoints.
 // - `Terminal/Exit.swift`: the exit codes, and the advice after an error.
 // - `Operate/NodeCommand.swift`: orders to the directory, and the wait for their results.
-// - `Status/Status.swift`: the status of all nodes, which several other commands use.
 // - `Recover/RecoverCommand.swift`: the steps of a recovery after the loss of a majority.
 
 import ArgumentParser
 import Foundation
+import TenonCore
+import TenonSecurity
 
 @main
 struct Tenon: AsyncParsableCommand {
@@ -66,13 +67,13 @@ struct Tenon: AsyncParsableCommand {
               3   unknown: the command may have changed data
               64  wrong usage
             """,
-        version: "tenon \(version)",
+        version: "tenon \(Release.version)",
         groupedSubcommands: [
             CommandGroup(
                 name: "Data",
                 subcommands: [
-                    Put.self, Get.self, Delete.self, ScanCommand.self, Import.self, Export.self,
-                    Pipe.self,
+                    Put.self, Get.self, Delete.self, ScanCommand.self, WatchCommand.self,
+                    HistoryCommand.self, LockCommand.self, Import.self, Export.self, Pipe.self,
                 ]),
             CommandGroup(
                 name: "Cluster",
@@ -82,6 +83,9 @@ struct Tenon: AsyncParsableCommand {
                     Verify.self, RecoverCommand.self,
                 ]),
             CommandGroup(
+                name: "Monitoring",
+                subcommands: [ConsoleCommand.self, Events.self, Slow.self, DebugCommand.self]),
+            CommandGroup(
                 name: "Security",
                 subcommands: [CertCommand.self, AccessCommand.self, AuditCommand.self]),
             CommandGroup(
@@ -89,13 +93,11 @@ struct Tenon: AsyncParsableCommand {
                 subcommands: [Cluster.self, DrillCommand.self, Bench.self]),
         ])
 
-    /// The version of this program. A release raises it together with CHANGELOG.md.
-    static let version = "0.1.0-dev"
-
     static func main() async {
         // Without this call, a closed output pipe would kill the process. Now the write fails with
         // EPIPE, and the command can clean up.
         signal(SIGPIPE, SIG_IGN)
+        TLSSession.keepLibraryUntilExit()
         if let place = firstArgumentThatIsNotText() {
             Console.error("argument \(place) is not UTF-8: encode it in base64 and use --base64")
             Foundation.exit(Exit.usage.rawValue)

@@ -7,8 +7,10 @@ struct CanaryTests {
     private static let key = "canary-key-16byt"
     private static let value = "canary-value"
 
-    @Test func `logs, errors, status and audit contain no key, value or secret`() async throws {
-        try await TestCluster.with(options: ["log-level=trace"]) { cluster in
+    @Test func `logs, errors, status, audit, metrics and bundles contain no key, value or secret`()
+        async throws
+    {
+        try await TestCluster.with(options: ["log-level=trace", "slow=1ms"]) { cluster in
             let (key, value) = (Self.key, Self.value)
             try await cluster.succeed("audit", "mode", "default", "strict")
             try await cluster.succeed(
@@ -30,6 +32,7 @@ struct CanaryTests {
                 cluster.succeed("status", "--json"), cluster.succeed("access", "list"),
                 cluster.succeed("cert", "show"), cluster.succeed("audit", "list", "--json"),
             ]
+            outputs += try await observations(of: cluster, writingWith: token)
             let records = try await cluster.succeed("audit", "export").split(separator: "\n")
                 .compactMap { Data(base64Encoded: String($0)) }
             outputs +=
@@ -51,6 +54,33 @@ struct CanaryTests {
                 "cat /proc/$(cut -d' ' -f1 \(cluster.folder)/n1/pid)/limits")
             #expect(limits.contains(/core file size +0 +0/))
         }
+    }
+
+    /// Uses the canaries over HTTP, and returns everything that a monitor can see.
+    private func observations(of cluster: TestCluster, writingWith token: String) async throws
+        -> [String]
+    {
+        let link = try await cluster.succeed("console").trimmingCharacters(in: .newlines)
+            .components(separatedBy: "/console#token=")
+        func curl(_ path: String, as token: String, _ options: String = "") async -> String {
+            await Binary.shell(
+                "curl -s -H 'Authorization: Bearer \(token)' \(options) \(link[0])\(path)")
+        }
+        let (key, put) = ("/v1/kv/default/\(Self.key)", "-X PUT -d \(Self.value)")
+        // A hundred writes at once are certainly slow.
+        #expect(await curl(key + "[1-100]", as: token, put + " --parallel").contains("version"))
+        var outputs = [await curl(key, as: link[1], put), await curl(key + "?x", as: token)]
+        #expect(
+            try await cluster.comesToShow(
+                #""op":"put","keyspace":"default""#, "slow", "--json", "--last", "1000"))
+        for path in ["/metrics", "/v1/cluster", "/v1/overview", "/v1/events", "/v1/slow"] {
+            outputs.append(await curl(path, as: link[1], "--fail"))
+        }
+        let bundle = cluster.folder + "/bundle.tar"
+        #expect(try await cluster.succeed("debug", "bundle", "--out", bundle).contains("3 of 3"))
+        outputs.append(await Binary.shell("tar --extract --to-stdout --file \(bundle)"))
+        #expect(!outputs.contains("") && outputs.last?.contains("tenon_requests_total") == true)
+        return outputs
     }
 
     /// The run without TLS proves that the capture would show a leak.

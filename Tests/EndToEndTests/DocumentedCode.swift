@@ -95,8 +95,41 @@ func example5(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
+// Sources/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
+func example6(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    let transfer = try await accounts.transaction(
+        then: [.add(-10, to: "alice", within: 0 ... .max), .add(10, to: "bob")])
+    print(transfer.succeeded ? "transferred" : "too little money")
+}
+
+// Sources/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
+func example7(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    let fee = try await accounts.transaction { tx in
+        let plan = try await tx.get("alice/plan")?.text
+        let fee: Int64 = plan == "premium" ? 0 : 2
+        tx.add(-10 - fee, to: "alice", within: 0 ... .max)
+        tx.add(10, to: "bob")
+        tx.add(fee, to: "fees")
+        return fee
+    }
+    print("the fee was \(fee)")
+}
+
+// Sources/TenonClient/TenonClient.docc/ExpiryAndLocks.md
+func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    try await accounts.put("session/4711", "alice", expiresIn: .seconds(30))
+}
+
+// Sources/TenonClient/TenonClient.docc/ExpiryAndLocks.md
+func example9(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    try await accounts.withLock("lock/interest") { lock in
+        let result = try await accounts.transaction(if: [lock.condition], then: [.add(1, to: "alice")])
+        print(result.succeeded ? "paid the interest" : "another process has taken over")
+    }
+}
+
 // Sources/TenonClient/TenonClient.docc/GettingStarted.md
-enum Program6 {
+enum Program10 {
     struct Bank {
         static func main() async throws {
             try await withTenonClient(endpoints: ["127.0.0.1:7501"]) { tenon in
@@ -111,7 +144,7 @@ enum Program6 {
 }
 
 // Sources/TenonClient/TenonClient.docc/GettingStarted.md
-func example7(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let amount = 100
     try await accounts.put("alice", String(amount))
     let balance = Int(try await accounts.get("alice")?.text ?? "") ?? 0
@@ -119,7 +152,7 @@ func example7(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/GettingStarted.md
-func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example12(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Account: Codable {
         var owner: String
         var balance: Int
@@ -131,7 +164,7 @@ func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/GettingStarted.md
-func example9(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example13(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Account: Codable {
         var owner: String
         var balance: Int
@@ -145,7 +178,7 @@ func example9(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/GettingStarted.md
-func example10(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct AccountNumber: BytesConvertible {
         var number: Int
         var tenonBytes: Bytes { Bytes("account/\(number)") }
@@ -155,26 +188,26 @@ func example10(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/ReadConsistency.md
-func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let newest = try await accounts.get("alice")
     print(newest?.text ?? "")
 }
 
 // Sources/TenonClient/TenonClient.docc/ReadConsistency.md
-func example12(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example16(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let recent = try await accounts.get("alice", staleness: .within(.seconds(2)))
     print(recent?.text ?? "")
 }
 
 // Sources/TenonClient/TenonClient.docc/ReadConsistency.md
-func example13(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let answer = try await accounts.read("alice", staleness: .any)
     let age = answer.age.duration.map { "at most \($0) old" } ?? "of unknown age"
     print(answer.value?.text ?? "", "is", age)
 }
 
 // Sources/TenonClient/TenonClient.docc/ReadConsistency.md
-func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let names = ["alice", "bob"]
     let newest = try await accounts.readMany(names).map(\.version).max()
     let balances = try await accounts.getMany(names, at: newest)
@@ -182,21 +215,21 @@ func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/ScanningPages.md
-func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for try await item in accounts.scan(prefix: "account/") {
         print(item.key.text ?? "", item.value.text ?? "")
     }
 }
 
 // Sources/TenonClient/TenonClient.docc/ScanningPages.md
-func example16(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for try await item in accounts.scan(from: "account/100", to: "account/200", isReversed: true) {
         print(item.key.text ?? "")
     }
 }
 
 // Sources/TenonClient/TenonClient.docc/ScanningPages.md
-func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let range = ScanRange(prefix: "account/")
     var page = try await accounts.scanPage(range, limit: 20)
     print(page.items.count)
@@ -211,7 +244,7 @@ func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/ScanningPages.md
-func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let range = ScanRange(prefix: "account/")
     let version = try await accounts.holdNewestVersion(of: range)
     var count = 0
@@ -220,7 +253,7 @@ func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/TenonClient.md
-func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example23(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await withTenonClient(endpoints: ["127.0.0.1:7501"]) { tenon in
         let accounts = tenon.keyspace("default")
         let version = try await accounts.put("alice", "100")
@@ -230,7 +263,7 @@ func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
-func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     var configuration = TenonClient.Configuration()
     configuration.timeout = .seconds(2)
     try await withTenonClient(endpoints: ["127.0.0.1:7501"], configuration: configuration) { tenon in
@@ -240,7 +273,7 @@ func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
-func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     do {
         try await accounts.put("alice", "100")
     } catch let error as TenonError
@@ -252,7 +285,7 @@ func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/UnknownOutcomes.md
-func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     enum PaymentError: Error {
         /// Nobody knows yet whether the payment has happened. Try again later, with the same number.
         case noAnswer(payment: String, last: TenonError?)
@@ -279,5 +312,58 @@ func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
             }
         }
         throw PaymentError.noAnswer(payment: payment, last: last)
+    }
+}
+
+// Sources/TenonClient/TenonClient.docc/WatchingChanges.md
+func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    let changes = try await accounts.watch(prefix: "order/")
+    try await accounts.put("order/1", "paid")
+    for try await event in changes {
+        for case .put(let key, let value) in event.changes { print(key, "is now", value) }
+        break  // A real program continues until its task is cancelled.
+    }
+}
+
+// Sources/TenonClient/TenonClient.docc/WatchingChanges.md
+func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    /// Counts the changes of orders. Each change counts once, even if the program restarts.
+    func countChanges(in orders: Keyspace) async throws {
+        let position = try await orders.get("counter/position").map { try WatchPosition(bytes: $0.bytes) }
+        for try await event in try await orders.watch(prefix: "order/", after: position) {
+            try await orders.transaction(then: [
+                .add(Int64(event.changes.count), to: "counter/changes"),
+                .put("counter/position", event.position.bytes),
+            ])
+        }
+    }
+}
+
+// Sources/TenonClient/TenonClient.docc/WatchingChanges.md
+func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    /// Keeps a copy of all rates, until the task is cancelled.
+    func followRates(in keys: Keyspace, show: ([Bytes: Bytes]) -> Void) async throws {
+        let (items, changes) = try await keys.mirror(prefix: "rate/")
+        var rates: [Bytes: Bytes] = [:]
+        for try await item in items { rates[item.key] = item.value.bytes }
+        show(rates)
+        for try await event in changes {
+            for change in event.changes {
+                switch change {
+                case .put(let key, let value): rates[key] = value
+                case .delete(let key): rates[key] = nil
+                case .deleteRange(let from, let to):
+                    rates = rates.filter { key, _ in key < from || to.map { key >= $0 } == true }
+                }
+            }
+            show(rates)
+        }
+    }
+}
+
+// Sources/TenonClient/TenonClient.docc/WatchingChanges.md
+func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    for past in try await accounts.history(of: "alice") {
+        print(past.version, past.bytes?.text ?? "deleted")
     }
 }

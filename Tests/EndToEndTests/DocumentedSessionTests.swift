@@ -12,6 +12,7 @@ struct DocumentedSessionTests {
             "README.md", "Docs/Tutorial.md", "Docs/Guides/Deploy.md",
             "Docs/Guides/ChangeNodes.md", "Docs/Guides/SurviveACity.md", "Docs/Guides/Recover.md",
             "Docs/Guides/Drills.md", "Docs/Guides/Secure.md", "Docs/Reference/JSON.md",
+            "Docs/Guides/Monitor.md", "Docs/Guides/Runbooks.md", "Docs/Reference/HTTP.md",
         ])
     func commands(document: String) async throws {
         let root = URL(filePath: #filePath).deletingLastPathComponent()

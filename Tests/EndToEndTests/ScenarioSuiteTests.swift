@@ -23,7 +23,7 @@ struct ScenarioSuiteTests {
         let report = try JSONDecoder().decode(Report.self, from: Data(run.output.utf8))
         #expect(
             report.scenarios.map(\.scenario)
-                == ["transfer", "journal", "queries", "burst", "end-of-day"])
+                == ["transfer", "clearing", "journal", "queries", "burst", "end-of-day"])
         #expect(report.scenarios.allSatisfy { $0.passed && $0.done > 0 }, "\(run.output)")
         #expect(report.lost == 0)
     }

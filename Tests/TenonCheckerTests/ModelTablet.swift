@@ -92,7 +92,9 @@ struct ModelTablet {
         case .deleteRange(let from, let to):
             deleteRange(from, to)
             return .written
-        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: return .written
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step,
+            .add, .putExpiring:
+            return .written
         }
     }
 }

@@ -179,7 +179,8 @@ extension FakeCluster.State {
         case .transferLeadership(let node):
             leader = node
             return .done
-        case .contentDigest, .accessReport, .security, .direct, .injectFault, .clearFaults,
+        case .watch, .contentDigest, .accessReport, .monitor, .security, .direct, .injectFault,
+            .clearFaults,
             .acceptClock:
             return .done
         }
@@ -214,7 +215,8 @@ extension FakeCluster.State {
                 self.step(step, now)
             }
             return .transaction(version: now, succeeded: holds, results: results)
-        case .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
+        case .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step, .add,
+            .putExpiring:
             return .refused(reason: "no write")
         }
     }

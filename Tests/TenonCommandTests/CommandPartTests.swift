@@ -7,6 +7,7 @@ import TenonText
 import TenonWire
 import Testing
 
+@testable import TenonOperations
 @testable import tenon
 
 @Suite("Parts of the command")

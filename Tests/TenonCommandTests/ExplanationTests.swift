@@ -5,6 +5,7 @@ import TenonPlacement
 import TenonWire
 import Testing
 
+@testable import TenonOperations
 @testable import tenon
 
 @Suite("What a policy comes to")

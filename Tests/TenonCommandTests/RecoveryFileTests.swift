@@ -4,6 +4,7 @@ import TenonLocalCluster
 import TenonNode
 import TenonRecovery
 import TenonWire
+import TenonText
 import Testing
 
 @testable import tenon

@@ -4,6 +4,7 @@ import TenonText
 import TenonWire
 import Testing
 
+@testable import TenonOperations
 @testable import tenon
 
 @Suite("What a topology survives")

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonText
 import Testing
 
 @testable import tenon

@@ -58,6 +58,7 @@ private final class MemoryStore: BusinessStore {
                 switch condition.condition {
                 case .absent where value != nil: return false
                 case .version(let version) where value?.version != version: return false
+                case .value(let bytes) where value?.bytes != bytes: return false
                 default: continue
                 }
             }
@@ -97,6 +98,7 @@ private final class MemoryStore: BusinessStore {
         let homes = ["sh/00-", "bj/00-"]
         return switch scenario {
         case .transfer, .endOfDay: AccountTransfers(store, homes, scenario: scenario)
+        case .clearing: Clearing(store, homes.map { Bytes($0) })
         case .journal: JournalAppends(store, homes)
         case .queries: RecordQueries(store, homes)
         case .burst: FlashSale(store, homes)
@@ -128,14 +130,14 @@ private final class MemoryStore: BusinessStore {
 
     @Test(
         "A transaction that is done by half is noticed",
-        arguments: [BusinessScenario.transfer, .endOfDay, .burst])
+        arguments: [BusinessScenario.transfer, .clearing, .endOfDay, .burst])
     func half(scenario: BusinessScenario) async throws {
         #expect(try await !verdict(scenario, on: MemoryStore(halvesOneIn: 50)).passed)
     }
 
     @Test(
         "A write that is acknowledged and lost is noticed",
-        arguments: [BusinessScenario.journal, .burst])
+        arguments: [BusinessScenario.journal, .clearing, .burst])
     func lost(scenario: BusinessScenario) async throws {
         #expect(try await !verdict(scenario, on: MemoryStore(losesOneIn: 50)).passed)
     }

@@ -56,6 +56,22 @@ struct ClockTests {
         #expect(cluster.host(old).noticed("right again"))
     }
 
+    @Test func `a node whose clock is off gets no leadership for the sake of balance`() throws {
+        var options = ClusterOptions(seed: 1)
+        options.tabletCount = 6
+        let cluster = SimulatedCluster(options)
+        #expect(cluster.form())
+        cluster.run(for: .seconds(3))
+        jump(cluster, [2], ClockTests.hour)
+        cluster.run(for: .seconds(10))
+        let status = try #require(cluster.host(2).node?.status(now: cluster.now))
+        #expect(status.counters.clockHandOvers == 1)
+        func leads() -> Bool { (1...7).contains { cluster.leader(of: TabletID($0)) == 2 } }
+        jump(cluster, [2], -ClockTests.hour)
+        #expect(!cluster.run(within: .seconds(25), every: .milliseconds(50), until: leads))
+        #expect(cluster.run(within: .seconds(120), every: .milliseconds(50), until: leads))
+    }
+
     @Test func `a node whose clock is off is not elected while another can be`() throws {
         for seed in UInt64(1)...6 {
             let cluster = SimulatedCluster(ClusterOptions(seed: seed))

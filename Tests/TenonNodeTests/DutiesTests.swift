@@ -10,7 +10,7 @@ import Testing
 @Suite struct DutiesTests {
     private typealias Row = (body: RequestBody, tablet: TabletID, allowed: [String])
 
-    private static let duties = ["operator", "security", "auditor", "custodian"]
+    private static let duties = ["operator", "security", "auditor", "custodian", "monitor"]
     private static let callers = duties + ["all-data", "nobody", "node"]
     private let scan = RequestBody.scan(ScanRequest(from: "", to: nil, limit: 10))
 
@@ -20,6 +20,8 @@ import Testing
             .createKeyspace(name: "", KeyspaceSettings()),
             .alterKeyspace(name: "x", KeyspaceSettings()), .dropKeyspace(name: "x"),
             .moveReplica(TabletID(9), from: "x", to: "y"), .splitTablet(TabletID(9), at: "m"),
+            .recordDrill(
+                DrillRecord(name: "x", level: .node, hasPassed: true, gap: .zero, lost: 0)),
         ]
         let ofSecurity: [AccessOrder] = [
             .defineRole(AccessRole(name: "x", rules: []), isReplacing: false), .dropRole("x"),
@@ -41,6 +43,9 @@ import Testing
     private func otherRequests() -> [Row] {
         let rows: [(RequestBody, [String])] = [
             (.describe, Self.callers), (.status, Self.duties),
+            (.monitor(.report), Self.duties + ["node"]), (.monitor(.metrics), Self.duties),
+            (.monitor(.events), Self.duties), (.monitor(.slowOperations), Self.duties),
+            (.monitor(.log), Self.duties),
             (.accessReport, ["security", "auditor"]),
             (.transferLeadership(to: NodeID(9)), ["operator"]), (.contentDigest, ["operator"]),
             (.acceptClock, ["operator"]),
@@ -92,6 +97,19 @@ import Testing
             let isDenied = result.isDenied && node.counters.requestsDenied > before
             #expect(isDenied != allowed.contains(role), "\(body) to tablet \(tablet): \(result)")
         }
+    }
+
+    @Test func `a node that presents a token has only the rights of the token`() throws {
+        let cluster = try SimulatedCluster.secured()
+        _ = try cluster.principal("p", may: .write, under: "a/")
+        try cluster.change(.addToken(ServiceToken(digest: "t", principal: "p", until: .never)))
+        let gateway = cluster.client(.node(NodeID(1)), token: "t")
+        #expect(cluster.put("a/1", as: gateway).isAnswered)
+        #expect(cluster.put("b", as: gateway).isDenied)
+        #expect(cluster.call(scan, as: gateway, tablet: SimulatedCluster.auditTablet).isDenied)
+        #expect(!cluster.put("a/1", as: cluster.client(.node(NodeID(1)), token: "u")).isAnswered)
+        try cluster.change(.revokeTokens(principal: "p"))
+        #expect(!cluster.put("a/1", as: gateway).isAnswered)
     }
 
     @Test func `a writer learns no value from conditions or transactions`() throws {

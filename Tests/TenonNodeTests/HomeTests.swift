@@ -224,7 +224,7 @@ struct Homes {
             comes(cluster, within: .seconds(5)) { cluster.leader(of: tablet) == 3 - leader })
         #expect(
             (1...5).allSatisfy {
-                cluster.host($0).node?.scheduleTablet(tablet)?.elections ?? 0 <= 1
+                cluster.host($0).node?.scheduleTablet(tablet)?.tally.elections ?? 0 <= 1
             })
     }
 }

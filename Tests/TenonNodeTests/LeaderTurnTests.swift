@@ -14,9 +14,9 @@ import Testing
     private let client = ClientConnection(
         id: ConnectionID(1), as: .insecure,
         memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
-        now: .zero)
+        meter: RequestMeter(slowBound: .seconds(1)), now: .zero)
 
-    private func waiter() -> RequestWaiter { client.began(RequestID(1), bytes: 0) }
+    private func waiter() -> RequestWaiter { client.began(RequestID(1), bytes: 0, now: .zero) }
 
     /// Returns a cluster of one node, the node, and the tablet that it leads.
     private func formed(_ options: ClusterOptions) throws -> (SimulatedCluster, Node, Tablet) {
@@ -103,7 +103,7 @@ import Testing
         var output = TabletOutput()
         for _ in 0..<4 {
             let write = ArrivingWrite(
-                command: command, keys: [], waiter: waiter(), arrivedAt: cluster.now,
+                command: command, keys: [], waiter: waiter(),
                 deadline: cluster.now + .seconds(5))
             tablet.accept(write, into: &output)
         }

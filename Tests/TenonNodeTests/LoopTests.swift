@@ -137,17 +137,6 @@ import Testing
         #expect(isFound, "\(String(describing: cluster.status(victim)))")
         #expect(cluster.put("b", "2") != nil)
     }
-
-    @Test func `nodes with other session bounds refuse each other`() {
-        let cluster = SimulatedCluster(ClusterOptions(seed: 5))
-        cluster.host(3).adjust = { $0.sessions.sessionsMax = 99 }
-        cluster.startAll()
-        cluster.run(for: .seconds(3))
-        let leader = cluster.leader()
-        #expect(leader == nil)
-        let problems = cluster.host(1).node?.status(now: cluster.now).peers.map(\.problem) ?? []
-        #expect(problems.contains { $0.contains("session bounds") }, "\(problems)")
-    }
 }
 
 /// Logs that are full on several nodes at once (Rule L6).

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonKV
 import TenonNode
 import TenonWire
 import Testing
@@ -35,15 +36,23 @@ import Testing
         #expect(registry().refusal(of: hello(), cluster: .none, epoch: .first) == nil)
     }
 
+    @Test func `an upgraded node is welcome, because it writes the version in force`() {
+        let newer = LogicVersion(LogicVersion.newest.rawValue + 1)
+        #expect(refusal(registry()) { $0.logicVersion = newer } == nil)
+    }
+
+    @Test func `a release with other session bounds accepts its peers and its folder`() {
+        let standard = NodeConfiguration(name: "n1", members: [])
+        var other = standard
+        other.sessions.sessionsMax += 1
+        #expect(other.memberListDigest == standard.memberListDigest)
+    }
+
     @Test func `strangers are refused, each for its reason`() {
         let registry = registry()
         let changes: [(String, (inout PeerHello) -> Void)] = [
             ("version", { $0.versions = ProtocolRange(oldest: 90, newest: 91) }),
-            (
-                "install the same release of tenon",
-                { $0.logicVersion = LogicVersion(LogicVersion.newest.rawValue + 1) }
-            ),
-            ("install the same release of tenon", { $0.logicVersion = LogicVersion(0) }),
+            ("install a newer release of tenon", { $0.logicVersion = LogicVersion(0) }),
             ("not another member", { $0.identity.node = NodeID(1) }),
             ("not another member", { $0.identity.node = NodeID(7) }),
             ("check the addresses", { $0.receiver = NodeID(3) }),

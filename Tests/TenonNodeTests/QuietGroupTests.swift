@@ -41,6 +41,18 @@ import Testing
     /// Tablet 2 holds keys from the beginning.
     private let key = Bytes("0")
 
+    @Test func `many groups whose voters seem absent stand only a few at a time`() {
+        var options = ClusterOptions(seed: 1)
+        options.tabletCount = 4 * Node.electionsMax
+        let cluster = SimulatedCluster(options)
+        cluster.startAll()
+        let isFormed = cluster.run(within: .seconds(1)) { cluster.host(1).node?.isFormed == true }
+        cluster.isolate(1)
+        cluster.run(for: .seconds(2))
+        let candidates = tablets(cluster, 1).count { $0.raft.role == .preCandidate }
+        #expect(isFormed && (Node.electionsMax..<4 * Node.electionsMax).contains(candidates))
+    }
+
     @Test func `groups with nothing to do rest on all nodes, and keep their leaders`() {
         let cluster = formed(1)
         let isQuiet = awaitRest(cluster)

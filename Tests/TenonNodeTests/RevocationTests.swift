@@ -20,7 +20,12 @@ import Testing
         }
         cluster.run(for: .seconds(3))
         try cluster.change(.revoke(principal: "p", role: nil))
-        let report = try cluster.accessReport()
+        var report = try cluster.accessReport()
+        // A tablet that changes its leader just now reports its floor a moment later.
+        for _ in 0..<20 where !report.tabletsBehind.isEmpty {
+            cluster.run(for: .milliseconds(100))
+            report = try cluster.accessReport()
+        }
         #expect(report.tabletsBehind.isEmpty)
         #expect(report.nodesBehind + report.nodesSilent == ["n\(leader)"])
         cluster.heal()

@@ -124,7 +124,7 @@ import Testing
         let client = ClientConnection(
             id: ConnectionID(1), as: .insecure,
             memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
-            now: start)
+            meter: RequestMeter(slowBound: .seconds(1)), now: start)
         _ = client.send(.goodbye) { $0.raw([UInt8](repeating: 7, count: 1 << 20)) }
         let bytes = client.takeOutput().count
         for second in 1...5 { client.unread(bytes - second * 100, now: start + .seconds(second)) }

@@ -92,7 +92,7 @@ struct WitnessReplicas {
                 return own.machine.appliedIndex == other.machine.appliedIndex
             })
         let own = try #require(witness(cluster))
-        #expect(own.isWitness && own.raft.isWitness && own.status.role == "witness")
+        #expect(own.isWitness && own.raft.isWitness && own.figures.status.role == "witness")
         #expect(isEmpty(own))
         #expect(own.digests.digest(at: own.machine.appliedIndex) == nil)
         #expect(own.machine.lastVersion > .zero)

@@ -38,6 +38,16 @@ private func tablet(
         #expect(steps(nodes(1...3), [tablet(on: [1, 2, 3])]).isEmpty)
     }
 
+    @Test func `after a transfer by hand, another tablet restores the balance`() {
+        var history = MoveHistory()
+        var tablets = (1...3).map { tablet(UInt64($0), on: [1, 2, 3], leader: $0) }
+        #expect(Placement(nodes: nodes(1...3), tablets: tablets).steps(&history, now: .zero) == [])
+        tablets[1].leader = NodeID(3)
+        let steps = Placement(nodes: nodes(1...3), tablets: tablets)
+            .steps(&history, now: .zero + .seconds(1))
+        #expect(steps == [.transfer(TabletID(3), to: NodeID(2))])
+    }
+
     @Test func `one voter becomes three in one change, never two`() {
         #expect(steps(nodes(1...2), [tablet(on: [1])]).isEmpty)
         let step = steps(nodes(1...3), [tablet(on: [1])])

@@ -22,7 +22,8 @@ import Testing
         return workload.failures()
     }
 
-    @Test(arguments: WorkloadCatalogue.names)
+    /// The workload `ledger` needs several tablets. Planted faults test its checks.
+    @Test(arguments: WorkloadCatalogue.names.filter { $0 != "ledger" })
     func `a right tablet passes`(name: String) {
         for seed in UInt64(1)...4 {
             #expect(failures(of: name, .none, calls: 500, seed: seed) == [], "seed \(seed)")

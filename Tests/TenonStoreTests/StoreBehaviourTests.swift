@@ -407,6 +407,26 @@ struct StoreBehaviourTests {
         #expect(rig.store.mayWrite)
     }
 
+    @Test func `an allowance is void when earlier writes have used up the room`() throws {
+        let rig = try StoreRig(SimulatedDisk(seed: 1), .small)
+        let value = Bytes([UInt8](repeating: 1, count: 1_000))
+        func fill(_ count: Int, at version: UInt64) {
+            for key in 0..<count {
+                rig.store.put(.user(Bytes("\(key)")), value, at: Timestamp(version))
+            }
+        }
+        fill(5, at: 1)
+        rig.store.freezeMemtable(
+            flush: FlushRecord(index: LogIndex(1), term: Term(1), payload: ""))
+        fill(4, at: 2)
+        let flush = try #require(rig.store.nextJob())
+        for _ in 0..<2 { #expect(try rig.runSlice(of: flush) == nil) }
+        rig.store.noteProgress(of: flush)
+        #expect(rig.store.mayWrite)
+        fill(5, at: 3)
+        #expect(!rig.store.mayWrite)
+    }
+
     @Test func `after a write beyond the allowance the flush makes up for it first`() throws {
         let rig = try StoreRig(SimulatedDisk(seed: 1), .small)
         let value = Bytes([UInt8](repeating: 1, count: 1_000))

@@ -141,6 +141,6 @@ import Testing
     }
 
     @Test func `the founding rules keep their bytes`() {
-        #expect(CRC32C(AccessRules.founding.encoded()).rawValue == 1_874_517_892)
+        #expect(CRC32C(AccessRules.founding.encoded()).rawValue == 2_536_236_688)
     }
 }

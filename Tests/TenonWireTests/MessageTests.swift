@@ -13,6 +13,10 @@ private enum Samples {
     static let ancient = ReadPoint(tablet: TabletID(2), version: Timestamp(77), age: .unknown)
     static let value = StoredValue(bytes: "value", version: Timestamp(9))
 
+    static let drill = DrillRecord(
+        name: "city-loss", level: .city, hasPassed: true, gap: .milliseconds(900), lost: 0)
+    static let traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
+
     static let requests: [Request] = [
         .write(command: "not looked into"), .get(key: "k", at: nil),
         .get(key: "k", at: Timestamp(5)), .getMany(keys: ["a", "b", ""], at: nil),
@@ -38,6 +42,7 @@ private enum Samples {
         .direct(
             .join(name: "n4", address: "[::1]:7504", locality: "city=sh", folder: folder)),
         .direct(.join(name: "n5", address: "a:1", locality: "", folder: folder, isWitness: true)),
+        .monitor(.report), .monitor(.log), .direct(.recordDrill(drill)),
         .direct(.drain(node: "n1")), .direct(.undrain(node: "n1")),
         .direct(.remove(node: "n1", replacement: "n4")),
         .direct(.remove(node: "n1", replacement: nil)),
@@ -206,11 +211,11 @@ struct MessageTests {
         ) { try Request(from: $0) }
     }
 
-    @Test func `orders to be faulty are known by their first bytes`() {
+    @Test func `requests for the server are known by their first bytes`() {
         for request in Samples.requests {
             let isOrder =
                 switch request.body {
-                case .injectFault, .clearFaults: true
+                case .injectFault, .clearFaults, .monitor: true
                 default: false
                 }
             let bytes = encoded { request.encode(to: &$0) }
@@ -256,28 +261,48 @@ struct MessageTests {
         try expectGrowing(encoded { peer.encode(to: &$0) }, peer) { try PeerHello(from: $0) }
     }
 
-    @Test func `the hellos' bytes are those of protocol version 3`() {
+    @Test func `the hellos' bytes are those of protocol version 6`() {
         let client = ClientHello(cluster: ClusterID(high: 1, low: 2), epoch: Epoch(3))
         #expect(
             encoded { client.encode(to: &$0) }
-                == [3, 0, 3, 0] + [1, 0, 0, 0, 0, 0, 0, 0] + [2, 0, 0, 0, 0, 0, 0, 0]
+                == [6, 0, 6, 0] + [1, 0, 0, 0, 0, 0, 0, 0] + [2, 0, 0, 0, 0, 0, 0, 0]
                 + [3, 0, 0, 0, 0, 0, 0, 0] + [0, 0, 0, 0])
         let peer = encoded { Samples.peerHello.encode(to: &$0) }
         #expect(peer.count == 4 + 2 + 1 + 4 + 16 + 4 + 16 + 8 + 8 + 8 + 1 + 8 + 8)
-        #expect(Array(peer[0..<11]) == [3, 0, 3, 0, 1, 0, 2, 2, 0, 0, 0])
+        #expect(Array(peer[0..<11]) == [6, 0, 6, 0, 2, 0, 2, 2, 0, 0, 0])
     }
 
-    @Test func `a request's header has sixty bytes in the order of the design`() {
+    @Test func `a request's header has sixty bytes, with the caller's span`() throws {
         var header = Samples.header
-        header.tenant = 0xAABB
-        header.traceLow = 0xCC
+        header.trace = try #require(TraceContext(traceparent: Samples.traceparent))
+        #expect(header.trace.text == Samples.traceparent)
         let bytes = encoded { header.encode(to: &$0) }
         #expect(bytes.count == 60)
-        #expect(Array(bytes[0..<8]) == [3, 0, 0, 0, 0, 0, 0, 0])
-        #expect(Array(bytes[8..<12]) == [0x88, 0x13, 0, 0])
-        #expect(Array(bytes[12..<16]) == [0xBB, 0xAA, 0, 0])
-        #expect(bytes[32] == 0xCC)
+        #expect(Array(bytes[0..<12]) == [3, 0, 0, 0, 0, 0, 0, 0] + [0x88, 0x13, 0, 0])
+        #expect([bytes[12], bytes[20], bytes[28], bytes[36]] == [0xDD, 0x9C, 0x31, 1])
         #expect(Array(bytes[44..<52]) == [2, 0, 0, 0, 0, 0, 0, 0])
+    }
+
+    @Test(arguments: [
+        "", "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331",
+        "00-00000000000000000000000000000000-b7ad6b7169203331-01",
+        "00-+af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01",
+    ])
+    func `an invalid traceparent is ignored`(_ text: String) {
+        #expect(TraceContext(traceparent: text) == nil)
+    }
+
+    @Test func `observations survive their encoding, and no mutilation passes for them`() throws {
+        let time = WallTime(milliseconds: 5)
+        let event = NodeEvent(Notice(.warning, .logFull, tablet: TabletID(2), "full"), at: time)
+        try expectRobust(event.encoded().array, event) { try NodeEvent(decoding: $0) }
+        var point = HistoryPoint(at: time)
+        point[.leaders] = .max
+        try expectRobust(point.encoded().array, point) { try HistoryPoint(decoding: $0) }
+        var slow = SlowOperation(
+            .scan, keyspace: "k", tablet: TabletID(2), duration: .seconds(1), at: time)
+        (slow.phases.syncing, slow.refusal) = (.milliseconds(7), .overloaded)
+        #expect(try SlowOperation(decoding: slow.encoded()) == slow)
     }
 
     @Test func `random garbage is refused without a trap`() {
@@ -290,6 +315,8 @@ struct MessageTests {
             _ = try? PeerHello(from: bytes)
             _ = try? ClientHello(from: bytes)
             _ = try? Goodbye(from: bytes)
+            _ = try? NodeReport(decoding: bytes)
+            _ = try? SlowOperation(decoding: bytes)
         }
     }
 

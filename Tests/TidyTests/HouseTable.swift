@@ -52,9 +52,19 @@ enum HouseTable {
         "TenonAuthority": Row(
             targets: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"],
             toolchain: ["FoundationEssentials"]),
+        "TenonRequests": Row(targets: ["TenonClient", "TenonText", "TenonCore"], toolchain: []),
+        "TenonOperations": Row(
+            targets: ["TenonClient", "TenonText", "TenonPlacement", "TenonWire", "TenonCore"],
+            toolchain: ["Synchronization"]),
+        "CTenonSite": Row(targets: [], toolchain: []),
+        "TenonHTTP": Row(
+            targets: [
+                "CTenonSite", "TenonOperations", "TenonRequests", "TenonClient", "TenonSecurity",
+                "TenonText", "TenonWire", "TenonCore",
+            ], products: ["NIOCore", "NIOPosix", "NIOHTTP1"], toolchain: ["Synchronization"]),
         "TenonServer": Row(
             targets: [
-                "TenonSecurity", "TenonClient", "TenonAudit",
+                "TenonSecurity", "TenonClient", "TenonAudit", "TenonHTTP", "TenonOperations",
                 "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode", "TenonText",
                 "CTenon",
             ],
@@ -62,29 +72,29 @@ enum HouseTable {
                 "NIOCore", "NIOPosix", "Logging", "Configuration", "ServiceLifecycle",
                 "SystemPackage",
             ],
-            toolchain: ["Glibc", "Synchronization", "Dispatch"]),
+            toolchain: ["Glibc", "Synchronization", "Dispatch", "FoundationEssentials"]),
         "TenonClient": Row(
             targets: [
                 "TenonSecurity", "TenonText", "TenonCore", "TenonWire",
-            ], products: ["NIOCore", "NIOPosix"],
+            ], products: ["NIOCore", "NIOPosix", "CoreMetrics"],
             toolchain: ["Glibc", "Synchronization", "FoundationEssentials"]),
         "TenonLocalCluster": Row(
             targets: [
-                "TenonAuthority", "TenonSecurity",
+                "TenonAuthority", "TenonSecurity", "TenonOperations",
                 "TenonServer", "TenonClient", "TenonText", "TenonNode", "TenonRecovery",
                 "TenonWire", "TenonCore", "CTenon",
             ],
             toolchain: ["Glibc", "Synchronization", "Dispatch", "Foundation"]),
         "TenonDrills": Row(
             targets: [
-                "TenonAuthority", "TenonSecurity",
+                "TenonAuthority", "TenonSecurity", "TenonOperations",
                 "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
                 "TenonRecovery", "TenonWire", "TenonCore",
             ],
             products: ["NIOCore"], toolchain: ["Glibc", "Synchronization", "Foundation"]),
         "tenon": Row(
             targets: [
-                "TenonAudit", "TenonAuthority", "TenonSecurity",
+                "TenonAudit", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonRequests",
                 "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
                 "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
             ],

@@ -17,6 +17,27 @@ public struct TransactionStep: Hashable, Sendable {
         return TransactionStep(operation: .put(key: key, value: value, condition: condition))
     }
 
+    /// Sets a value that the cluster deletes after `lifetime`.
+    public static func put(
+        _ key: some BytesConvertible, _ value: some BytesConvertible, expiresIn lifetime: Duration
+    ) -> TransactionStep {
+        TransactionStep(
+            operation: .putExpiring(
+                key: key.tenonBytes, value: value.tenonBytes, lifetime: TimeSpan(lifetime)))
+    }
+
+    /// Adds to the number that a key has as decimal text. A key without a value counts as 0.
+    ///
+    /// The step fails if the value is no number, or if the sum would leave `bounds`. In the list
+    /// `then`, this counts as a failed condition of the whole transaction.
+    public static func add(
+        _ amount: Int64, to key: some BytesConvertible,
+        within bounds: ClosedRange<Int64> = .min ... .max
+    ) -> TransactionStep {
+        TransactionStep(
+            operation: .add(Addition(key: key.tenonBytes, amount: amount, bounds: bounds)))
+    }
+
     /// Deletes a key. If `condition` does not hold, this step alone is skipped.
     public static func delete(
         _ key: some BytesConvertible, if condition: Condition = .none

@@ -36,6 +36,8 @@ struct Attempts {
     private var lastAnswer: String?
     /// The pause that an overloaded node asked for, if its refusal was the last event.
     private var overload: TimeSpan?
+    /// Whether the last refusal came from the lock of an open transaction.
+    private var isLocked = false
 
     init(isWrite: Bool) { self.isWrite = isWrite }
 
@@ -78,6 +80,7 @@ struct Attempts {
         lastProblem = refusal.message.isEmpty ? "\(refusal.reason)" : refusal.message
         lastAnswer = lastProblem
         overload = nil
+        isLocked = refusal.reason == .locked
         switch refusal.reason {
         case .notLeader where isLeaderKnown && redirections < Attempts.redirectionsMax:
             redirections += 1
@@ -88,6 +91,9 @@ struct Attempts {
             let asked = TimeSpan.milliseconds(Int(min(refusal.retryAfterMilliseconds, 10_000)))
             overload = asked
             return .pause(max(policy.jittered(asked, &random), nextPause(policy, &random)))
+        case .locked:
+            let asked = TimeSpan.milliseconds(Int(min(refusal.retryAfterMilliseconds, 10_000)))
+            return .pause(policy.jittered(max(asked, policy.shortest), &random))
         case .staleDescriptor, .wrongEpoch:
             return .reroute(nextPause(policy, &random))
         case .deadlinePassed: return .fail(error(.unavailable))
@@ -114,7 +120,9 @@ struct Attempts {
         if let lastAnswer, lastAnswer != lastProblem {
             message += "; the last answer of a node: \(lastAnswer)"
         }
-        guard let overload else { return TenonError(.unavailable, outcome, message) }
+        guard let overload else {
+            return TenonError(isLocked ? .conflict : .unavailable, outcome, message)
+        }
         return TenonError(
             .overloaded, outcome, message,
             retryAfter: .nanoseconds(Int64(clamping: overload.nanoseconds)))

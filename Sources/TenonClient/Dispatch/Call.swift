@@ -35,11 +35,13 @@ struct Call: Sendable {
     let deadline: Instant
     /// Whether any replica with sufficiently new data may answer (Rule S8).
     let mayBeStale: Bool
+    let context: CallContext?
     /// The kinds of answers that fit the request. They are stored, because each look into ``work``
     /// also accesses its key.
     private let answers: AnswerKinds
 
-    init(work: Work, route: Route, deadline: Instant) {
+    init(work: Work, route: Route, deadline: Instant, context: CallContext? = nil) {
+        self.context = context
         self.work = work
         self.route = route
         self.deadline = deadline
@@ -63,12 +65,22 @@ struct Call: Sendable {
         }
     }
 
+    /// The name of the operation, for metrics.
+    var kind: RequestKind {
+        switch work {
+        case .write(.put): .put
+        case .write(.delete): .delete
+        case .write(.deleteRange): .deleteRange
+        case .write: .txn
+        case .ask(let body): RequestKind(body)
+        }
+    }
+
     /// The approximate size of the keys and values, in bytes.
     var byteCount: Int {
         switch work {
         case .write(.put(let key, let value, _)): key.count + value.count
-        case .write(.transaction(let transaction)): transaction.byteCount
-        case .write: 64
+        case .write(let operation): operation.steps?.byteCount ?? 64
         case .ask(.getMany(let keys, _, _)): keys.reduce(0) { $0 + $1.count }
         case .ask: 64
         }
@@ -78,7 +90,7 @@ struct Call: Sendable {
 /// A set of answer kinds, with one bit for each kind. A refusal has no bit, because it fits every
 /// request.
 struct AnswerKinds: OptionSet {
-    let rawValue: UInt8
+    let rawValue: UInt16
 
     static let outcome = AnswerKinds(rawValue: 1)
     static let value = AnswerKinds(rawValue: 2)
@@ -88,6 +100,7 @@ struct AnswerKinds: OptionSet {
     static let status = AnswerKinds(rawValue: 32)
     static let done = AnswerKinds(rawValue: 64)
     static let document = AnswerKinds(rawValue: 128)
+    static let changes = AnswerKinds(rawValue: 256)
 }
 
 extension Call.Work {
@@ -98,9 +111,10 @@ extension Call.Work {
         case .ask(.get): .value
         case .ask(.getMany): .values
         case .ask(.scan): .page
+        case .ask(.watch): .changes
         case .ask(.describe): .directory
         case .ask(.status): .status
-        case .ask(.accessReport), .ask(.security): .document
+        case .ask(.accessReport), .ask(.security), .ask(.monitor): .document
         case .ask(.transferLeadership), .ask(.injectFault), .ask(.clearFaults), .ask(.acceptClock):
             .done
         case .ask(.contentDigest), .ask(.direct): [.done, .outcome]
@@ -119,6 +133,7 @@ extension Answer {
         case .value: .value
         case .values: .values
         case .page: .page
+        case .changes: .changes
         case .directory: .directory
         case .status: .status
         case .done: .done
@@ -178,7 +193,8 @@ struct PendingCall {
 
     let owner: Owner
     let call: Call
-    /// The session of a write. It is set with the first attempt, and all attempts use it (Rule S3).
+    /// The session of a write, unless its context names one. It is set with the first attempt, and
+    /// all attempts use it (Rule S3).
     /// If the tablet refuses the session's time and no attempt has run, the write gets a new one.
     var session: Session?
     var stage = Stage.unrouted
@@ -219,7 +235,9 @@ extension Operation {
         case .deleteRange(let from, let to): 32 + from.count + (to?.count ?? 0)
         case .transaction(let transaction): 64 + transaction.byteCount
         case .get(let key): 32 + key.count
-        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: 32
+        case .putExpiring(let key, let value, _): 32 + key.count + value.count
+        case .add(let addition): 32 + addition.key.count
+        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step: 32
         }
     }
 }

@@ -143,7 +143,8 @@ extension Dispatch {
             return
         }
         if case .outcome(_, let point) = answer {
-            let firstIssue = pending[slot].session?.firstIssue
+            let firstIssue = (pending[slot].session ?? pending[slot].call.context?.session)?
+                .firstIssue
             clock.observe(point.version, firstIssue: firstIssue, at: now)
         }
         if pending[slot].isScout, let node = links[link].node,

@@ -6,19 +6,12 @@ extension Dispatch {
     /// attempt, because the client may not know the cluster's time earlier.
     mutating func send(_ slot: Int, _ header: RequestHeader, on link: Int, at now: Instant) {
         let id = pending.id(at: slot)
+        var header = header
+        if let context = pending[slot].call.context { header.trace = context.trace }
         switch pending[slot].call.work {
         case .write(let operation):
-            guard pending[slot].session != nil || clock.isKnown else {
-                return awaitTime(slot, at: now)
-            }
-            guard
-                let session = pending[slot].session
-                    ?? sessions.open(firstIssue: clock.estimate(at: now))
-            else {
-                complete(slot, .failure(Dispatch.windowIsFull))
-                return
-            }
-            pending[slot].session = session
+            guard let session = pending[slot].call.context?.session ?? ownSession(slot, at: now)
+            else { return }
             let command = Command(operation: operation, session: session)
             links[link].outbox.frame(.request, id: id) { writer in
                 Request.encode(write: command, header: header, to: &writer)
@@ -29,6 +22,21 @@ extension Dispatch {
         }
         pending[slot].stage = .sent(link: link)
         hasSent(on: link, at: now)
+    }
+
+    /// Returns the session of a write. Without a session, the write pauses or fails.
+    private mutating func ownSession(_ slot: Int, at now: Instant) -> Session? {
+        if let session = pending[slot].session { return session }
+        guard clock.isKnown else {
+            awaitTime(slot, at: now)
+            return nil
+        }
+        guard let session = sessions.open(firstIssue: clock.estimate(at: now)) else {
+            complete(slot, .failure(Dispatch.windowIsFull))
+            return nil
+        }
+        pending[slot].session = session
+        return session
     }
 
     /// Pauses a write until a node states the cluster's time, which the session needs (Rule S3).
@@ -57,7 +65,7 @@ extension Dispatch {
         wakeNoLater(than: now + Dispatch.watchInterval)
     }
 
-    private static var windowIsFull: TenonError {
+    static var windowIsFull: TenonError {
         TenonError(
             .overloaded, .notApplied,
             "a write that waits holds back \(SessionAllocator.windowMax) others",

@@ -38,12 +38,13 @@ extension Keyspace {
         let deadline = client.deadline(after: timeout)
         var found = [Response<StoredValue?>?](repeating: nil, count: keys.count)
         var left = Array(keys.indices)
+        var bytesLeft = context?.readBytesMax ?? .max
         // If a tablet was split, the next pass reads its remaining keys from the new tablets.
         while !left.isEmpty {
             for group in try await byTablet(keys, left, deadline) {
                 let part = try await readPart(
                     group.places.map { keys[$0] }, of: group.tablet, at: version, staleness,
-                    deadline)
+                    deadline, &bytesLeft)
                 for (place, value) in zip(group.places, part ?? []) { found[place] = value }
             }
             left.removeAll { found[$0] != nil }
@@ -56,7 +57,7 @@ extension Keyspace {
     /// split before all values were read.
     private func readPart(
         _ keys: [Bytes], of tablet: TabletDescriptor, at version: Version?,
-        _ staleness: Staleness, _ deadline: Instant
+        _ staleness: Staleness, _ deadline: Instant, _ bytesLeft: inout Int
     ) async throws(TenonError) -> [Response<StoredValue?>]? {
         var found: [Response<StoredValue?>] = []
         while found.count < keys.count {
@@ -65,7 +66,7 @@ extension Keyspace {
                 keys: wanted, at: version ?? found.first?.at.version, staleness: staleness)
             let answer: Answer
             do throws(TenonError) {
-                answer = try await client.perform(
+                answer = try await perform(
                     .ask(question), .part(tablet.id, tablet.generation), deadline: deadline)
             } catch {
                 guard error.kind == .moved else { throw error }
@@ -74,6 +75,11 @@ extension Keyspace {
             guard case .values(let values, let point) = answer,
                 (1...wanted.count).contains(values.count)
             else { throw answer.unexpectedAnswer }
+            bytesLeft -= values.reduce(0) { $0 + ($1?.bytes.count ?? 0) }
+            guard bytesLeft >= 0 else {
+                throw TenonError(
+                    .tooLarge, .notApplied, "the values are too large for one answer: read fewer")
+            }
             let at = found.first?.at ?? Point(point)
             let age = found.first?.age ?? point.age
             found += values.map { Response($0?.compacted(), at: at, age: age) }
@@ -154,69 +160,6 @@ extension Keyspace {
         return Point(tablet: point.tablet, version: version)
     }
 
-    /// Runs several steps as one atomic write.
-    ///
-    /// If all conditions hold, the transaction runs the steps of `then`, otherwise those of `else`.
-    /// All keys must be in one tablet: see <doc:ConditionsAndTransactions>.
-    ///
-    /// ```swift
-    /// let result = try await accounts.transaction(
-    ///     if: [.key("alice", .version(alice.version)), .key("bob", .version(bob.version))],
-    ///     then: [.put("alice", "90"), .put("bob", "110")])
-    /// if !result.succeeded { print("another client changed a balance: read both again") }
-    /// ```
-    /// - Throws: ``TenonError/Kind/invalid`` if the keys are in several tablets,
-    ///   ``TenonError/Kind/tooLarge`` for more than 4,096 steps or 8 MiB, and the errors of
-    ///   ``put(_:_:if:timeout:)``.
-    @discardableResult
-    public func transaction(
-        if conditions: [KeyCondition] = [], then: [TransactionStep], else: [TransactionStep] = [],
-        timeout: Duration? = nil
-    ) async throws -> TransactionResult {
-        try await transaction(
-            if: conditions, then: then.map(\.operation), else: `else`.map(\.operation),
-            timeout: timeout)
-    }
-
-    /// Runs a transaction of encoded operations. Callers within this package get a typed error.
-    @discardableResult
-    package func transaction(
-        if conditions: [KeyCondition], then: [Operation], else: [Operation] = [],
-        timeout: Duration? = nil
-    ) async throws(TenonError) -> TransactionResult {
-        let transaction = Transaction(conditions: conditions, then: then, else: `else`)
-        try Keyspace.check(transaction)
-        let deadline = client.deadline(after: timeout)
-        let (outcome, point) = try await following { () async throws(TenonError) in
-            let tablet = try await self.tablet(of: transaction, deadline)
-            return try await commit(
-                .transaction(transaction), .part(tablet.id, tablet.generation), deadline)
-        }
-        guard case .transaction(let version, let succeeded, let results) = outcome else {
-            throw outcome.unexpectedAnswer
-        }
-        return TransactionResult(
-            succeeded: succeeded, results: results,
-            at: Point(tablet: point.tablet, version: version))
-    }
-
-    private func tablet(
-        of transaction: Transaction, _ deadline: Instant
-    ) async throws(TenonError) -> TabletDescriptor {
-        let ranges = transaction.ranges
-        guard let first = ranges.first else {
-            throw TenonError(.invalid, .notApplied, "the transaction has no operations")
-        }
-        let tablets = try await tablets(deadline)
-        guard let tablet = tablets.first(where: { $0.holds(first.from) }) else { throw noTablet }
-        for range in ranges where !tablet.holds(from: range.from, to: range.to) {
-            throw TenonError(
-                .invalid, .notApplied,
-                "the keys are in several tablets, but a transaction can use only one")
-        }
-        return tablet
-    }
-
     /// Runs `body`, which looks up the current tablets. If a tablet was split before the request
     /// changed anything, `body` runs again.
     func following<Result>(
@@ -280,41 +223,6 @@ extension Keyspace {
             throw TenonError(.invalid, .notApplied, "no key was given")
         }
     }
-
-    private static func check(_ transaction: Transaction) throws(TenonError) {
-        let operations = transaction.operationCount
-        let bytes = transaction.byteCount
-        guard operations <= Limits.transactionOperationsMax, bytes <= Limits.transactionBytesMax
-        else {
-            throw TenonError(
-                .tooLarge, .notApplied,
-                "a transaction of \(operations) operations and \(bytes) B; the bounds are "
-                    + "\(Limits.transactionOperationsMax) and \(Limits.transactionBytesMax) B")
-        }
-        for item in transaction.conditions {
-            try check(item.key)
-            try check(item.condition)
-        }
-        for operation in transaction.then + transaction.else { try check(operation) }
-    }
-
-    private static func check(_ operation: Operation) throws(TenonError) {
-        switch operation {
-        case .put(let key, let value, let condition):
-            try check(key)
-            try check(value: value)
-            try check(condition)
-        case .delete(let key, let condition):
-            try check(key)
-            try check(condition)
-        case .deleteRange(let from, let to): try check(from: from, to: to)
-        case .get(let key): try check(key)
-        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
-            throw TenonError(
-                .invalid, .notApplied,
-                "a transaction holds puts, deletes, deleteRanges and gets only")
-        }
-    }
 }
 
 extension TenonError {
@@ -326,24 +234,6 @@ extension TenonError {
     /// This error as callers see it: the internal ``Kind/moved`` becomes ``Kind/unavailable``.
     var settled: TenonError {
         kind == .moved ? TenonError(.unavailable, outcome, message) : self
-    }
-}
-
-extension Transaction {
-    /// The key ranges of all conditions and steps. The range of a single key ends at the key's
-    /// successor.
-    fileprivate var ranges: [(from: Bytes, to: Bytes?)] {
-        conditions.map { ($0.key, $0.key.successor) } + (then + `else`).compactMap { $0.range }
-    }
-}
-
-extension Operation {
-    fileprivate var range: (from: Bytes, to: Bytes?)? {
-        switch self {
-        case .put(let key, _, _), .delete(let key, _), .get(let key): (key, key.successor)
-        case .deleteRange(let from, let to): (from, to)
-        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: nil
-        }
     }
 }
 

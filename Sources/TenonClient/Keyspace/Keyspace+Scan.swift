@@ -74,13 +74,15 @@ extension Keyspace {
         of range: ScanRange, _ limit: Int, _ version: Version?, _ staleness: Staleness,
         _ page: ScanToken?, _ deadline: Instant
     ) async throws(TenonError) -> ScanPage {
-        let tablet = try Keyspace.tablet(of: range, page, in: try await tablets(deadline))
+        let tablets = try await tablets(deadline)
+        guard !tablets.isEmpty else { throw noTablet }
+        let tablet = try Keyspace.tablet(of: range, page, in: tablets)
         let part = tablet.part(from: range.from, to: range.to)
         var request = ScanRequest(
             from: part.from, to: part.to, limit: limit, isReversed: range.isReversed, at: version,
             staleness: staleness)
         if case .within(_, let token)? = page?.place { request.page = token }
-        let answer = try await client.perform(
+        let answer = try await perform(
             .ask(.scan(request)), .part(tablet.id, tablet.generation), deadline: deadline)
         guard case .page(let items, let next, let point) = answer else {
             throw answer.unexpectedAnswer

@@ -12,6 +12,7 @@ public struct Keyspace: Sendable {
     /// The name of the keyspace.
     public let name: String
     let client: TenonClient
+    var context: CallContext?
 
     init(name: String, client: TenonClient) {
         self.name = name
@@ -58,9 +59,9 @@ public struct Keyspace: Sendable {
         timeout: Duration? = nil
     ) async throws(TenonError) -> Response<StoredValue?> {
         try Keyspace.check(key)
-        let answer = try await client.perform(
+        let answer = try await perform(
             .ask(.get(key: key, at: version, staleness: staleness)), .key(keyspace: name, key),
-            timeout: timeout)
+            deadline: client.deadline(after: timeout))
         guard case .value(let value, let point) = answer else { throw answer.unexpectedAnswer }
         return Response(value?.compacted(), at: Point(point), age: point.age)
     }
@@ -150,11 +151,13 @@ public struct Keyspace: Sendable {
     func commit(
         _ operation: Operation, _ route: Call.Route, _ deadline: Instant
     ) async throws(TenonError) -> (Outcome, Point) {
-        var answer = try await client.perform(.write(operation), route, deadline: deadline)
+        var attempt = self
+        var answer = try await perform(.write(operation), route, deadline: deadline)
         // The tablet refuses a put or a delete only if the condition failed, and the answer had no
         // space for the current value. The client then sends the operation again as a new write.
         while case .outcome(.refused, _) = answer, operation.isPutOrDelete {
-            answer = try await client.perform(.write(operation), route, deadline: deadline)
+            attempt.context = attempt.context?.next
+            answer = try await attempt.perform(.write(operation), route, deadline: deadline)
         }
         guard case .outcome(let outcome, let readPoint) = answer else {
             throw answer.unexpectedAnswer
@@ -176,6 +179,7 @@ public struct Keyspace: Sendable {
                 "the tablet no longer knows the outcome of this write: read the key")
         case .refused(let reason):
             throw TenonError(.invalid, .notApplied, reason)
+        case .voted, .declined: throw outcome.unexpectedAnswer
         case .notRun:
             throw TenonError(
                 .unavailable, .unknown,
@@ -224,8 +228,7 @@ extension Operation {
     fileprivate var isPutOrDelete: Bool {
         switch self {
         case .put, .delete: true
-        case .get, .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
-            false
+        default: false
         }
     }
 }

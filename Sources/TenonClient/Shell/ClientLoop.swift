@@ -17,7 +17,9 @@ final class ClientLoop: @unchecked Sendable {
     let eventLoop: any EventLoop
     private let inbox: Inbox
     private let published = Mutex<Directory?>(nil)
+    private let publishedClock = Mutex(ClusterClock())
     private let connectTimeout: TimeSpan
+    private let metrics = ClientMetrics()
 
     private var dispatch: Dispatch
     /// The waiting tasks, by the slot of their call.
@@ -33,11 +35,13 @@ final class ClientLoop: @unchecked Sendable {
     private let certificateTime: @Sendable () -> WallTime
     private var nextReload = ClientLoop.now + CertificateFolder.checkInterval
 
-    /// A waiting task, the ID of its call, and the size of the call.
+    /// A waiting task, the ID of its call, and the size, kind and start of the call.
     private struct Waiting {
         let id: RequestID
         let waiter: Waiter
         let byteCount: Int
+        let kind: RequestKind
+        let startedAt: Instant
     }
 
     init(
@@ -67,6 +71,9 @@ final class ClientLoop: @unchecked Sendable {
 
     /// The client's newest directory. Any thread can read this property.
     var directory: Directory? { published.withLock { $0 } }
+
+    /// The estimate of the cluster's time; zero while unknown. Any thread can read this property.
+    var clusterTime: Timestamp { publishedClock.withLock { $0.estimate(at: ClientLoop.now) } }
 
     // MARK: Called by tasks
 
@@ -129,7 +136,8 @@ final class ClientLoop: @unchecked Sendable {
             keep(
                 Waiting(
                     id: id, waiter: batch.submissions[index].waiter,
-                    byteCount: batch.submissions[index].byteCount))
+                    byteCount: batch.submissions[index].byteCount,
+                    kind: batch.submissions[index].call.kind, startedAt: now))
         }
         if !batch.cancelled.isEmpty { dispatch.cancel(batch.cancelled) }
         batch.submissions.removeAll(keepingCapacity: true)
@@ -173,13 +181,14 @@ final class ClientLoop: @unchecked Sendable {
         if dispatch.nextWake <= now, !isShutDown { dispatch.wake(at: now) }
         let effects = dispatch.takeEffects()
         if effects.hasNewDirectory { published.withLock { $0 = dispatch.routes.directory } }
+        publishedClock.withLock { $0 = dispatch.clock }
         for link in effects.closes { channels.removeValue(forKey: link)?.close(promise: nil) }
         if !isShutDown {
             for link in effects.connects { connect(link) }
             for link in effects.flushes { flush(link) }
             armTimer(now)
         }
-        resume(effects.completions)
+        resume(effects.completions, at: now)
     }
 
     private func flush(_ link: Int) {
@@ -190,7 +199,7 @@ final class ClientLoop: @unchecked Sendable {
         channel.writeAndFlush(buffer, promise: nil)
     }
 
-    private func resume(_ completions: [(id: RequestID, result: CallResult)]) {
+    private func resume(_ completions: [(id: RequestID, result: CallResult)], at now: Instant) {
         guard !completions.isEmpty else { return }
         var bytes = 0
         for completion in completions {
@@ -204,6 +213,7 @@ final class ClientLoop: @unchecked Sendable {
                 preconditionFailure("call \(completion.id) ended and nobody waits for it")
             }
             waiters[slot] = nil
+            metrics.count(waiting.kind, completion.result, after: now.since(waiting.startedAt))
             waiting.waiter.resume(completion.result)
         }
     }

@@ -8,6 +8,7 @@ import TenonCore
 /// must hold after every fault.
 package enum BusinessScenario: String, CaseIterable, Sendable {
     case transfer
+    case clearing
     case journal
     case queries
     case burst
@@ -17,6 +18,8 @@ package enum BusinessScenario: String, CaseIterable, Sendable {
     package var summary: String {
         switch self {
         case .transfer: "money moves between accounts of one home; the sum never changes"
+        case .clearing:
+            "money moves between tablets; the sum never changes; the history has no cycle"
         case .journal: "entries are appended; none acknowledged is missing, none comes twice"
         case .queries: "many reads of records that never change; each is what was written"
         case .burst: "all want one key, ten times as many every other second; nothing oversold"
@@ -98,20 +101,22 @@ final class BusinessSuite: Sendable {
     /// the scenarios do not prolong a round.
     static let timeout = Duration.seconds(5)
 
-    /// - Parameter prefixes: The key prefix of each home; an empty prefix if there are no homes.
+    /// - Parameters:
+    ///   - prefixes: The key prefix of each home; an empty prefix if there are no homes.
+    ///   - starts: The first keys of the loaded tablets.
     init(
         _ scenarios: [BusinessScenario], on store: any BusinessStore, run: String,
-        prefixes: [String],
-        seed: UInt64
+        prefixes: [String], starts: [Bytes], seed: UInt64
     ) {
         self.seed = seed
         loads = scenarios.map { scenario in
-            // A transaction needs all its keys in the same tablet. The initial tablets begin at
-            // two-byte keys or at the prefix of a city, so a common `00` keeps the keys of a home
-            // together.
+            // A scan shows one version only within a tablet. The initial tablets begin at two-byte
+            // keys or at the prefix of a city, so a common `00` keeps the keys of a home together.
             let places = prefixes.map { "\($0)00-drill-\(run)-\(scenario.rawValue)-" }
             switch scenario {
             case .transfer: return AccountTransfers(store, places, scenario: .transfer)
+            case .clearing:
+                return Clearing(store, starts.map { DrillKeys.prefix(of: run, in: $0) })
             case .journal: return JournalAppends(store, places)
             case .queries: return RecordQueries(store, places)
             case .burst: return FlashSale(store, places)

@@ -13,7 +13,7 @@ struct TrackedWrite: Sendable {
 
     init(_ operation: Operation, sentAt: Instant) {
         self.sentAt = sentAt
-        if case .transaction(let transaction) = operation {
+        if let transaction = operation.steps {
             then = transaction.then.map(TrackedWrite.action)
             otherwise = transaction.else.map(TrackedWrite.action)
         } else {
@@ -29,7 +29,12 @@ struct TrackedWrite: Sendable {
         case .delete(let key, _): .delete(key: key.compacted())
         case .deleteRange(let from, let to):
             .deleteRange(from: from.compacted(), to: to?.compacted())
-        case .get, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: nil
+        case .add(let addition): .put(key: addition.key.compacted(), value: Bytes())
+        // The value may be gone at the end of the drill, like the value of a deleted key.
+        case .putExpiring(let key, _, _): .delete(key: key.compacted())
+        case .get, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire,
+            .step:
+            nil
         }
     }
 
@@ -55,8 +60,8 @@ struct TrackedWrite: Sendable {
                 if case .conditionFailed = result { false } else { true }
             }
             return applied(steps.map(\.0), version, tablet, now)
-        case .conditionFailed, .refused: return []
-        case .sessionExpired, .duplicate, .notRun, .upkeep: return nil
+        case .conditionFailed, .refused, .declined: return []
+        case .sessionExpired, .duplicate, .notRun, .upkeep, .voted: return nil
         }
     }
 

@@ -29,6 +29,8 @@ final class TrafficHistory: Sendable {
     private struct WriteID: Hashable {
         var client: ClientID
         var sequence: SequenceNumber
+        /// The steps of a transaction over tablets that this write carries; empty otherwise.
+        var places: [UInt16] = []
     }
 
     private struct Read {
@@ -113,7 +115,10 @@ extension TrafficHistory {
             guard let command = try? Command(from: &reader), let session = command.session else {
                 return
             }
-            let write = WriteID(client: session.client, sequence: session.sequence)
+            var write = WriteID(client: session.client, sequence: session.sequence)
+            if case .step(.prepare(let prepare)) = command.operation {
+                write.places = prepare.places
+            }
             state.withLock { state in
                 state.attempts[question] = write
                 if state.open[write] == nil, !state.settled.contains(write) {

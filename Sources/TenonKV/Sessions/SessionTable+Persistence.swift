@@ -142,21 +142,16 @@ extension Outcome {
         case .transaction(let version, let succeeded, let results):
             .transaction(
                 version: version, succeeded: succeeded, results: results.map { $0.compacted() })
+        case .voted(let vote): .voted(vote.mapResults { $0.compacted() })
         case .written, .deleted, .conditionFailed, .sessionExpired, .duplicate, .upkeep, .refused,
-            .notRun:
+            .notRun, .declined:
             self
         }
     }
 }
 
 extension OperationResult {
-    fileprivate func compacted() -> OperationResult {
-        switch self {
-        case .value(let value?): .value(value.compacted())
-        case .conditionFailed(let current?): .conditionFailed(current: current.compacted())
-        case .written, .deleted, .value, .conditionFailed: self
-        }
-    }
+    fileprivate func compacted() -> OperationResult { mapValue { $0.compacted() } }
 }
 
 extension StoredValue {

@@ -155,6 +155,14 @@ struct SessionTable {
         return isExpired ? .expired : .run(client: slot)
     }
 
+    /// Whether the table has the outcome of this write.
+    func hasOutcome(of id: TransactionID) -> Bool {
+        guard let slot = slots[id.client] else { return false }
+        let place = clients[slot].place(of: id.sequence)
+        return place < clients[slot].records.count
+            && clients[slot].records[place].sequence == id.sequence
+    }
+
     /// Stores the outcome of a write that ran. Then removes the oldest records until the table is
     /// within its bounds. The new record can be among them.
     mutating func record(

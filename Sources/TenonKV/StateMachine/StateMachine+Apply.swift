@@ -22,6 +22,8 @@ extension StateMachine {
         precondition(
             entry.term >= appliedTerm,
             "term \(entry.term) applied after \(appliedTerm) of tablet \(tablet)")
+        if !events.isEmpty { events = [] }
+        if !changes.isEmpty { changes = [] }
         do throws(KVError) {
             if entry.kind == .split { try applySplit(entry) }
             let outcomes = try runCommands(of: entry, blocks: blocks)
@@ -94,7 +96,7 @@ extension StateMachine {
         var reader = ByteReader(command)
         let header = try CommandHeader(from: &reader)
         guard let session = header.session else {
-            let outcome = try runBody(header.kind, &reader, at: version, &run)
+            let outcome = try runBody(header, &reader, at: version, &run)
             run.append(outcome)
             return
         }
@@ -111,7 +113,7 @@ extension StateMachine {
         // caught up. A client that took this outcome as final could write twice.
         case .ahead: run.append(.notRun(.firstIssuedAhead))
         case .run(let client):
-            let outcome = try runBody(header.kind, &reader, at: version, &run)
+            let outcome = try runBody(header, &reader, at: version, &run)
             let bytes = run.append(outcome)
             if case .notRun = outcome { return sessions.forgo(session, client: client) }
             sessions.record(
@@ -122,11 +124,11 @@ extension StateMachine {
     /// Runs the body of a command, which is the rest of `reader`. Keys and values are slices of the
     /// entry, not copies.
     private func runBody(
-        _ kind: CommandKind, _ reader: inout ByteReader, at version: Timestamp,
+        _ header: CommandHeader, _ reader: inout ByteReader, at version: Timestamp,
         _ run: inout EntryRun
     ) throws(DecodingError) -> Outcome {
         let outcome: Outcome
-        switch kind {
+        switch header.kind {
         case .put:
             let condition = try Condition(from: &reader)
             let key = try reader.key()
@@ -137,11 +139,12 @@ extension StateMachine {
             let condition = try Condition(from: &reader)
             let key = try reader.key()
             outcome = owns(key) ? delete(key, condition, at: version, run) : .notRun(.outsideTablet)
-        case .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .get:
-            let operation = try Operation(kind: kind, from: &reader)
+        default:
+            let operation = try Operation(kind: header.kind, from: &reader)
             outcome =
                 owns(operation)
-                ? try runRare(operation, at: version, run) : .notRun(.outsideTablet)
+                ? try runRare(operation, of: header.session, at: version, run)
+                : .notRun(.outsideTablet)
         }
         try reader.finish()
         return outcome
@@ -172,8 +175,9 @@ extension StateMachine {
         _ key: Bytes, _ value: Bytes, _ condition: Condition, at version: Timestamp,
         _ run: EntryRun
     ) -> Outcome {
+        if isLocked(.put(key: key, value: value, condition: condition)) { return .notRun(.locked) }
         if condition != .none, let refusal = check(condition, key, run) { return refusal }
-        store.put(.user(key), value, at: version)
+        write(key, value, at: version)
         return .written(version: version)
     }
 
@@ -182,9 +186,10 @@ extension StateMachine {
     private func delete(
         _ key: Bytes, _ condition: Condition, at version: Timestamp, _ run: EntryRun
     ) -> Outcome {
+        if isLocked(.delete(key: key, condition: condition)) { return .notRun(.locked) }
         let current = newest(key, run.blocks)
         guard condition.holds(of: current) else { return conditionFailed(current, run) }
-        store.delete(.user(key), at: version)
+        write(key, nil, at: version)
         return .deleted(version: version, found: current != nil)
     }
 
@@ -206,8 +211,9 @@ extension StateMachine {
     }
 
     private func runRare(
-        _ operation: Operation, at version: Timestamp, _ run: EntryRun
+        _ operation: Operation, of session: Session?, at version: Timestamp, _ run: EntryRun
     ) throws(DecodingError) -> Outcome {
+        if isLocked(operation) { return .notRun(.locked) }
         switch operation {
         case .deleteRange(let from, let to):
             deleteRange(KeyInterval(lower: from, upper: to), at: version)
@@ -222,9 +228,32 @@ extension StateMachine {
             return .upkeep(version: version)
         case .contentDigest:
             return .upkeep(version: version)
-        case .get, .put, .delete:
-            throw .malformed("\(operation.name) is no command of its own")
+        case .expire(let expiries):
+            expire(expiries, at: version, run)
+            return .written(version: version)
+        case .step(let step):
+            return try runStep(step, of: session, at: version, run)
+        case .get, .put, .delete, .putExpiring, .add:
+            throw .malformed("a step of a transaction is no command of its own")
         }
+    }
+
+    /// Writes a value, or deletes the key if `value` is nil.
+    ///
+    /// - Parameter isLate: whether other keys may have newer versions already.
+    func write(_ key: Bytes, _ value: Bytes?, at version: Timestamp, isLate: Bool = false) {
+        if isLate {
+            store.writeLate(.user(key), value, at: version)
+        } else if let value {
+            store.put(.user(key), value, at: version)
+        } else {
+            store.delete(.user(key), at: version)
+        }
+        guard collectsChanges else { return }
+        let key = key.compacted()
+        let change: Change =
+            value.map { .put(key: key, value: $0.compacted()) } ?? .delete(key: key)
+        changes.append(VersionedChange(change, at: version))
     }
 
     /// Writes a range tombstone for the part of `interval` that belongs to the tablet.
@@ -234,6 +263,10 @@ extension StateMachine {
         store.deleteRange(
             from: .user(clipped.lower), to: .user(clipped.upper ?? KeyInterval.aboveAllKeys),
             at: version)
+        guard collectsChanges else { return }
+        let change = Change.deleteRange(
+            from: clipped.lower.compacted(), to: clipped.upper?.compacted())
+        changes.append(VersionedChange(change, at: version))
     }
 
     private func raiseHistoryFloor(to floor: Timestamp) {
@@ -302,23 +335,9 @@ extension Outcome {
         case .conditionFailed: .conditionFailed(current: nil)
         case .transaction(let version, let succeeded, _):
             .transaction(version: version, succeeded: succeeded, results: [])
-        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun: self
-        }
-    }
-}
-
-extension Operation {
-    /// The operation's name for messages, which never contain keys or values.
-    fileprivate var name: String {
-        switch self {
-        case .put: "put"
-        case .delete: "delete"
-        case .deleteRange: "deleteRange"
-        case .transaction: "transaction"
-        case .get: "get"
-        case .raiseHistoryFloor: "raiseHistoryFloor"
-        case .raiseRulesFloor: "raiseRulesFloor"
-        case .contentDigest: "contentDigest"
+        case .voted(let vote): .voted(vote.mapResults { _ in .written })
+        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun, .declined:
+            self
         }
     }
 }

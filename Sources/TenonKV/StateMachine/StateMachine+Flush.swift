@@ -16,7 +16,8 @@ extension StateMachine {
         sessions.writeChanges(to: store, at: lastVersion, atMost: rowsMax)
     }
 
-    /// Writes the changed sessions into the memtable, and returns the record for the flush.
+    /// Writes the changed sessions and transactions into the memtable, and returns the record for
+    /// the flush.
     ///
     /// In the same turn, before another entry is applied, the caller freezes the memtable with this
     /// record. So data, sessions, floors and digest belong to the same moment (Rules S3, L5). The
@@ -28,6 +29,7 @@ extension StateMachine {
     package func prepareFlush(configuration: Bytes) throws(KVError) -> FlushRecord {
         if let failure { throw failure }
         sessions.writeChanges(to: store, at: lastVersion)
+        transactions.writeChanges(to: store, at: lastVersion)
         flushedConfiguration = configuration
         flushedBounds = bounds
         return FlushRecord(
@@ -91,12 +93,19 @@ extension StateMachine {
         return true
     }
 
-    func restoreSessions(from page: StorePage) throws(KVError) {
+    /// Restores the sessions or the transactions in a page of system keys.
+    func restoreRows(from page: StorePage) throws(KVError) {
         for item in page.items {
+            let (key, value) = (item.key.bytes, item.stored.bytes)
+            let isTransaction = TransactionTable.isRow(key)
             do throws(DecodingError) {
-                try sessions.restore(key: item.key.bytes, value: item.stored.bytes)
+                if isTransaction {
+                    try transactions.restore(key: key, value: value)
+                } else {
+                    try sessions.restore(key: key, value: value)
+                }
             } catch {
-                throw .damagedState("session: \(error)")
+                throw .damagedState("\(isTransaction ? "transaction" : "session"): \(error)")
             }
         }
     }

@@ -31,6 +31,11 @@ extension StateMachine {
         return keys
     }
 
+    /// Returns the keys that a command reads when it is applied. A malformed command reads nothing.
+    package static func keysRead(by command: Bytes) -> [Bytes] {
+        do throws(DecodingError) { return try CommandReads.keys(of: command) } catch { return [] }
+    }
+
     /// Returns the missing blocks of `keys`, which a command or an entry will read (Rule S9). If no
     /// block is missing, returns the size of the current values in bytes.
     ///
@@ -59,8 +64,10 @@ enum CommandReads {
         let header = try CommandHeader(from: &reader)
         switch header.kind {
         case .put: return try reader.uint8() != 0
-        case .delete, .transaction: return true
-        case .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: return false
+        case .delete, .transaction, .prepare, .expire: return true
+        case .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .add,
+            .putExpiring, .commit, .abort, .refuse, .forget:
+            return false
         }
     }
 
@@ -73,23 +80,19 @@ enum CommandReads {
     /// Returns the keys that an operation reads, possibly with repetitions. For a transaction,
     /// these are the keys of both lists, because only the apply decides which list runs.
     static func keys(of operation: Operation) -> [Bytes] {
+        if case .expire(let expiries) = operation { return expiries.map(\.key) }
+        guard let transaction = operation.steps else {
+            return keyRead(by: operation).map { [$0] } ?? []
+        }
+        return transaction.conditions.map(\.key) + transaction.then.compactMap(keyRead)
+            + transaction.else.compactMap(keyRead)
+    }
+
+    /// Returns the key that an operation on a single key reads; nil if it reads none.
+    private static func keyRead(by operation: Operation) -> Bytes? {
         switch operation {
-        case .put(_, _, .none), .deleteRange, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
-            return []
-        case .put(let key, _, _), .delete(let key, _), .get(let key): return [key]
-        case .transaction(let transaction):
-            var keys = transaction.conditions.map(\.key)
-            for operations in [transaction.then, transaction.else] {
-                for operation in operations {
-                    // A transaction contains no transactions, so no deeper level follows.
-                    switch operation {
-                    case .put(_, _, .none): continue
-                    case .put(let key, _, _), .delete(let key, _), .get(let key): keys.append(key)
-                    default: continue
-                    }
-                }
-            }
-            return keys
+        case .put(_, _, .none), .putExpiring: nil
+        default: operation.key
         }
     }
 }

@@ -103,5 +103,5 @@ extension StateMachine {
     /// The version below which reads are refused. During the replay after a restart, the store's
     /// floor can be higher: its files were merged at a floor whose command is applied again only
     /// later.
-    var readFloor: Timestamp { max(historyFloor, store.historyFloor) }
+    package var readFloor: Timestamp { max(historyFloor, store.historyFloor) }
 }

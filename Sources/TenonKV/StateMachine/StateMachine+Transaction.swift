@@ -11,49 +11,70 @@ extension StateMachine {
     func runTransaction(
         _ transaction: Transaction, at version: Timestamp, _ run: EntryRun
     ) -> Outcome {
-        var plan = TransactionPlan(state: self, blocks: run.blocks, version: version)
-        let succeeded = transaction.conditions.allSatisfy {
+        let then = planIfSucceeding(transaction, at: version, run)
+        let plan = then ?? plan(transaction.else, at: version, run)
+        if let refusal = refusal(ofAnswers: plan.answerBytes, run) { return refusal }
+        for part in plan.deleted.parts { deleteRange(part.interval, at: version) }
+        write(plan.finalWrites, at: version, by: version)
+        return .transaction(version: version, succeeded: then != nil, results: plan.results)
+    }
+
+    /// Decides the steps of `then`. Returns nil if a condition or an addition fails.
+    func planIfSucceeding(
+        _ transaction: Transaction, at version: Timestamp, _ run: EntryRun
+    ) -> TransactionPlan? {
+        let holds = transaction.conditions.allSatisfy {
             $0.condition.holds(of: newest($0.key, run.blocks))
         }
+        guard holds else { return nil }
+        let plan = plan(transaction.then, at: version, run)
+        return plan.hasFailedAddition ? nil : plan
+    }
+
+    /// Decides `steps`. The plan is incomplete if its answers are too large.
+    func plan(_ steps: [Operation], at version: Timestamp, _ run: EntryRun) -> TransactionPlan {
+        var plan = TransactionPlan(state: self, blocks: run.blocks, version: version)
+        for step in steps where plan.answerBytes <= configuration.answerBytesMax { plan.add(step) }
+        return plan
+    }
+
+    /// Returns the refusal of a transaction whose answers are too large; nil if they fit.
+    func refusal(ofAnswers bytes: Int, _ run: EntryRun) -> Outcome? {
         let bytesMax = min(
             configuration.answerBytesMax, configuration.entryAnswerBytesMax - run.answerBytes)
-        for operation in succeeded ? transaction.then : transaction.else {
-            plan.add(operation)
-            guard plan.answerBytes <= bytesMax else {
-                return .refused(reason: "the transaction's answers are over \(bytesMax) B")
-            }
+        guard bytes > max(0, bytesMax) else { return nil }
+        return .refused(reason: "the transaction's answers are over \(bytesMax) B")
+    }
+
+    /// Carries out the writes of a transaction at `version`, and records their expiries.
+    ///
+    /// - Parameter command: the version of the running command, which is not below `version`.
+    func write(_ writes: [PlannedWrite], at version: Timestamp, by command: Timestamp) {
+        for (place, planned) in writes.enumerated() {
+            write(planned.key, planned.value, at: version, isLate: version < command)
+            guard let lifetime = planned.lifetime else { continue }
+            record(
+                Expiry(
+                    due: version.later(by: lifetime), recordedAt: command, place: UInt16(place),
+                    key: planned.key, version: version))
         }
-        for part in plan.deleted.parts { deleteRange(part.interval, at: version) }
-        for (place, write) in plan.writes.enumerated()
-        where !plan.isDeleted(write.key, since: place) {
-            if let value = write.value {
-                store.put(.user(write.key), value, at: version)
-            } else {
-                store.delete(.user(write.key), at: version)
-            }
-        }
-        return .transaction(version: version, succeeded: succeeded, results: plan.results)
     }
 }
 
 /// The writes and answers of a transaction, decided before the first write.
-private struct TransactionPlan {
-    struct Write {
-        var key: Bytes
-        /// Nil for a delete.
-        var value: Bytes?
-    }
-
+struct TransactionPlan {
     private let state: StateMachine
     private let blocks: PinnedBlocks
     private let version: Timestamp
     /// The writes of single keys.
-    private(set) var writes: [Write] = []
+    private var writes: [PlannedWrite] = []
     /// The range deletes. The place of a deletion is the number of earlier writes.
     private(set) var deleted = DeletedRanges()
     private(set) var results: [OperationResult] = []
     /// The size of all values in the answers so far.
     private(set) var answerBytes = 0
+    /// Whether an addition has met a value that is no number, or has left its bounds.
+    private(set) var hasFailedAddition = false
     /// The index in `writes` of each key's last write.
     private var lastWrites: [Bytes: Int] = [:]
 
@@ -63,18 +84,23 @@ private struct TransactionPlan {
         self.version = version
     }
 
+    /// The last write of each key, unless a later step deletes a range with the key.
+    var finalWrites: [PlannedWrite] {
+        writes.enumerated()
+            .filter { lastWrites[$1.key] == $0 && !isDeleted($1.key, since: $0) }.map(\.element)
+    }
+
     mutating func add(_ operation: Operation) {
         switch operation {
         case .put(let key, let value, let condition):
             if condition != .none, fails(condition, key) { return }
-            lastWrites[key] = writes.count
-            writes.append(Write(key: key, value: value))
-            results.append(.written)
+            append(PlannedWrite(key: key, value: value), .written)
+        case .putExpiring(let key, let value, let lifetime):
+            append(PlannedWrite(key: key, value: value, lifetime: lifetime), .written)
+        case .add(let addition): add(addition)
         case .delete(let key, let condition):
             if fails(condition, key) { return }
-            results.append(.deleted(found: value(of: key) != nil))
-            lastWrites[key] = writes.count
-            writes.append(Write(key: key, value: nil))
+            append(PlannedWrite(key: key), .deleted(found: value(of: key) != nil))
         case .deleteRange(let from, let to):
             let interval = KeyInterval(lower: from, upper: to)
             deleted.add(interval.clipped(to: state.bounds), at: writes.count)
@@ -83,10 +109,29 @@ private struct TransactionPlan {
             let found = value(of: key)
             answerBytes += found?.bytes.count ?? 0
             results.append(.value(found))
-        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest:
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step:
             // The decoder rejects these operations inside a transaction.
             preconditionFailure("an operation that is no part of a transaction")
         }
+    }
+
+    private mutating func append(_ write: PlannedWrite, _ result: OperationResult) {
+        lastWrites[write.key] = writes.count
+        writes.append(write)
+        results.append(result)
+    }
+
+    private mutating func add(_ addition: Addition) {
+        let current = value(of: addition.key)
+        guard let sum = addition.sum(with: current) else {
+            hasFailedAddition = true
+            answerBytes += current?.bytes.count ?? 0
+            return results.append(.conditionFailed(current: current))
+        }
+        answerBytes += sum.count
+        append(
+            PlannedWrite(key: addition.key, value: sum),
+            .value(StoredValue(bytes: sum, version: version)))
     }
 
     /// Whether the condition does not hold. If so, adds the answer, and the caller skips this
@@ -101,7 +146,7 @@ private struct TransactionPlan {
     }
 
     /// Whether a range delete covers `key` and comes after the write at `place` in ``writes``.
-    func isDeleted(_ key: Bytes, since place: Int) -> Bool {
+    private func isDeleted(_ key: Bytes, since place: Int) -> Bool {
         deleted.lastDeletion(of: key).map { $0 > place } ?? false
     }
 

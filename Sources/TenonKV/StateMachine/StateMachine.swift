@@ -38,7 +38,7 @@ package final class StateMachine {
 
         package init() {}
 
-        /// All bounds in a fixed order. Nodes compare a digest of them to find different settings.
+        /// All bounds in a fixed order. A change of a default needs a new logic version (Rule S6).
         package var bounds: [UInt64] {
             [
                 sessionWindow.nanoseconds, sessionAheadMax.nanoseconds, UInt64(sessionsMax),
@@ -92,7 +92,22 @@ package final class StateMachine {
     /// The Raft group's membership in the last flush record; empty before the first flush.
     package internal(set) var flushedConfiguration = Bytes()
 
+    /// The events of transactions over tablets in the last applied entry (Rule S10).
+    package internal(set) var events: [TransactionEvent] = []
+    /// Whether ``changes`` are collected. The setting has no influence on the state.
+    package var collectsChanges = false
+    /// The changes of keys in the last applied entry (Rule S11).
+    package internal(set) var changes: [VersionedChange] = []
+    /// A time before which no value expires; nil if no value expires. Replicas may differ in this
+    /// hint.
+    package internal(set) var nextExpiry: Timestamp?
+
     var sessions: SessionTable
+    var transactions: TransactionTable
+    /// A row before which all expiries are deleted or skipped; nil if none is known.
+    var expirySearchStart: StoreKey?
+    /// The earliest due time of the locked values that a search has skipped; nil if there are none.
+    var skippedExpiry: Timestamp?
     /// The key range in the newest flush record. The flush may still be running.
     var flushedBounds: KeyInterval?
     /// The error that stopped the tablet; nil while the tablet works.
@@ -130,6 +145,7 @@ package final class StateMachine {
         self.generation = generation
         self.configuration = configuration
         sessions = SessionTable(bounds: configuration, floor: .zero)
+        transactions = TransactionTable(tablet: tablet)
     }
 
     /// The session floor. A write that was first issued before this time is refused, unless its

@@ -1,7 +1,7 @@
 package import TenonCore
 package import TenonStore
 
-/// Restores a state machine from its store, one page of sessions at a time.
+/// Restores a state machine from its store, one page of system keys at a time.
 ///
 /// The node uses this type when it installs a snapshot while its event loop runs. Each step is
 /// short and never waits for the disk (Rule S9). Until the end, the node applies no entry to the
@@ -43,13 +43,17 @@ package struct StateMachineRestore {
     init(of machine: StateMachine) throws(KVError) {
         self.machine = machine
         guard try machine.restoreRecord() else { return }
-        ranges = SessionTable.storedRanges(itemsMax: StateMachineRestore.rowsPerStep)
+        ranges =
+            SessionTable.storedRanges(itemsMax: StateMachineRestore.rowsPerStep) + [
+                TransactionTable.storedRange(itemsMax: StateMachineRestore.rowsPerStep),
+                StateMachine.expiryRange(from: .zero, itemsMax: 1),
+            ]
     }
 
     /// Adds the blocks that a step requested.
     package func add(_ loaded: LoadedBlocks) { blocks.add(loaded) }
 
-    /// Restores the next page of sessions.
+    /// Restores the next page of sessions or transactions.
     ///
     /// - Throws: `damagedState` if a session is not valid.
     package mutating func step() throws(KVError) -> Step {
@@ -59,8 +63,13 @@ package struct StateMachineRestore {
         }
         switch machine.store.scan(range, at: .newest, blocks: blocks) {
         case .needs(let read): return .needs(read)
+        case .ready(let page) where StateMachine.isExpiryRow(range.lower.bytes):
+            // The expiries stay in the store. The leader's first search finds the earliest.
+            if !page.items.isEmpty || page.rest != nil { machine.nextExpiry = .zero }
+            ranges.removeFirst()
+            return .more
         case .ready(let page):
-            try machine.restoreSessions(from: page)
+            try machine.restoreRows(from: page)
             if let rest = page.rest { ranges[0] = rest } else { ranges.removeFirst() }
             // The next page shares at most one block with this page, so all blocks are released.
             blocks = PinnedBlocks()

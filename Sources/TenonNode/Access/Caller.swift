@@ -1,51 +1,38 @@
-import TenonKV
 import TenonCore
+import TenonKV
 import TenonWire
 
 /// The principal behind a client connection, with its rights by the node's current rules.
 final class Caller {
     let credential: Credential
-    /// The name in the audit log: a client's name, the principal of a token, or `node/N`.
-    private(set) var principal = ""
-    private(set) var rights = Rights()
-    /// The reason why the certificate or the token is no longer valid; nil while both are valid.
-    private(set) var problem: String?
+    private(set) var principal = Principal()
     /// Whether the audit log has recorded that this connection reads it.
     var hasReadAudit = false
-    /// The rules from which the fields were computed, and the time until which they hold.
-    private var basis: (version: Timestamp, until: WallTime)?
+    /// The version of the rules from which ``principal`` was computed.
+    private var rulesVersion: Timestamp?
 
     init(_ credential: Credential) { self.credential = credential }
 
+    var rights: Rights { principal.rights }
+
+    /// The node that acts in its own name; nil for a client. A node that presents a token is a
+    /// gateway, and has the rights of the token instead of its own.
+    var node: NodeID? {
+        if case .node(let node) = credential.holder, credential.token == nil { node } else { nil }
+    }
+
     /// Whether the rights depend on an end date.
-    var needsTime: Bool { basis.map { $0.until < .never } ?? true }
+    var needsTime: Bool { rulesVersion == nil || principal.validUntil < .never }
 
     /// Whether ``refresh(by:at:)`` would change nothing. - Complexity: O(1).
     func isCurrent(rulesVersion: Timestamp, at time: WallTime) -> Bool {
-        basis.map { $0.version == rulesVersion && time < $0.until } ?? false
+        self.rulesVersion == rulesVersion && time < principal.validUntil
     }
 
     /// Computes the principal and its rights.
     func refresh(by rules: AccessRules, at time: WallTime) {
-        (rights, problem, basis) = (Rights(), nil, (rules.version, .never))
-        guard case .client(let name) = credential.holder else {
-            principal = "\(credential.holder)"
-            return checkCertificate(by: rules)
-        }
-        principal = name
-        checkCertificate(by: rules)
-        var until = WallTime.never
-        if let digest = credential.token {
-            guard let token = rules.tokens.first(where: { $0.digest == digest && time < $0.until })
-            else {
-                return problem =
-                    "the token is unknown, expired or revoked: see `tenon access token`"
-            }
-            (principal, until) = (token.principal, token.until)
-        }
-        guard problem == nil else { return }
-        rights = Rights(of: principal, in: rules, at: time)
-        basis = (rules.version, min(until, rights.validUntil))
+        principal = Principal(credential, by: rules, at: time)
+        rulesVersion = rules.version
     }
 
     /// Whether the principal may read all data of a tablet.
@@ -53,11 +40,5 @@ final class Caller {
         let (keyspace, bounds) = (tablet.record.keyspace, tablet.machine.bounds)
         guard keyspace != .audit else { return rights.duties.contains(.auditor) }
         return rights.allows(.scan, from: bounds.lower, to: bounds.upper, in: keyspace)
-    }
-
-    private func checkCertificate(by rules: AccessRules) {
-        if rules.revocation(of: credential) != nil {
-            problem = "certificate \(credential.serial) was revoked"
-        }
     }
 }

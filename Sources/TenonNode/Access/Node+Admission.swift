@@ -20,6 +20,7 @@ extension Node {
         guard request.body.isForData else {
             try requirePermission(request, nil, caller)
             if request.body.isAlwaysAudited {
+                noteCommand(request.body, by: caller)
                 waiter.followUp = FollowUp(event(for: request.body, by: caller), in: access.audit)
             }
             return
@@ -29,7 +30,7 @@ extension Node {
         }
         let mode = access.copy.rules.auditMode(of: keyspace)
         let isSystem = keyspace.isSystem || request.header.tablet == .directory
-        if mode == .off, !isSystem, caller.rights.allowsAllData { return }
+        if mode == .off, !isSystem, caller.principal.rights.allowsAllData { return }
         let operation = try request.body.decodedOperation()
         try requirePermission(request, operation, caller)
         waiter.followUp = try followUp(of: &request, operation, mode, caller, now: now)
@@ -44,9 +45,12 @@ extension Node {
         guard let client = clients[connection], !client.isDismissed else {
             throw Refusal(.unavailable, "the connection is closing")
         }
+        guard client.takesAnswers else { throw Node.answersUnread }
         try refresh(client.caller)
         try requirePermission(request, nil, client.caller)
-        return request.body.isAlwaysAudited ? event(for: request.body, by: client.caller) : nil
+        guard request.body.isAlwaysAudited else { return nil }
+        noteCommand(request.body, by: client.caller)
+        return event(for: request.body, by: client.caller)
     }
 
     /// Brings the rights of a caller up to date.
@@ -69,8 +73,8 @@ extension Node {
         throws(Refusal)
     {
         let reason =
-            caller.problem
-            ?? denial(of: request, operation, caller).map { "\(caller.principal) \($0)" }
+            caller.principal.problem
+            ?? denial(of: request, operation, caller).map { "\(caller.principal.name) \($0)" }
         if let reason { throw deny(request, operation, caller, because: reason) }
     }
 
@@ -79,7 +83,7 @@ extension Node {
         if request.body.isForData, request.header.tablet == .directory {
             return "may not use the keys of the directory: see tenon node, keyspace, tablet"
         }
-        if case .node(let node) = caller.credential.holder {
+        if let node = caller.node {
             let isMember = cluster.directory.node(node) != nil
             guard
                 isMember
@@ -141,7 +145,7 @@ extension Node {
                 from: scan.from, to: scan.to, in: request.header.keyspace)
         else { return nil }
         switch access.scans.reserve(
-            max(1, scan.limit), for: caller.principal, limit: limit, now: now)
+            max(1, scan.limit), for: caller.principal.name, limit: limit, now: now)
         {
         case .granted(let reservation):
             scan.limit = min(scan.limit, reservation.items)
@@ -154,7 +158,7 @@ extension Node {
             throw deny(
                 request, nil, caller,
                 because:
-                    "\(caller.principal) has scanned its \(limit) items of this hour: wait, or "
+                    "\(caller.principal.name) has scanned its \(limit) items of this hour: wait, or "
                     + "raise --scan-limit of the role")
         }
     }
@@ -175,7 +179,7 @@ extension Node {
 
     /// Returns the directory as far as a caller may see it.
     func describe(for caller: Caller) -> Directory {
-        if case .node = caller.credential.holder { return describe() }
+        if caller.node != nil { return describe() }
         return caller.rights.duties.contains(.operator)
             ? describe() : describe().clipped(to: caller.rights)
     }
@@ -185,9 +189,9 @@ extension RequestBody {
     /// Whether the request reads or writes keys.
     var isForData: Bool {
         switch self {
-        case .write, .get, .getMany, .scan: true
+        case .write, .get, .getMany, .scan, .watch: true
         case .describe, .status, .transferLeadership, .contentDigest, .direct, .injectFault,
-            .clearFaults, .acceptClock, .accessReport, .security:
+            .clearFaults, .acceptClock, .accessReport, .security, .monitor:
             false
         }
     }

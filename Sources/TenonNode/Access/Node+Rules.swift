@@ -33,6 +33,9 @@ extension Node {
     /// The rules by which this node checks requests.
     package var accessRules: AccessRules { access.copy.rules }
 
+    /// Whether ``accessRules`` are those of the cluster. A new node has to fetch them first.
+    package var knowsAccessRules: Bool { access.copy.isKnown }
+
     func handle(_ message: AccessMessage, from node: NodeID, now: Instant) {
         switch message {
         case .haveRules(let version, let saved):
@@ -76,7 +79,7 @@ extension Node {
             return access.copy.endSaving(hasFailed: false, now: now)
         }
         access.copy.endSaving(hasFailed: true, now: now)
-        notice(.warning, "the copy of the access rules cannot be written: \(error)")
+        notice(.warning, .fileFailed, "the copy of the access rules cannot be written: \(error)")
     }
 
     // MARK: Floors

@@ -23,7 +23,8 @@ enum Permission {
         case .scan(let scan):
             caller.rights.allows(.scan, from: scan.from, to: scan.to, in: keyspace)
                 ? nil : lacks(.scan)
-        case .status, .security(.showCertificate): needs(Duty.allCases, caller)
+        case .watch(let watch): denial(of: watch, in: keyspace, caller.rights)
+        case .status, .monitor, .security(.showCertificate): needs(Duty.allCases, caller)
         case .accessReport, .security(.auditHead): needs([.security, .auditor], caller)
         case .security(.digest): needs([.auditor], caller)
         case .direct(.access), .security(.createKey), .security(.installCertificate),
@@ -34,6 +35,20 @@ enum Permission {
         case .direct, .transferLeadership, .contentDigest, .acceptClock, .injectFault, .clearFaults:
             needs([.operator], caller)
         }
+    }
+
+    /// A watch returns the same data as scans do. No scan limit could count its changes.
+    private static func denial(of watch: WatchRequest, in keyspace: KeyspaceID, _ rights: Rights)
+        -> String?
+    {
+        if watch.to == watch.from.successor, rights.allows(.read, watch.from, in: keyspace) {
+            return nil
+        }
+        guard rights.allows(.scan, from: watch.from, to: watch.to, in: keyspace) else {
+            return lacks(.scan)
+        }
+        return rights.scanLimit(from: watch.from, to: watch.to, in: keyspace) == nil
+            ? nil : "has a scan limit, and may watch only single keys"
     }
 
     private static func denial(of operation: Operation, in keyspace: KeyspaceID, _ rights: Rights)
@@ -56,7 +71,14 @@ enum Permission {
             return (transaction.then + transaction.else).lazy.compactMap {
                 denial(of: $0, in: keyspace, rights)
             }.first
-        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: return lacks(.write)
+        case .putExpiring(let key, _, _):
+            return rights.allows(.write, key, in: keyspace) ? nil : lacks(.write)
+        case .add(let addition):
+            return denial(of: .delete(key: addition.key, condition: .present), in: keyspace, rights)
+        case .step(.prepare(let prepare)):
+            return denial(of: .transaction(prepare.part), in: keyspace, rights)
+        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step:
+            return lacks(.write)
         }
     }
 
@@ -79,11 +101,12 @@ enum Permission {
         let isAllowed =
             switch body {
             case .describe, .direct(.join): true
+            case .monitor(.report): isMember
             case .scan: isMember && keyspace == .audit
             case .write: isMember && keyspace == .audit && isAppend(operation, rules)
             default: false
             }
-        return isAllowed ? nil : "is a node, and may only join and write the audit log"
+        return isAllowed ? nil : "is a node, and may only join, report and write the audit log"
     }
 
     private static func isAppend(_ operation: Operation?, _ rules: AccessRules) -> Bool {

@@ -11,7 +11,7 @@ extension RequestBody {
         case .security(.showCertificate), .security(.auditHead): false
         case .transferLeadership, .acceptClock, .injectFault, .clearFaults, .security: true
         case .write, .get, .getMany, .scan, .describe, .status, .contentDigest, .direct,
-            .accessReport:
+            .accessReport, .monitor, .watch:
             false
         }
     }
@@ -21,8 +21,9 @@ extension RequestBody {
         case .write: ("write", "")
         case .get, .getMany: ("get", "")
         case .scan: ("scan", "")
+        case .watch: ("watch", "")
         case .describe: ("describe", "")
-        case .status: ("status", "")
+        case .status, .monitor: ("status", "")
         case .transferLeadership(let node): ("tablet lead", "to node \(node)")
         case .contentDigest: ("verify", "")
         case .direct(let order): order.auditText
@@ -45,6 +46,7 @@ extension RequestBody {
         case .get(let key, _, _): [key]
         case .getMany(let keys, _, _): keys
         case .scan(let scan): [scan.from]
+        case .watch(let watch): [watch.from]
         default: []
         }
     }
@@ -56,21 +58,18 @@ extension Operation {
         case .put: "put"
         case .delete: "delete"
         case .deleteRange: "delete range"
-        case .transaction: "transaction"
-        case .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: "write"
+        case .transaction, .step: "transaction"
+        case .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .add,
+            .putExpiring:
+            "write"
         }
     }
 
     /// The keys of a write. A range names its first key.
     var auditKeys: [Bytes] {
-        switch self {
-        case .put(let key, _, _), .delete(let key, _), .get(let key), .deleteRange(let key, _):
-            [key]
-        case .transaction(let transaction):
-            transaction.conditions.map(\.key)
-                + (transaction.then + transaction.else).flatMap(\.auditKeys)
-        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: []
-        }
+        if case .deleteRange(let from, _) = self { return [from] }
+        guard let steps else { return key.map { [$0] } ?? [] }
+        return steps.conditions.map(\.key) + (steps.then + steps.else).flatMap(\.auditKeys)
     }
 }
 
@@ -89,6 +88,8 @@ extension DirectoryOrder {
             ("tablet move", "\(tablet) from \(from) to \(to)")
         case .splitTablet(let tablet, _): ("tablet split", "\(tablet)")
         case .access(let order): order.auditText
+        case .recordDrill(let record):
+            ("drill run", "\(record.name) has \(record.hasPassed ? "passed" : "failed")")
         }
     }
 }

@@ -56,7 +56,12 @@ extension Answer {
     fileprivate var auditOutcome: AuditEvent.Outcome? {
         switch self {
         case .refusal(let refusal): refusal.isOutcomeUnknown ? .unknown : nil
-        case .outcome(.conditionFailed, _), .outcome(.refused, _), .outcome(.notRun, _): .failed
+        case .outcome(.conditionFailed, _), .outcome(.refused, _), .outcome(.notRun, _),
+            .outcome(.declined, _):
+            .failed
+        // A tablet knows only its own vote when it answers.
+        case .outcome(.voted, _): .unknown
+        case .changes(let batch) where batch.changes.isEmpty: nil
         case .outcome(.transaction(_, false, let results), _) where results.isEmpty: .failed
         case .outcome(.sessionExpired, _), .outcome(.duplicate, _): .unknown
         default: .done
@@ -69,6 +74,7 @@ extension Answer {
         case .outcome(.written(let version), _), .outcome(.deleted(let version, _), _),
             .outcome(.transaction(let version, _, _), _):
             version.rawValue
+        case .outcome(.voted(let vote), _): vote.decision.version.rawValue
         default: UInt64(itemCount)
         }
     }
@@ -78,6 +84,7 @@ extension Answer {
         case .value(let value, _): value == nil ? 0 : 1
         case .values(let values, _): values.count { $0 != nil }
         case .page(let items, _, _): items.count
+        case .changes(let batch): batch.changes.count
         default: 0
         }
     }
@@ -88,6 +95,7 @@ extension Answer {
         case .value(let value, _): value?.bytes.count ?? 0
         case .values(let values, _): values.reduce(0) { $0 + ($1?.bytes.count ?? 0) }
         case .page(let items, _, _): items.reduce(0) { $0 + $1.key.count + $1.value.bytes.count }
+        case .changes(let batch): batch.changes.reduce(0) { $0 + $1.byteCount }
         default: outcomeValueBytes
         }
     }

@@ -35,13 +35,13 @@ extension Node {
 
     /// Records a new connection of a client. Nodes connect only to join and to write the audit log.
     func recordLogin(of caller: Caller) {
-        guard access.audit.isEnabled, case .client = caller.credential.holder else { return }
+        guard access.audit.isEnabled, caller.node == nil else { return }
         caller.refresh(by: accessRules, at: clock.runningTime ?? WallTime(milliseconds: 0))
         var event = event("login", by: caller, detail: "certificate \(caller.credential.serial)")
         if caller.credential.token != nil {
             event.detail += " of \(caller.credential.holder), with a token"
         }
-        if caller.problem != nil { event.outcome = .denied }
+        if caller.principal.problem != nil { event.outcome = .denied }
         if caller.rights.isEmpty {
             access.audit.appendUntrusted(event)
         } else {
@@ -52,14 +52,17 @@ extension Node {
     /// Records that a connection reads the audit log. An event for each read would keep a reader
     /// that follows the log busy with its own events.
     func recordFirstAuditRead(by caller: Caller) {
-        guard !caller.hasReadAudit, case .client = caller.credential.holder else { return }
+        guard !caller.hasReadAudit, caller.node == nil else { return }
         caller.hasReadAudit = true
         access.audit.append(event("audit read", by: caller))
     }
 
     private func event(_ verb: String, by caller: Caller, detail: String = "") -> AuditEvent {
-        AuditEvent(
-            verb, by: caller.principal, from: caller.credential.address, at: clock.eventTime,
+        // The gateway records the address of its own client, in the event `login`.
+        let (holder, address) = (caller.credential.holder, caller.credential.address)
+        let source = holder.isNode && caller.node == nil ? "HTTP at \(holder)" : address
+        return AuditEvent(
+            verb, by: caller.principal.name, from: source, at: clock.eventTime,
             detail: detail)
     }
 
@@ -89,7 +92,7 @@ extension Node {
     func reportAccess(in status: inout NodeStatus, now: Instant) {
         guard access.audit.isEnabled else { return }
         status.security = NodeStatus.mutualTLS
-        status.warnings = access.serverWarnings
+        status.warnings += access.serverWarnings
         status.counters.auditBytesWaiting = UInt64(access.audit.bytes)
         status.counters.auditEventsLost = access.audit.lostCount
         let mixed = accessRules.principalsWithMixedDuties

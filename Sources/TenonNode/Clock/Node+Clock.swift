@@ -37,6 +37,11 @@ extension Node {
         }
     }
 
+    /// Whether a peer has found its own wall clock wrong, now or a short time ago.
+    func isClockDoubtful(on node: NodeID) -> Bool {
+        heartbeats.index(of: node).map { heartbeats.peers[$0].pulse.isClockDoubtful } ?? false
+    }
+
     func clockAsked(by node: NodeID, askedAt: Instant, now: Instant) {
         peers.send(.clockAnswer(clock.agreed.answer(toQuestionAt: askedAt, now: now)), to: node)
     }
@@ -49,7 +54,7 @@ extension Node {
     /// Accepts the time that the clocks show now, on behalf of an operator.
     func acceptClock(now: Instant) {
         guard clock.agreed.accept(at: now) else { return }
-        notice(.warning, "an operator accepted the clocks' new time")
+        notice(.warning, .clockRunning, "an operator accepted the clocks' new time")
         noteClockState()
         clock.askSoon()
         wantTurn()
@@ -65,15 +70,19 @@ extension Node {
             applyLeaderPriority()
             if state.isOwnClockWrong {
                 clock.handOverSoon()
-                notice(.error, "this node's clock is \(clock.agreed.errorText): it leads nothing")
+                // The successors must know the reason before the directory asks them to hand back.
+                heartbeats.nextHeartbeat = .zero
+                notice(
+                    .error, .clockWrong,
+                    "this node's clock is \(clock.agreed.errorText): it leads nothing")
             } else {
-                notice(.info, "this node's clock is right again")
+                notice(.info, .clockRight, "this node's clock is right again")
             }
         }
         guard state.isStopped != before.isStopped else { return }
         if state.isStopped { counters.clockStops += 1 }
         notice(
-            state.isStopped ? .error : .warning,
+            state.isStopped ? .error : .warning, state.isStopped ? .clockStopped : .clockRunning,
             state.isStopped
                 ? "the clocks' time has stepped by \(clock.agreed.step) ms: versions go on, "
                     + "expiry stands "

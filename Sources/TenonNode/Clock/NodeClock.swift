@@ -8,6 +8,9 @@ struct NodeClock {
     /// Time after which a node whose clock is wrong tries again to hand over its leaderships. It
     /// refuses proposals during each attempt.
     private static let handOverInterval = TimeSpan.seconds(3)
+    /// Time for which a node gets no leadership after its clock was wrong. Otherwise, a clock that
+    /// jumps back and forth would move leaders each time.
+    private static let probation = TimeSpan.seconds(30)
 
     var agreed: AgreedClock
     /// The agreed time as of the last turn; nil while unknown.
@@ -23,6 +26,7 @@ struct NodeClock {
     private var announced = AgreedClock.State()
     private var nextQuestion = Instant.zero
     private var nextHandOver = Instant.zero
+    private var probationEnd = Instant.zero
 
     init(_ agreed: AgreedClock) { self.agreed = agreed }
 
@@ -32,6 +36,7 @@ struct NodeClock {
     /// Reads the time for a turn.
     /// - Returns: whether the time has become known.
     mutating func read(now: Instant) -> Bool {
+        if agreed.state.isOwnClockWrong { probationEnd = now + NodeClock.probation }
         let before = time
         time = agreed.time(at: now)
 
@@ -60,6 +65,9 @@ struct NodeClock {
         nextQuestion = now + NodeClock.questionInterval
         return true
     }
+
+    /// Whether this node's own clock is wrong, or was wrong a short time ago.
+    func isDoubtful(now: Instant) -> Bool { agreed.state.isOwnClockWrong || now < probationEnd }
 
     mutating func askSoon() { nextQuestion = .zero }
 

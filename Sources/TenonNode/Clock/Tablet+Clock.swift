@@ -1,6 +1,7 @@
 import TenonCore
 import TenonKV
 import TenonRaft
+import TenonWire
 
 /// The check of a leader's entries by their versions (Rule S2).
 extension Tablet {
@@ -65,7 +66,7 @@ extension Tablet {
         if timestamps.refused(now: now) {
             requestOutput.notices.append(
                 Notice(
-                    .warning,
+                    .warning, .entryUntimely, tablet: id,
                     "tablet \(id): entry \(append.entries[place].index) has a time "
                         + "(\(timestamp.wallTime.milliseconds) ms) more than 500 ms ahead of the "
                         + "agreed one: not acknowledged"))

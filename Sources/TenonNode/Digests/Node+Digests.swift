@@ -1,6 +1,7 @@
 import TenonCore
 import TenonKV
 import TenonRaft
+import TenonWire
 
 /// The comparison of digests between the replicas of a tablet (Rule S5).
 extension Node {
@@ -36,14 +37,20 @@ extension Node {
         case .undecided, .allEqual: break
         case .minority(let nodes):
             for node in nodes {
-                notice(.error, "node \(node) diverged in tablet \(tablet.id) at \(round.index)")
+                notice(
+                    .error, .digestsDiffer, tablet: tablet.id,
+                    "node \(node) diverged in tablet \(tablet.id) at \(round.index)")
                 peers.send(.diverged(tablet: tablet.id, index: round.index), to: node)
             }
         case .leaderDiverged:
-            notice(.error, "the \(kind) of tablet \(tablet.id) differs from the majority's")
+            notice(
+                .error, .digestsDiffer, tablet: tablet.id,
+                "the \(kind) of tablet \(tablet.id) differs from the majority's")
             diverged(tablet, at: round.index, .rebuild)
         case .noMajority:
-            notice(.error, "no majority agrees on the \(kind) of tablet \(tablet.id)")
+            notice(
+                .error, .digestsDiffer, tablet: tablet.id,
+                "no majority agrees on the \(kind) of tablet \(tablet.id)")
             // Without this message, the next leader would continue to write.
             for member in tablet.raft.membership.members where member.node != id {
                 peers.send(.undecided(tablet: tablet.id, index: round.index), to: member.node)

@@ -17,6 +17,7 @@ package struct ClusterView {
     private(set) var sites: SiteView
     /// The node that last announced itself as the directory's leader; 0 while unknown.
     package var leader = NodeID(0)
+    var places = TabletPlaces()
     /// A newer copy that this node is fetching from another node.
     var assembly = DirectoryAssembly()
     /// The scan of tablet 1 that is under way on this node.
@@ -74,11 +75,17 @@ package struct ClusterView {
         return copy.piece(from: 0)
     }
 
+    /// Returns the record of a tablet. - Complexity: O(1), and O(tablets) once for each copy.
+    mutating func descriptor(of tablet: TabletID) -> TabletDescriptor? {
+        places.index(of: tablet, in: directory).map { directory.tablets[$0] }
+    }
+
     /// Replaces the copy of the directory by a newer copy.
     /// - Returns: false if `newer` is not newer.
     mutating func update(_ newer: Directory) -> Bool {
         guard newer.version > directory.version else { return false }
         directory = newer
+        places.directoryChanged()
         homes = HomeView(newer)
         sites = SiteView(newer)
         isSaved = false

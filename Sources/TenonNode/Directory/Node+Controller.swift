@@ -71,7 +71,9 @@ extension Node {
                 tell(.createReplica(record, provedBy: .none), to: member.node)
             }
         } catch {
-            notice(.error, "tablet \(tablet.id) cannot be made: \(error)")
+            notice(
+                .error, .replicaFailed, tablet: tablet.id,
+                "tablet \(tablet.id) cannot be made: \(error)")
         }
     }
 

@@ -76,7 +76,7 @@ extension Node {
         do throws(DecodingError) {
             controller.read(try DirectoryState(items, at: version), through: index)
         } catch {
-            return notice(.error, "the directory cannot be read: \(error)")
+            return notice(.error, .fileDamaged, "the directory cannot be read: \(error)")
         }
         guard controller.state.numbers != nil else { return }
         adopt(controller.state.directory)
@@ -108,7 +108,9 @@ extension Node {
             case .whole(let directory): adopt(directory)
             }
         } catch {
-            notice(.warning, "node \(node) sent a directory that cannot be read: \(error)")
+            notice(
+                .warning, .messageDropped,
+                "node \(node) sent a directory that cannot be read: \(error)")
         }
     }
 
@@ -186,6 +188,7 @@ extension Node {
 
     /// Applies the settings of the keyspaces, and the leader priority, to all tablets.
     func applyKeyspaces() {
+        monitor.requests.adopt(cluster.directory.keyspaces)
         for tablet in tablets.all { applyKeyspace(to: tablet) }
         applyLeaderPriority()
     }
@@ -227,7 +230,7 @@ extension Node {
             return cluster.endSaving(hasFailed: false)
         }
         cluster.endSaving(hasFailed: true)
-        notice(.warning, "the copy of the directory cannot be written: \(error)")
+        notice(.warning, .fileFailed, "the copy of the directory cannot be written: \(error)")
     }
 
     /// Returns the directory for a client: this node's copy, with the leaders as far as the node

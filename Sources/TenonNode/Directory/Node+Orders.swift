@@ -37,6 +37,7 @@ extension Node {
                 for: order, by: waiter.connection.caller.credential.holder, at: time,
                 isAlive: isAnswering)
             guard !change.isEmpty else { return tablet.answer(waiter, .done, into: &output) }
+            noteCommand(.direct(order), by: waiter.connection.caller)
             var waiter = waiter
             if access.audit.isEnabled {
                 let event = event(for: .direct(order), by: waiter.connection.caller)

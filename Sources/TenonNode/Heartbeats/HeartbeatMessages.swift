@@ -17,6 +17,11 @@ package struct NodeHeartbeat: Hashable, Sendable {
     package var set: UInt64
     /// The nodes with recent round trips to the sender, in ascending order.
     package var reaches: [NodeID]
+    /// Whether the sender has predicted its own failure, and should get no further leaderships.
+    package var isAiling = false
+    /// Whether the sender's wall clock is wrong or was so recently, and the sender should get no
+    /// leaderships (Rule S2).
+    package var isClockDoubtful = false
 
     package init(
         boot: BootNumber, peerBoot: BootNumber, sentAt: Instant, set: UInt64, reaches: [NodeID]
@@ -103,7 +108,8 @@ package struct QuietChange: Hashable, Sendable {
 private let listMax = Directory.tabletsMax
 
 extension NodeHeartbeat {
-    /// Layout: boot 8 · peer's boot 8 · sent at 8 · set 8 · count 4 · nodes 4 each.
+    /// Layout: boot 8 · peer's boot 8 · sent at 8 · set 8 · count 4 · nodes 4 each · ailing 1 ·
+    /// clock doubtful 1.
     func encode(to writer: inout ByteWriter) {
         writer.identifier(boot)
         writer.identifier(peerBoot)
@@ -111,6 +117,8 @@ extension NodeHeartbeat {
         writer.uint64(set)
         writer.uint32(UInt32(reaches.count))
         for node in reaches { writer.identifier(node) }
+        writer.flag(isAiling)
+        writer.flag(isClockDoubtful)
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -122,6 +130,8 @@ extension NodeHeartbeat {
         for _ in 0..<(try reader.count("nodes", itemBytes: 4, atMost: listMax)) {
             reaches.append(try reader.identifier(NodeID.self))
         }
+        isAiling = try reader.flag("ailing")
+        isClockDoubtful = try reader.flag("clock doubtful")
     }
 }
 

@@ -18,6 +18,10 @@ struct PeerPulse {
     /// Whether the peer was fresh at the node's last check. When this value changes, the node
     /// checks the idle groups that both nodes share.
     var wasFresh = false
+    /// Whether the peer's last heartbeat predicted the peer's failure.
+    var isAiling = false
+    /// Whether the peer's last heartbeat reported a doubtful wall clock (Rule S2).
+    var isClockDoubtful = false
 
     /// Notes the answer to a heartbeat.
     /// - Returns: whether this heartbeat is newer than all heartbeats that were answered before.

@@ -8,6 +8,8 @@ struct RestChecks {
     private var tablets = FIFO<TabletID>()
     /// Tablets whose election is under way here.
     private(set) var electionCount = 0
+    /// The elections of the current period that have begun although their voters seemed absent.
+    private var doubtful = (count: 0, until: Instant.zero)
 
     var isEmpty: Bool { tablets.isEmpty }
     var count: Int { tablets.count }
@@ -20,6 +22,16 @@ struct RestChecks {
     mutating func countElections(_ change: Int) {
         electionCount += change
         precondition(electionCount >= 0, "\(electionCount) elections under way")
+    }
+
+    /// Counts an election whose voters seem absent, unless `bound` of them have begun in the current
+    /// `period`.
+    mutating func admitDoubtfulElection(atMost bound: Int, per period: TimeSpan, now: Instant)
+        -> Bool
+    {
+        if now >= doubtful.until { doubtful = (0, now + period) }
+        doubtful.count += 1
+        return doubtful.count <= bound
     }
 
     /// Stops the process if the number of elections differs from the number of `tablets` that have

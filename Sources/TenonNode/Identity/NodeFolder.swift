@@ -24,7 +24,7 @@ package struct FolderIdentity: Hashable, Sendable {
     package var lost: [NodeID] = []
 
     private static let magic: UInt32 = 0x4E4E_5431  // "1TNN"
-    private static let formatVersion: UInt16 = 1
+    private static let formatVersion: UInt16 = 2
     /// Maximum number of lost nodes. With this bound, the file fits into the 64 KiB that a start
     /// reads.
     private static let lostMax = 10 * Directory.nodesMax
@@ -91,6 +91,8 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
     case inUse(directory: String)
     case otherNode(directory: String, owner: String, wanted: String)
     case otherMembers(directory: String)
+    /// Another build has written the folder, in this version of the format.
+    case otherFormat(directory: String, version: UInt64)
     case damaged(path: String, reason: String)
     /// A recovery of this folder has begun, and is not complete.
     case recoveryUnfinished(directory: String)
@@ -105,8 +107,11 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
         case .otherNode(let directory, let owner, let wanted):
             "\(directory) belongs to node \(owner), not to \(wanted): give \(wanted)'s own --data"
         case .otherMembers(let directory):
-            "\(directory) was made with another --cluster list, --tablets or session bounds: "
+            "\(directory) was made with another --cluster list or --tablets: "
                 + "start it with the same ones"
+        case .otherFormat(let directory, let version):
+            "\(directory) is from another build of tenon, with format \(version): export the data "
+                + "with that build, and import it into a new cluster"
         case .damaged(let path, let reason):
             "\(path) is damaged (\(reason)): restore the folder or replace the node"
         case .recoveryUnfinished(let directory):
@@ -208,7 +213,11 @@ package struct NodeFolder: Sendable {
         let path = directory + "/node"
         guard try fileSystem.exists(path) else { return nil }
         let file = try fileSystem.open(path, .read)
-        return try FolderIdentity(decoding: file.read(at: 0, count: min(file.size(), 64 << 10)))
+        do {
+            return try FolderIdentity(decoding: file.read(at: 0, count: min(file.size(), 64 << 10)))
+        } catch DecodingError.unknownKind("format version", let version) {
+            throw FolderError.otherFormat(directory: directory, version: version)
+        }
     }
 
     /// Refuses a folder if its recovery is incomplete, or if a recovery has continued without its

@@ -108,12 +108,10 @@ package struct PeerRegistry: Sendable {
                 + "\(hello.versions.newest), this node \(ProtocolRange.current.oldest) to "
                 + "\(ProtocolRange.current.newest): install the same release of tenon on all nodes"
         }
-        // A leader writes entries by its own logic version, and a replica without this version
-        // stops.
-        guard hello.logicVersion == .newest else {
-            return "it applies entries by logic version \(hello.logicVersion), this node by "
-                + "\(LogicVersion.newest): stop all nodes, install the same release of tenon on "
-                + "all of them, and start them again"
+        // A replica stops at an entry whose logic version it does not know.
+        guard hello.logicVersion >= .inForce else {
+            return "it applies entries up to logic version \(hello.logicVersion), and the cluster "
+                + "writes version \(LogicVersion.inForce): install a newer release of tenon there"
         }
         // This check precedes the check of members. A lost node is no longer a member, and must get
         // this reason.

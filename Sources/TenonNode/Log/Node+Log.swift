@@ -8,17 +8,19 @@ import TenonWire
 extension Node {
     /// Takes the result of a write that the log thread has ended.
     package func logFinished(_ result: LogResult, now: Instant) {
+        observe(result, now: now)
         let outcome = log.finished(result, now: now)
         noteLogDamage()
         switch outcome {
         case .written(let completions, let hasSpaceAgain):
-            if hasSpaceAgain { notice(.info, "the log has room again") }
+            if hasSpaceAgain { notice(.info, .logFreed, "the log has room again") }
             for completion in completions { recordsDurable(completion) }
         case .full(let isFirst):
             guard isFirst else { return }
             reached(.logWasFull)
             notice(
-                .error, "the log is full: writes wait until its tablets have flushed and trimmed")
+                .error, .logFull,
+                "the log is full: writes wait until its tablets have flushed and trimmed")
         case .failed(let failure): effects.halt = "the log cannot be written: \(failure)"
         }
     }
@@ -46,7 +48,8 @@ extension Node {
             tablet.trimmer.mode = .everything
             tablet.storeWork.wantFlush()
             notice(
-                .error, "tablet \(id): its log is damaged on the disk: flushing what is in memory")
+                .error, .logDamaged, tablet: id,
+                "tablet \(id): its log is damaged on the disk: flushing what is in memory")
         }
     }
 
@@ -130,11 +133,11 @@ extension Node {
         let shortage = allowance.shortage
         if shortage.isLasting, !before.isLasting {
             notice(
-                .error,
+                .error, .logFull,
                 "the log is nearly full, and gets no room: only what frees space is taken until "
                     + "its tablets have flushed and trimmed")
         } else if before.isLasting, !shortage.isLasting {
-            notice(.info, "the log has room for writes again")
+            notice(.info, .logFreed, "the log has room for writes again")
         }
         for tablet in tablets.all {
             tablet.logShare.isShort = shortage.isShort

@@ -10,6 +10,7 @@ final class ClientConnection {
     let id: ConnectionID
     let caller: Caller
     private let memory: ClientMemory
+    let meter: RequestMeter
     /// The frames of this turn for the client.
     private(set) var output = ByteWriter()
     /// The number of requests without an answer.
@@ -46,7 +47,11 @@ final class ClientConnection {
     /// clients need.
     private static let progressBytes: UInt64 = 64 << 10
 
-    init(id: ConnectionID, as credential: Credential, memory: ClientMemory, now: Instant) {
+    init(
+        id: ConnectionID, as credential: Credential, memory: ClientMemory, meter: RequestMeter,
+        now: Instant
+    ) {
+        self.meter = meter
         caller = Caller(credential)
         self.id = id
         self.memory = memory
@@ -61,18 +66,21 @@ final class ClientConnection {
     }
 
     /// Adds a request, which counts `bytes` until it is answered. Returns the request's waiter.
-    func began(_ request: RequestID, bytes: Int) -> RequestWaiter {
+    func began(_ request: RequestID, bytes: Int, now: Instant) -> RequestWaiter {
         waiting += 1
+        memory.requestCount += 1
         requestBytes += bytes
         memory.requestBytes += bytes
         return RequestWaiter(
-            connection: self, request: request, requestBytes: Int32(clamping: bytes))
+            connection: self, request: request, requestBytes: Int32(clamping: bytes),
+            arrivedAt: now)
     }
 
     private func ended(_ waiter: RequestWaiter) {
         precondition(waiting > 0, "an answer to request \(waiter.request) that nobody waits for")
         waiting -= 1
         guard isOpen else { return }
+        memory.requestCount -= 1
         requestBytes -= Int(waiter.requestBytes)
         memory.requestBytes -= Int(waiter.requestBytes)
         if waiter.loadingBytes > 0 { uncountLoading(Int(waiter.loadingBytes)) }
@@ -108,6 +116,8 @@ final class ClientConnection {
         // The write has run, so its answer cannot wait for memory. To get the outcome, the client
         // repeats the write with its session.
         let isWithheld = answer.outcomeValueBytes > Self.outcomeValueBytesMax && !takesAnswers
+        let before = output.count
+        defer { meter.answered(waiter, with: answer, bytes: output.count - before) }
         return append {
             if isWithheld { return $0.answer(waiter, .refusal(Self.outcomeWithheld)) }
             guard let bytes = $0.answer(waiter, answer) else { return nil }
@@ -228,6 +238,7 @@ final class ClientConnection {
         precondition(isOpen, "connection \(id) was closed twice")
         memory.answerBytes -= answerBytes
         memory.requestBytes -= requestBytes
+        memory.requestCount -= waiting
         isOpen = false
         output.removeAll()
         for kept in held.removeAll() + heldAgain.removeAll() {
@@ -264,14 +275,11 @@ extension Answer {
         switch outcome {
         case .conditionFailed(let current): return current?.bytes.count ?? 0
         case .transaction(_, _, let results):
-            return results.reduce(0) { total, result in
-                switch result {
-                case .value(let value), .conditionFailed(let value):
-                    total + (value?.bytes.count ?? 0)
-                case .written, .deleted: total
-                }
-            }
-        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun: return 0
+            return results.reduce(0) { $0 + ($1.storedValue?.bytes.count ?? 0) }
+        case .voted(let vote):
+            return vote.results.reduce(0) { $0 + ($1.result.storedValue?.bytes.count ?? 0) }
+        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun, .declined:
+            return 0
         }
     }
 }

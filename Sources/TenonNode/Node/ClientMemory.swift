@@ -23,6 +23,8 @@ final class ClientMemory {
     var requestBytes = 0 {
         didSet { precondition(requestBytes >= 0, "\(requestBytes) B of waiting requests") }
     }
+    /// The number of requests without an answer.
+    var requestCount = 0
     /// Connections with held reads, in the order of their first held reads.
     private var holding: [ClientConnection] = []
 

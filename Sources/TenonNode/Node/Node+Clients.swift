@@ -10,9 +10,11 @@ extension Node {
         _ connection: ConnectionID, hello: ClientHello, as credential: Credential, now: Instant
     ) {
         let client = ClientConnection(
-            id: connection, as: credential, memory: clients.memory, now: now)
+            id: connection, as: credential, memory: clients.memory, meter: monitor.requests,
+            now: now)
         client.version = hello.versions.agreed(with: configuration.clientProtocols) ?? 0
         clients.insert(client)
+        monitor.metrics.connectionsOpened += 1
         counters.clientConnections = UInt64(clients.count)
         if let reason = refusal(of: hello) {
             return dismiss(client, reason)
@@ -67,7 +69,8 @@ extension Node {
     /// client's other requests may be wrong as well.
     package func received(_ frame: Frame, from connection: ConnectionID, now: Instant) {
         guard let client = clients[connection], !client.isDismissed else { return }
-        counters.requests += 1
+        monitor.counters.requests += 1
+        monitor.requests.now = now
         do {
             guard frame.kind == .request else {
                 throw DecodingError.unknownKind(
@@ -77,9 +80,10 @@ extension Node {
             let isAdmitted =
                 client.waiting < configuration.requestsPerConnectionMax
                 && client.admitsRequest(of: bytes)
-            var waiter = client.began(frame.id, bytes: isAdmitted ? bytes : 0)
+            var waiter = client.began(frame.id, bytes: isAdmitted ? bytes : 0, now: now)
             guard isAdmitted else { return answer(waiter, .refusal(Node.tooManyRequests)) }
             var request = try Request(from: frame.body)
+            monitor.requests.began(request, &waiter)
             do throws(Refusal) {
                 try admit(&request, &waiter, now: now)
             } catch {
@@ -119,6 +123,8 @@ extension Node {
             return answer(waiter, .status(status(for: waiter.connection.caller, now: now)))
         case .injectFault, .clearFaults: return answer(waiter, .refusal(Node.faultsDenied))
         case .security: return answer(waiter, .refusal(Node.noCertificates))
+        case .monitor:
+            return answer(waiter, .refusal(Refusal(.invalid, "only a server keeps observations")))
         case .acceptClock:
             acceptClock(now: now)
             return answer(waiter, .done)
@@ -185,6 +191,7 @@ extension Node {
         if let refusal = routingRefusal(of: request.header, for: tablet) {
             return tablet.answer(waiter, .refusal(refusal), into: &output)
         }
+        tablet.tally.countRequest(now: now)
         let timeout = TimeSpan.milliseconds(Int(request.header.timeoutMilliseconds))
         switch request.body {
         case .accessReport:
@@ -207,12 +214,16 @@ extension Node {
             tablet.read(
                 PendingRead(waiter, .scan(scan), scan.staleness, now + timeout), now: now,
                 into: &output)
+        case .watch(let watch):
+            tablet.read(
+                PendingRead(waiter, .watch(watch), watch.staleness, now + timeout), now: now,
+                into: &output)
         case .transferLeadership(let node):
             transfer(tablet, to: node, waiter, now: now, into: &output)
         case .contentDigest:
             let isProposed = tablet.proposeUpkeep(.contentDigest) != nil
             tablet.answer(waiter, isProposed ? .done : .refusal(tablet.notProposed), into: &output)
-        case .describe, .status, .injectFault, .clearFaults, .acceptClock, .security:
+        case .describe, .status, .injectFault, .clearFaults, .acceptClock, .security, .monitor:
             preconditionFailure("answered without a tablet")
         }
     }
@@ -223,13 +234,16 @@ extension Node {
     ) {
         do {
             let checked = try StateMachine.validate(command, bounds: tablet.machine.bounds)
-            if let refusal = spaceRefusal(of: command, on: tablet, now: now) {
+            let participants = checked.participants
+            if let refusal = spaceRefusal(of: command, on: tablet, now: now)
+                ?? (participants.isEmpty ? nil : participantRefusal(of: participants, on: tablet))
+            {
                 return tablet.answer(waiter, .refusal(refusal), into: &output)
             }
             allowance.accept(command.count)
-            tablet.accept(
+            tablet.admit(
                 ArrivingWrite(
-                    command: command, keys: checked.keysRead, waiter: waiter, arrivedAt: now,
+                    command: command, keys: checked.keysRead, waiter: waiter,
                     deadline: now + timeout),
                 into: &output)
         } catch {

@@ -115,6 +115,9 @@ extension Node {
         let directory = cluster.directory
         func mayLead(_ node: NodeID) -> Bool { directory.node(node)?.state == .serving }
         let isServing = mayLead(self.id)
+        if isServing, isAiling(node), !isAiling(self.id) { return }
+        // A node with a wrong clock would hand the leadership back at once (Rule S2).
+        if isServing, isClockDoubtful(on: node) { return }
         if isServing || tablet.raft.lateTarget != target.replica {
             do throws(TransferError) {
                 try tablet.raft.transferLeadership(to: target.replica, now: now)

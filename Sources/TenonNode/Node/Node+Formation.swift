@@ -1,4 +1,5 @@
 import TenonCore
+import TenonWire
 
 extension Node {
     func perform(_ actions: [Formation.Action], now: Instant) {
@@ -18,7 +19,7 @@ extension Node {
         case .announce(let cluster, let nodes):
             for node in nodes { peers.send(.announceCluster(cluster), to: node) }
         case .begin(let cluster):
-            notice(.info, "the cluster is formed: \(cluster)")
+            notice(.info, .clusterFormed, "the cluster is formed: \(cluster)")
             spreadElections(now: now)
             wantTurn()
         case .refuse(let reason):

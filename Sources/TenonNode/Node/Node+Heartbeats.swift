@@ -39,9 +39,11 @@ extension Node {
         heartbeats.nextHeartbeat = now + configuration.timers.heartbeat
         let reaches = reachedNodes(now: now)
         for peer in heartbeats.peers {
-            let heartbeat = NodeHeartbeat(
+            var heartbeat = NodeHeartbeat(
                 boot: identity.boot, peerBoot: peer.pulse.boot, sentAt: now,
                 set: peer.leading.number, reaches: reaches)
+            heartbeat.isAiling = isAiling(id)
+            heartbeat.isClockDoubtful = clock.isDoubtful(now: now)
             peers.send(.nodeHeartbeat(heartbeat), to: peer.node)
         }
     }
@@ -130,6 +132,8 @@ extension Node {
         let answer = heartbeats.with(node) { peer -> NodeHeartbeatAnswer? in
             guard meet(heartbeat.boot, of: &peer) else { return nil }
             peer.pulse.told(heartbeat.reaches, now: now)
+            peer.pulse.isAiling = heartbeat.isAiling
+            peer.pulse.isClockDoubtful = heartbeat.isClockDoubtful
             // After a restart of this node, the peer may still speak for groups that this boot does
             // not know.
             if heartbeat.peerBoot == identity.boot { peer.following.heard(heartbeat, now: now) }
@@ -147,6 +151,7 @@ extension Node {
             guard meet(answer.boot, of: &peer),
                 peer.pulse.answered(sentAt: answer.sentAt, now: now)
             else { return [] }
+            observe(roundTrip: peer.pulse.roundTrip, to: node, now: now)
             // The peer has confirmed these groups, so they may become idle here.
             for id in peer.leading.answered(held: answer.heldSet, named: answer.namedSet) {
                 if let tablet = tablets.peek(id), !tablet.raft.isResting { tablets.touch(tablet) }
@@ -202,6 +207,11 @@ extension Node {
 
     // MARK: Many groups at once
 
+    /// The number of elections that may be under way on this node. If many tablets lose their
+    /// leaders at once, the other tablets wait, so that the elections end in time. The votes of
+    /// simultaneous elections share a sync (Rule C9).
+    static let electionsMax = 128
+
     /// The time over which `count` groups spread their elections, if they lose their leaders
     /// together.
     static func electionSpread(of count: Int) -> TimeSpan { .microseconds(200 * count) }
@@ -228,6 +238,19 @@ extension Node {
                 voter == tablet.replica
                     || tablet.node(of: voter).map { isThere($0, now: now) } ?? false
             }
+    }
+
+    /// Whether a replica whose election is due may stand now.
+    ///
+    /// Overloaded nodes answer late, and seem absent. So the elections that seem hopeless have a
+    /// bound of their own. Otherwise, thousands of them would keep the nodes overloaded for good.
+    func admitElection(of tablet: Tablet, now: Instant) -> Bool {
+        // A candidate that counts may repeat its requests, because links may have been down.
+        if tablet.id == .directory || tablet.quiet.isElecting { return true }
+        guard rests.electionCount < Node.electionsMax else { return false }
+        return canBeElected(tablet, now: now)
+            || rests.admitDoubtfulElection(
+                atMost: Node.electionsMax, per: configuration.timers.electionMin, now: now)
     }
 
     /// Updates the number of elections under way, which ``electionsMax`` bounds.

@@ -1,5 +1,6 @@
 package import TenonCore
 import TenonStore
+import TenonWire
 
 extension Node {
     /// Starts a background job.
@@ -12,6 +13,7 @@ extension Node {
 
     /// Takes the outcome of a background job that has ended.
     package func jobFinished(_ job: JobID, _ outcome: JobOutcome, now: Instant) {
+        monitor.requests.now = now
         switch jobs.finish(job) {
         case .tablet(let id, let replica, let tabletJob):
             guard let tablet = scheduleTablet(id), tablet.replica == replica else { return }
@@ -30,7 +32,7 @@ extension Node {
         case .snapshotReceive(let key): snapshotReceiveFinished(key, outcome, now: now)
         case .slicesEnded(let folder): removeFolderInBulkLane(folder)
         case .cleanUp, .deleteFolder:
-            if case .fileFailure(let error) = outcome { notice(.warning, "\(error)") }
+            if case .fileFailure(let error) = outcome { notice(.warning, .fileFailed, "\(error)") }
         }
     }
 
@@ -48,6 +50,8 @@ extension Node {
         case (.restoreBlocks, .blocks(let loaded)):
             tablet.resumeRestore(with: loaded)
         case (.directoryBlocks, .blocks(let loaded)): resumeDirectoryScan(with: loaded)
+        case (.watchBlocks, .blocks(let loaded)): tablet.resumeCatchUp(with: loaded)
+        case (.expiryBlocks, .blocks(let loaded)): tablet.resumeExpiry(with: loaded)
         case (.digestBlocks, .blocks(let loaded)):
             tablet.digests.content.add(loaded)
         case (.storeSlice, .storeSlice(let job, let progress)):

@@ -117,7 +117,7 @@ extension Node {
 
     func closeMalformed(_ node: NodeID, _ error: any Error) {
         let reason = "malformed message of node \(node): \(error)"
-        notice(.warning, reason)
+        notice(.warning, .peerRefused, reason)
         effects.peersToClose.append((node, reason))
     }
 
@@ -182,6 +182,7 @@ extension Node {
         case .relayed(let relayed): heard(relayed, from: node, now: now)
         case .snapshotRequest(let tablet): snapshotRequested(of: tablet, by: node, now: now)
         case .peerQuestion(let peer, let nonce): askedAbout(peer, nonce: nonce, by: node)
+        case .transaction(let message): received(message, from: node, now: now)
         case .peerAnswer(let answer): heard(answer, from: node, now: now)
         }
     }

@@ -141,6 +141,14 @@ extension Node {
         return tablet.raft.membership(at: tablet.raft.commit)
     }
 
+    /// Returns the work that the replica of a tablet must still finish by itself, as a text: open
+    /// transactions, remembered commits and expiries. Returns nil if there is none.
+    package func probeUnfinishedWork(of id: TabletID) -> String? {
+        guard let machine = tablets.peek(id)?.machine else { return nil }
+        if let due = machine.nextExpiry { return "tablet \(id) has a value that expires at \(due)" }
+        return machine.standingEvents.first.map { "tablet \(id) has not finished \($0)" }
+    }
+
     /// The tablets of dropped keyspaces, by this node's copy of the directory.
     package var probeDropped: [TabletID] {
         let directory = cluster.directory

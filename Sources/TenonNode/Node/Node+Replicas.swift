@@ -15,6 +15,8 @@ extension Node {
         for tablet in tablets.all {
             tablet.trimmer.retainedBytes = part
             tablet.scrub.bytesPerSecond = scrubbed
+            tablet.reads.watches.recentBytesMax = min(
+                WatchWork.tabletBytesMax, WatchWork.nodeBytesMax / tablets.count)
         }
     }
 
@@ -82,12 +84,14 @@ extension Node {
     ) {
         replicas.endOpening(record.tablet)
         guard case .replicaOpened(let opened) = outcome else {
-            return notice(.warning, "tablet \(record.tablet): no replica here: \(outcome)")
+            return notice(
+                .warning, .replicaFailed, tablet: record.tablet,
+                "tablet \(record.tablet): no replica here: \(outcome)")
         }
         if replicas.isUsedUp(record) { return }
         if let loss = opened.loss {
             notice(
-                .error,
+                .error, .storeDamaged, tablet: record.tablet,
                 "tablet \(record.tablet): its new replica is damaged and begins anew: \(loss)")
         }
         opened.store.use(opening.cache)
@@ -104,7 +108,9 @@ extension Node {
             applyKeyspace(to: tablet)
             apply(leaderPriority, to: tablet)
         } catch {
-            return notice(.error, "tablet \(record.tablet): no replica here: \(error)")
+            return notice(
+                .error, .replicaFailed, tablet: record.tablet,
+                "tablet \(record.tablet): no replica here: \(error)")
         }
         reached(.replicaCreated)
         log.append([
@@ -112,7 +118,9 @@ extension Node {
                 key: ReplicaRecord.metadataKey(of: record.tablet), value: record.encoded())
         ])
         shareTabletBudgets()
-        notice(.info, "tablet \(record.tablet): replica \(record.replica) is made here")
+        notice(
+            .info, .replicaCreated, tablet: record.tablet,
+            "tablet \(record.tablet): replica \(record.replica) is made here")
         wantTurn()
     }
 
@@ -147,13 +155,16 @@ extension Node {
             with(tablet) { tablet.refuseAll(gone, into: &$0) }
             forgetIdleState(of: tablet)
             tablets.remove(id)
+            retire(tablet)
             allowance.noteUncommitted(0, before: tablet.logShare.uncommittedBytes)
             allowance.memory.note(0, before: tablet.logShare.memoryBytes)
             snapshots.incoming.removeAll { $0.key.tablet == id }
             snapshots.abandonOutgoing(of: id)
             if let folder = tablet.split.newReplica.folderUnderWay { removeFolder(folder) }
             shareTabletBudgets()
-            notice(.info, "tablet \(id): replica \(tablet.replica) is removed from here")
+            notice(
+                .info, .replicaRemoved, tablet: id,
+                "tablet \(id): replica \(tablet.replica) is removed from here")
         }
         reached(.replicaRemoved)
         digests.forget(id)

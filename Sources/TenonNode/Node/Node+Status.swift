@@ -6,7 +6,16 @@ package import TenonWire
 
 extension Node {
     /// Returns the state and the counters of this node, for `tenon status`.
+    ///
+    /// - Complexity: O(tablets).
     package func status(now: Instant) -> NodeStatus {
+        var status = summary(now: now)
+        status.add(tablets.all.map(\.figures))
+        return status
+    }
+
+    /// Returns the status without the working replicas and their part of the counters.
+    func summary(now: Instant) -> NodeStatus {
         var status = NodeStatus(
             node: id, name: configuration.name, cluster: identity.cluster, boot: identity.boot,
             epoch: identity.epoch, state: stateName)
@@ -17,20 +26,11 @@ extension Node {
         status.counters.logBytesReserved = UInt64(log.status.fileBytes)
         status.counters.logSegmentsUsed = UInt64(log.status.segmentsUsed)
         status.counters.logSegmentsTotal = UInt64(log.status.segmentsReserved)
-        for tablet in tablets.all {
-            let store = tablet.store.status
-            if tablet.record.keyspace == .audit { status.auditTablet = tablet.id }
-            status.counters.tabletBytesOnDisk += UInt64(store.diskBytes)
-            status.counters.storeBytesWritten += UInt64(store.counters.bytesWritten)
-            status.counters.storeBytesTaken += UInt64(store.counters.bytesTaken)
-            status.counters.storeBytesWaiting += UInt64(store.memtableBytes + store.compactionBytes)
-            status.counters.writesHeld += UInt64(tablet.pending.held.count)
-            status.counters.elections += tablet.elections
-            status.counters.appliesDelayed += tablet.applying.delayedCount
-            status.counters.scrubbedBytes += tablet.scrub.bytesRead
-            if tablet.raft.isResting { status.counters.groupsResting += 1 }
-            status.counters.untimelyEntries += tablet.timestamps.refusedCount
-        }
+        status.counters.operations = monitor.requests.operations
+        status.counters.predictedFailure = isAiling(id) ? 1 : 0
+        status.warnings = forecastWarning.map { [$0] } ?? []
+        status.unreadyReasons = unreadyReasons(now: now)
+        status.httpOrigin = configuration.httpOrigin
         status.counters.damagedEntries = replicas.lostEntryCount
         status.counters.cacheHits = UInt64(opening.cache.hits)
         status.counters.cacheMisses = UInt64(opening.cache.misses)
@@ -39,11 +39,13 @@ extension Node {
         status.clock = clockStatus(now: now)
         reportAccess(in: &status, now: now)
         status.peers = peers.links.map { link in
-            NodeStatus.Peer(
+            var peer = NodeStatus.Peer(
                 node: link.node, isConnected: link.isUp,
                 roundTripMicroseconds: roundTrip(to: link.node), problem: link.problem)
+            peer.isAnswering = isFresh(link.node, now: now)
+            peer.relay = heartbeats.via(link.node) ?? NodeID(0)
+            return peer
         }
-        status.tablets = tablets.all.map(\.status)
         for id in replicas.damaged.keys.sorted() {
             var damaged = NodeStatus.Tablet(tablet: id, role: "quarantined")
             damaged.health = replicas.damaged[id] ?? "damaged"

@@ -4,15 +4,11 @@ import TenonRaft
 import TenonWire
 
 extension Node {
-    /// The number of elections that may be under way on this node. If many tablets lose their
-    /// leaders at once, the other tablets wait, so that the elections end in time. The votes of
-    /// simultaneous elections share a sync (Rule C9).
-    static let electionsMax = 128
-
     /// Does the work that the events since the last turn made possible. Returns the work for the
     /// server, such as frames to send, log writes and jobs.
     package func turn(now: Instant, wallTime: WallTime) -> Effects {
         schedule.wantsTurn = false
+        monitor.requests.now = now
         let time = readClock(now: now, wallTime: wallTime)
         continueInquiries(now: now)
         if isFormed {
@@ -52,14 +48,11 @@ extension Node {
     private func finish(_ tablet: Tablet, now: Instant, wallTime: WallTime, time: WallTime?) {
         var output = tablet.takeRequestOutput()
         tablet.raft.note(now: now)
+        tablet.times.newestAcceptable = clock.newestAcceptable
         noteRelays(tablet)
         noteLinkSpace(tablet)
         if tablet.needsTicks, tablet.raft.nextDeadline <= now {
-            // A candidate that counts may repeat its requests, because links may have been down.
-            if tablet.raft.isElectionDue, rests.electionCount >= Node.electionsMax,
-                !tablet.quiet.isElecting,
-                tablet.id != .directory
-            {
+            if tablet.raft.isElectionDue, !admitElection(of: tablet, now: now) {
                 tablet.raft.deferElection(
                     within: max(
                         configuration.timers.electionMin, Node.electionSpread(of: tablets.count)))
@@ -74,6 +67,7 @@ extension Node {
         tablet.startStoreWork(now: now, into: &output)
         tablet.continueContentDigest(into: &output)
         take(output, of: tablet)
+        for message in output.transactionMessages { send(message, now: now) }
         awaitLinks(tablet)
         noteUncommitted(of: tablet)
         noteMemory(of: tablet)
@@ -81,6 +75,7 @@ extension Node {
         tellHistoryHoldsToNewMembers(of: tablet, now: now)
         noteRest(tablet, now: now)
         askWhetherMember(tablet, now: now)
+        observe(tablet)
         tablets.setTimer(of: tablet)
     }
 
@@ -104,6 +99,7 @@ extension Node {
         noteStall(now: now)
         wantFlushesForLogSpace(now: now)
         wantFlushesForMemory()
+        runMonitorRound(now: now)
     }
 
     private func updateSnapshots(now: Instant) {
@@ -140,7 +136,8 @@ extension Node {
         if dropped > 0 {
             reached(.messageTooLongDropped)
             notice(
-                .error, "\(dropped) messages to other nodes were too long to be sent: please report"
+                .error, .messageDropped,
+                "\(dropped) messages to other nodes were too long to be sent: please report"
             )
         }
     }

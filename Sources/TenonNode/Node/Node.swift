@@ -4,7 +4,7 @@ import TenonKV
 import TenonLog
 import TenonRaft
 import TenonStore
-package import TenonWire
+import TenonWire
 
 /// A node, which hosts the replicas of many tablets. All replicas share one log.
 ///
@@ -66,7 +66,7 @@ package final class Node {
     package internal(set) var effects = Effects()
     var schedule: TurnSchedule
     var stopping = GracefulStop()
-    package var counters = NodeStatus.Counters()
+    var monitor: NodeMonitor
 
     /// Creates a node from the state of its data folder.
     package init(start: NodeStart, now: Instant) {
@@ -83,7 +83,13 @@ package final class Node {
         access = NodeAccess(
             copy: RulesCopy(start.rules),
             audit: AuditQueue(of: start.identity.node, start.configuration))
-        for tablet in start.tablets { tablets.insert(tablet) }
+        monitor = NodeMonitor(
+            requests: RequestMeter(slowBound: start.configuration.slowBound),
+            replicasAtStart: start.tablets.count)
+        for tablet in start.tablets {
+            tablet.tally.isBehindSinceStart = true
+            tablets.insert(tablet)
+        }
         let me = start.identity.node
         cluster = ClusterView(start)
         let members = start.identity.withoutLost(cluster.directory.nodes).map(\.id)
@@ -134,8 +140,10 @@ package final class Node {
 
     func wantTurn() { schedule.wantsTurn = true }
 
-    func notice(_ level: Notice.Level, _ text: String) {
-        effects.notices.append(Notice(level, text))
+    func notice(
+        _ level: Notice.Level, _ event: Notice.Event, tablet: TabletID? = nil, _ text: String
+    ) {
+        effects.notices.append(Notice(level, event, tablet: tablet, text))
     }
 
     // MARK: Tablets

@@ -4,7 +4,7 @@ import TenonKV
 package import TenonLog
 import TenonRaft
 import TenonStore
-import TenonWire
+package import TenonWire
 
 /// The reason why a node cannot start from its data folder.
 package enum StartError: Error, Sendable, CustomStringConvertible {
@@ -136,7 +136,9 @@ package struct NodeStart {
         case .missing: rules = configuration.isStartedWithJoin ? nil : .founding
         case .damaged:
             notices.append(
-                Notice(.error, "the copy of the access rules is damaged: the node fetches another"))
+                Notice(
+                    .error, .fileDamaged,
+                    "the copy of the access rules is damaged: the node fetches another"))
         }
     }
 
@@ -159,7 +161,9 @@ package struct NodeStart {
                 records.append(try ReplicaRecord(decoding: value))
             } catch {
                 notices.append(
-                    Notice(.error, "a replica's record in the log is unreadable: \(error)"))
+                    Notice(
+                        .error, .logDamaged, "a replica's record in the log is unreadable: \(error)"
+                    ))
             }
         }
         // If all replicas of a founder were removed, tombstones remain. The founder must not create
@@ -215,13 +219,13 @@ package struct NodeStart {
         if let tail = report.tornTail {
             notices.append(
                 Notice(
-                    .warning,
+                    .warning, .logTornTail,
                     "the log had a torn tail in \(tail.segment) at \(tail.offset): "
                         + "\(tail.bytes) bytes that were never acknowledged are cut"))
         }
         if report.damagedBatches > 0 {
             notices.append(
-                Notice(.error, "the log has \(report.damagedBatches) damaged batches"))
+                Notice(.error, .logDamaged, "the log has \(report.damagedBatches) damaged batches"))
         }
     }
 
@@ -249,7 +253,9 @@ package struct NodeStart {
             if let tablet = RepairNote.tablet(ofKey: key) { lostRepairNotes.insert(tablet) }
             if let tablet = DivergenceNote.tablet(ofKey: key) { lostDivergenceNotes.insert(tablet) }
             notices.append(
-                Notice(.warning, "the log's record under key \(key) is unreadable: \(error)"))
+                Notice(
+                    .warning, .logDamaged,
+                    "the log's record under key \(key) is unreadable: \(error)"))
         }
     }
 
@@ -345,7 +351,7 @@ package struct NodeStart {
         lostEntryCount += count
         notices.append(
             Notice(
-                .error,
+                .error, .logDamaged, tablet: tablet.id,
                 "tablet \(tablet.id): its log lost \(count) entries between \(last) and "
                     + "\(lost.last.index): it does not vote until they are there again"))
     }
@@ -353,7 +359,10 @@ package struct NodeStart {
     private mutating func leaveClosed(_ tablet: TabletID, _ reason: String) {
         reached(.logDamageQuarantined)
         damagedTablets[tablet] = reason
-        notices.append(Notice(.error, "tablet \(tablet) is quarantined: \(reason)"))
+        notices.append(
+            Notice(
+                .error, .replicaQuarantined, tablet: tablet,
+                "tablet \(tablet) is quarantined: \(reason)"))
     }
 }
 

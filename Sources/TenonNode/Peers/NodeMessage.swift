@@ -51,6 +51,8 @@ package enum NodeMessage: Sendable {
     /// boot (Rule I2). The nonce names this boot.
     case peerQuestion(node: NodeID, nonce: UInt64)
     case peerAnswer(PeerMemoryAnswer)
+    /// A message between the leaders of a transaction's participants (Rule S10).
+    indirect case transaction(TransactionMessage)
 }
 
 /// A replica's log digest at an index.
@@ -114,8 +116,7 @@ extension NodeMessage {
             writer.identifier(tablet)
             writer.identifier(version)
             writer.uint64(digest)
-        case .diverged(let tablet, let index):
-            encode(7, tablet, index, to: &writer)
+        case .diverged(let tablet, let index): encode(7, tablet, index, to: &writer)
         case .undecided(let tablet, let index):
             encode(26, tablet, index, to: &writer)
         case .historyHold(let tablet, let version):
@@ -142,9 +143,7 @@ extension NodeMessage {
         case .repairAnswer(let answer):
             writer.uint8(33)
             answer.encode(to: &writer)
-        case .snapshotRequest(let tablet):
-            writer.uint8(34)
-            writer.identifier(tablet)
+        case .snapshotRequest(let tablet): encode(34, tablet, to: &writer)
         case .nodeHeartbeat(let heartbeat):
             writer.uint8(20)
             heartbeat.encode(to: &writer)
@@ -164,12 +163,20 @@ extension NodeMessage {
         case .peerAnswer(let answer):
             writer.uint8(25)
             answer.encode(to: &writer)
+        case .transaction(let message):
+            writer.uint8(35)
+            message.encode(to: &writer)
         }
     }
 
     private func encode(_ kind: UInt8, _ cluster: ClusterID, to writer: inout ByteWriter) {
         writer.uint8(kind)
         writer.identifier(cluster)
+    }
+
+    private func encode(_ kind: UInt8, _ tablet: TabletID, to writer: inout ByteWriter) {
+        writer.uint8(kind)
+        writer.identifier(tablet)
     }
 
     private func encode<Second: NumericIdentifier>(
@@ -231,6 +238,7 @@ extension NodeMessage {
             self = .repairQuestion(tablet: tablet, try Raft.LostRange(from: &reader))
         case 33: self = .repairAnswer(try RepairAnswer(from: &reader))
         case 34: self = .snapshotRequest(try reader.identifier(TabletID.self))
+        case 35: self = .transaction(try TransactionMessage(from: &reader))
         default: throw .unknownKind(field: "node message", value: UInt64(kind))
         }
     }

@@ -75,7 +75,9 @@ extension Node {
         tablet.health.endRepair()
         counters.tabletsRepaired += 1
         log.append([.metadata(key: RepairNote.key(of: tablet.id), value: Bytes())])
-        notice(.info, "tablet \(tablet.id): what its log had lost is there again")
+        notice(
+            .info, .logRepaired, tablet: tablet.id,
+            "tablet \(tablet.id): what its log had lost is there again")
         wantTurn()
     }
 
@@ -103,7 +105,7 @@ extension Node {
         tablet.times.lastCheck = .zero
         wantTurn()
         notice(
-            .info,
+            .info, .logRepaired, tablet: tablet.id,
             "tablet \(tablet.id): lost entries from \(before.first) on came from node \(node)")
     }
 }

@@ -46,7 +46,7 @@ extension Node {
         snapshots.incoming.append(
             IncomingSnapshot(key: key, manifest: manifest, lastProgress: now))
         notice(
-            .info,
+            .info, .snapshotReceiving, tablet: key.tablet,
             "tablet \(key.tablet): receiving a snapshot of \(manifest.bytes) bytes "
                 + "from node \(key.peer)")
         if tablet.isWitness { installMetadata(key, now: now) }
@@ -192,7 +192,7 @@ extension Node {
         reached(.snapshotInstalled)
         counters.snapshotsInstalled += 1
         notice(
-            .info,
+            .info, .snapshotInstalled, tablet: tablet.id,
             "tablet \(tablet.id): the snapshot is installed, "
                 + "applied through \(tablet.machine.appliedIndex)")
         tell(transfer.key, .installed, chunk: transfer.written)
@@ -206,7 +206,9 @@ extension Node {
     }
 
     private func abandon(_ key: SnapshotKey, _ reason: String) {
-        notice(.warning, "tablet \(key.tablet): the snapshot is given up: \(reason)")
+        notice(
+            .warning, .snapshotReceiveFailed, tablet: key.tablet,
+            "tablet \(key.tablet): the snapshot is given up: \(reason)")
         discard(key)
         tell(key, .failed, chunk: 0)
     }

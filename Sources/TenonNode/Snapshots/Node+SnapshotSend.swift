@@ -110,7 +110,9 @@ extension Node {
                 directory: "\(NodeFolder.snapshots(in: dataFolder))/\(tablet.id)-\(transfer)",
                 now: now))
         tablet.storeWork.wantFlush()
-        notice(.info, "tablet \(tablet.id): node \(peer) needs a snapshot")
+        notice(
+            .info, .snapshotWanted, tablet: tablet.id,
+            "tablet \(tablet.id): node \(peer) needs a snapshot")
     }
 
     /// Continues every transfer as far as possible.
@@ -246,7 +248,9 @@ extension Node {
             sendBulk(.chunk(number: number, chunk), key)
             loadNext(key)
         default:
-            notice(.warning, "tablet \(key.tablet): the snapshot cannot be read: \(outcome)")
+            notice(
+                .warning, .snapshotSendFailed, tablet: key.tablet,
+                "tablet \(key.tablet): the snapshot cannot be read: \(outcome)")
             let file = snapshots.outgoing[place].didFailToLoad()
             if case .storeFailure(let error) = outcome, case .damaged = error, let file,
                 tablet.store.hasTable(named: file)
@@ -298,7 +302,9 @@ extension Node {
         guard let place = snapshots.outgoingPlace(key), snapshots.outgoing[place].phase != .over
         else { return }
         reached(.snapshotGivenUp)
-        notice(.warning, "tablet \(key.tablet): the snapshot for node \(key.peer) is given up")
+        notice(
+            .warning, .snapshotSendFailed, tablet: key.tablet,
+            "tablet \(key.tablet): the snapshot for node \(key.peer) is given up")
         tablets.touch(tablet)
         tablet.raft.snapshotFailed(to: snapshots.outgoing[place].follower)
         snapshots.outgoing[place].end()

@@ -116,6 +116,10 @@ extension Tablet {
             return false
         }
         closeEntry(at: times.agreed, into: &output)
+        guard isFreeOfTransactions() else {
+            split.waiting = (order, flushes)
+            return false
+        }
         do throws(ProposalError) {
             split.proposed = try raft.propose(.split, order.encoded())
         } catch {
@@ -221,7 +225,7 @@ extension Tablet {
         output.isSplitDone = true
         output.notices.append(
             Notice(
-                .info,
+                .info, .tabletSplit, tablet: id,
                 "tablet \(id) is split at \(committed.index): tablet \(committed.split.newTablet) has its upper "
                     + "keys"))
         if !isPlanted(.staleRangeProposed) { refuseMisrouted(into: &output) }

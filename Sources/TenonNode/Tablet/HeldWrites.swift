@@ -9,7 +9,6 @@ struct ArrivingWrite {
     /// The keys that the command reads when it is applied.
     var keys: [Bytes]
     var waiter: RequestWaiter
-    var arrivedAt: Instant
     var deadline: Instant
 }
 
@@ -31,7 +30,7 @@ struct HeldWrites {
     /// Returns the wait of the first write if this wait exceeds the bound; nil otherwise.
     func excessiveWait(now: Instant) -> TimeSpan? {
         guard let first = writes.first else { return nil }
-        let wait = now.since(first.arrivedAt)
+        let wait = now.since(first.waiter.arrivedAt)
         return wait > HeldWrites.waitMax ? wait : nil
     }
 
@@ -81,7 +80,7 @@ extension Tablet {
         if Command.isDelete(write.command) || pending.held.isEmpty && mayWrite {
             return pass(write, into: &output)
         }
-        if let wait = pending.held.excessiveWait(now: write.arrivedAt) {
+        if let wait = pending.held.excessiveWait(now: write.waiter.arrivedAt) {
             reached(.writeRefusedBehindHeldOnes)
             var refusal = Tablet.overloaded
             refusal.retryAfterMilliseconds = UInt32(clamping: wait.wholeMilliseconds)

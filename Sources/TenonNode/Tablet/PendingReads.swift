@@ -10,6 +10,7 @@ struct PendingRead {
         case getMany([Bytes], at: Timestamp?)
         /// Indirect, because a scan request is three times as large as the other cases.
         indirect case scan(ScanRequest)
+        indirect case watch(WatchRequest)
     }
 
     var waiter: RequestWaiter
@@ -19,6 +20,8 @@ struct PendingRead {
     var deadline: Instant
     /// Whether Raft has confirmed the read after its arrival (Rule C2).
     var isConfirmed = false
+    /// The duration of the confirmation.
+    var confirmation = TimeSpan.zero
     /// The blocks that were loaded for the read; nil if no block was missing.
     var blocks: PinnedBlocks?
     /// An entry that must be applied before the read is served, in addition to the confirmed read
@@ -27,6 +30,8 @@ struct PendingRead {
     var notBefore = LogIndex.zero
     /// Whether the read has already waited for its client to read other answers.
     var wasHeld = false
+    /// Nil unless the read has met the lock of an open transaction.
+    var lockWait: LockWait?
 
     init(
         _ waiter: RequestWaiter, _ question: Question, _ staleness: Staleness, _ deadline: Instant
@@ -42,13 +47,14 @@ struct PendingRead {
         switch question {
         case .get(_, let at), .getMany(_, let at): at
         case .scan(let request): request.at
+        case .watch(let request): request.reaching
         }
     }
 
     /// The approximate cost of the read, in look-ups.
     var cost: Int {
         switch question {
-        case .get: 1
+        case .get, .watch: 1
         case .getMany(let keys, _): keys.count
         // Each neighbouring key costs a fraction of a look-up.
         case .scan(let request): 1 + Int(request.limit) / 16
@@ -73,12 +79,16 @@ struct PendingReads {
     private var awaitingIndex: [(index: LogIndex, reads: ArraySlice<PendingRead>)] = []
     /// Reads that wait for blocks, by number.
     private var awaitingBlocks: [UInt64: PendingRead] = [:]
+    /// Reads that wait until an open transaction has ended (Rule S10).
+    private var awaitingLocks: [PendingRead] = []
+    var watches = WatchWork()
     private var nextToken: UInt64 = 1
     private var nextNumber: UInt64 = 1
 
     /// Whether reads of earlier turns wait.
     var hasWaiting: Bool {
         !awaitingConfirmation.isEmpty || !awaitingIndex.isEmpty || !awaitingBlocks.isEmpty
+            || !awaitingLocks.isEmpty || !watches.waiting.isEmpty
     }
 
     /// Whether reads of this turn have no token yet.
@@ -109,7 +119,12 @@ struct PendingReads {
             return nil
         }
         var (_, since, reads) = awaitingConfirmation.remove(at: place)
-        for place in reads.indices { reads[place].isConfirmed = true }
+        guard let first = reads.first?.waiter else { return since }
+        first.meter.confirmed(since: since, first: first)
+        let span = first.meter.now.since(since)
+        for place in reads.indices {
+            (reads[place].isConfirmed, reads[place].confirmation) = (true, span)
+        }
         insert(reads.filter { $0.notBefore <= index }, at: index)
         for read in reads where read.notBefore > index { insert([read], at: read.notBefore) }
         return since
@@ -181,6 +196,17 @@ struct PendingReads {
         awaitingBlocks.removeValue(forKey: number)
     }
 
+    mutating func awaitLocks(_ read: PendingRead) { awaitingLocks.append(read) }
+
+    /// Lets all reads that wait for locks try again, because a transaction has ended.
+    mutating func retryLocked() { insert(exchange(&awaitingLocks, with: []), at: .zero) }
+
+    /// Removes and returns the reads that wait for locks, and for which `isDue` holds.
+    mutating func takeLocked(where isDue: (PendingRead) -> Bool) -> [PendingRead] {
+        defer { awaitingLocks.removeAll(where: isDue) }
+        return awaitingLocks.filter(isDue)
+    }
+
     /// Removes all reads, and returns them in a fixed order.
     mutating func removeAll() -> [PendingRead] {
         var all = gathered
@@ -193,7 +219,8 @@ struct PendingReads {
         awaitingConfirmation = []
         awaitingIndex = []
         awaitingBlocks = [:]
-        return all
+        return all + takeLocked { _ in true } + watches.waiting.take { _ in true }
+            + watches.removeLagging()
     }
 
     /// Removes and returns the reads whose deadline has passed, except reads that arrived in this
@@ -212,6 +239,7 @@ struct PendingReads {
         for number in awaitingBlocks.filter({ $0.value.deadline < now }).keys.sorted() {
             if let read = awaitingBlocks.removeValue(forKey: number) { expired.append(read) }
         }
-        return expired
+        return expired + takeLocked { $0.deadline < now }
+            + watches.waiting.take { $0.deadline < now }
     }
 }

@@ -5,6 +5,15 @@ struct Proposal {
     var index: LogIndex
     var term: Term
     var waiters: [RequestWaiter]
+    var times = ProposalTimes(proposedAt: .zero)
+}
+
+/// The times at which a proposed entry has reached each stage.
+struct ProposalTimes {
+    var proposedAt: Instant
+    /// Nil while the leader's own log does not have the entry on disk.
+    var durableAt: Instant?
+    var committedAt: Instant?
 }
 
 /// The entries that this leader has proposed, and whose clients wait for an answer.
@@ -33,6 +42,20 @@ struct ProposalQueue {
         }
         lastIndex = proposal.index
         proposals.append(proposal)
+    }
+
+    /// Notes the time of the proposals that have become durable or committed.
+    mutating func note(durable: LogIndex, commit: LogIndex, now: Instant) {
+        for place in 0..<proposals.count {
+            let index = proposals[place].index
+            guard index <= max(durable, commit) else { return }
+            if index <= durable, proposals[place].times.durableAt == nil {
+                proposals[place].times.durableAt = now
+            }
+            if index <= commit, proposals[place].times.committedAt == nil {
+                proposals[place].times.committedAt = now
+            }
+        }
     }
 
     /// Removes the first proposal if its entry is at or before `index`.

@@ -58,6 +58,9 @@ extension Tablet {
     /// Refuses all reads, and the writes that were not proposed. None of these requests has run.
     private func refusePending(_ refusal: Refusal, into output: inout TabletOutput) {
         for waiter in pending.removeAll() { answer(waiter, .refusal(refusal), into: &output) }
+        for write in transactions.queue.remove(where: { _ in true }) {
+            answer(write.waiter, .refusal(refusal), into: &output)
+        }
         for read in reads.removeAll() { answer(read.waiter, .refusal(refusal), into: &output) }
     }
 }

@@ -33,6 +33,7 @@ extension Tablet {
                     outcomes = []
                     try skip(entry)
                 } else {
+                    machine.collectsChanges = self.reads.watches.recent != nil
                     outcomes = try machine.apply(entry, blocks: reads?.blocks ?? noBlocks)
                 }
                 commands += max(1, outcomes.count) + (reads?.keys.count ?? 0)
@@ -83,7 +84,9 @@ extension Tablet {
         if let proposal = proposals.takeFirst(through: entry.index) {
             answer(proposal, outcomes, of: entry, into: &output)
         }
-        if let upkeep { beginContentDigest(askedBy: entry, at: upkeep) }
+        noteChanges()
+        noteTransactionEvents(into: &output)
+        if upkeep != nil { beginContentDigest(askedBy: entry) }
     }
 
     private func answerDigestQuestion(at index: LogIndex, into output: inout TabletOutput) {
@@ -94,13 +97,15 @@ extension Tablet {
 
     /// Starts a content digest if `entry` requests one (Rule S5). The request is an upkeep command,
     /// which is always the only command of its entry.
-    private func beginContentDigest(askedBy entry: Entry, at version: Timestamp) {
+    ///
+    /// The digest stays below all open transactions, because their commits could come meanwhile.
+    private func beginContentDigest(askedBy entry: Entry) {
         do {
             var commands = try CommandBatch(payload: entry.payload).commandReaders()
             guard let bytes = try commands.next() else { return }
             var reader = ByteReader(bytes)
             guard try Command(from: &reader).operation == .contentDigest else { return }
-            digests.content.begin(at: version, over: machine)
+            digests.content.begin(at: machine.closedVersion(in: machine.bounds), over: machine)
         } catch {
             preconditionFailure("an entry that was applied cannot be read: \(error)")
         }
@@ -119,10 +124,22 @@ extension Tablet {
         // Command i of the entry has the version base + i. The version of the last command is the
         // state machine's last version.
         var version = machine.lastVersion.rawValue + 1 - UInt64(outcomes.count)
-        for (waiter, outcome) in zip(proposal.waiters, outcomes) {
+        let meter = proposal.waiters[0].meter
+        meter.applied(proposal.times, first: proposal.waiters[0])
+        var commands: [Bytes] = []
+        for (place, outcome) in outcomes.enumerated() {
+            defer { version += 1 }
+            var waiter = proposal.waiters[place]
+            if case .notRun(.locked) = outcome {
+                if commands.isEmpty { commands = entry.commands }
+                retry(commands[place], for: waiter, into: &output)
+                continue
+            }
+            if meter.wantsDetails(of: waiter) {
+                waiter.explain(command: place, of: entry, proposal.times)
+            }
             let point = ReadPoint(tablet: id, version: Timestamp(version))
             answer(waiter, Answer(outcome, at: point), into: &output)
-            version += 1
         }
     }
 }

@@ -24,6 +24,8 @@ extension Tablet {
             guard write.blocks.bytes <= Tablet.writePinnedBytesMax else {
                 return answer(write.waiter, .refusal(Tablet.readsTooMuch), into: &output)
             }
+            var write = write
+            write.waiter.beginFetch()
             guard let number = pending.fetching.add(write, for: read) else {
                 return answer(write.waiter, .refusal(Tablet.overloaded), into: &output)
             }
@@ -47,6 +49,7 @@ extension Tablet {
         _ number: UInt64, with loaded: LoadedBlocks, into output: inout TabletOutput
     ) {
         guard let write = pending.fetching.take(number) else { return }
+        write.waiter.endFetch()
         write.blocks.add(loaded)
         guard problem == nil, raft.role == .leader else {
             return answer(write.waiter, .refusal(notServing), into: &output)

@@ -84,6 +84,7 @@ extension Tablet {
     /// Continues a read after a job has loaded its missing blocks.
     func resumeRead(_ number: UInt64, with loaded: LoadedBlocks, into output: inout TabletOutput) {
         guard var read = reads.takeAwaitingBlocks(number) else { return }
+        read.waiter.endFetch()
         let blocks = read.blocks ?? PinnedBlocks()
         blocks.add(loaded)
         read.blocks = blocks
@@ -102,21 +103,31 @@ extension Tablet {
         guard connection.takesAnswer(to: read.waiter) else {
             return connection.hold(read, of: self)
         }
-        let blocks = read.blocks ?? noBlocks
+        var read = read
+        guard isClearOfLocks(&read) else {
+            reached(.readMetLock)
+            return reads.awaitLocks(read)
+        }
+        let (blocks, chosen) = (read.blocks ?? noBlocks, read.lockWait?.version)
         guard let age = checkAge(of: read, into: &output) else { return }
         switch read.question {
         case .get(let key, let at):
-            answerOrLoadBlocks(machine.get(key, at: at, blocks: blocks), read, into: &output) {
+            let found = machine.get(key, at: at ?? chosen, blocks: blocks)
+            answerOrLoadBlocks(found, read, into: &output) {
                 .value($0.value, at: ReadPoint(tablet: self.id, version: $0.at, age: age))
             }
         case .getMany(let keys, let at):
             // The keys share a bound for the blocks that the loop decodes. `noBlocks` counts none.
             let blocks = read.blocks ?? PinnedBlocks()
-            answerOrLoadBlocks(machine.getMany(keys, at: at, blocks: blocks), read, into: &output) {
+            let found = machine.getMany(keys, at: at ?? chosen, blocks: blocks)
+            answerOrLoadBlocks(found, read, into: &output) {
                 .values($0.values, at: ReadPoint(tablet: self.id, version: $0.at, age: age))
             }
+        case .watch(let request): serve(request, of: read, into: &output)
         case .scan(let request):
-            let found = machine.scan(request.forMachine, blocks: blocks)
+            var scan = request.forMachine
+            scan.version = scan.version ?? chosen
+            let found = machine.scan(scan, blocks: blocks)
             // Audit records never change, so their readers need no old versions.
             if case .ready(.success(let page)) = found, record.keyspace != .audit {
                 noteServed(page, to: request, into: &output)
@@ -135,12 +146,14 @@ extension Tablet {
     ) {
         switch result {
         case .ready(.success(let found)):
-            answer(read.waiter, makeAnswer(found), into: &output)
+            let isSlow = read.waiter.meter.wantsDetails(of: read.waiter)
+            answer(isSlow ? read.explainedWaiter : read.waiter, makeAnswer(found), into: &output)
         case .ready(.failure(let error)):
             answer(read.waiter, .refusal(Refusal(error)), into: &output)
         case .needs(let blockRead):
             var read = read
             read.waiter.connection.countLoading(blockRead.bytes, for: &read.waiter)
+            read.waiter.beginFetch()
             let number = reads.awaitBlocks(read)
             output.jobs.append(
                 (.blocksForRead(number), .read, BackgroundJob.loading(blockRead)))

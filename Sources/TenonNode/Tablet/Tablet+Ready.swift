@@ -12,13 +12,21 @@ extension Tablet {
     /// reads, and does the work that Raft returns.
     func finishTurn(time: WallTime?, now: Instant, into output: inout TabletOutput) {
         times.lastTurn = now
+        times.agreed = time
+        continueTransactions(now: now, into: &output)
         releaseHeldWrites(into: &output)
         closeEntry(at: time, into: &output)
         startReads(now: now)
         while raft.hasReady { take(raft.takeReady(), into: &output) }
+        proposals.note(durable: raft.durableIndex, commit: raft.commit, now: now)
         continueRestore(into: &output)
         applyCommitted(into: &output)
-        if !applying.isPaused { serveReads(into: &output) }
+        if !applying.isPaused {
+            serveReads(into: &output)
+            continueCatchUps(into: &output)
+        }
+        continueTransactions(now: now, into: &output)
+        expireValues(now: now, into: &output)
         if trimmer.isUnfinished || canDropMore() || trimmer.haveFollowersCaughtUp(raft) {
             trim(into: &output)
         }
@@ -72,12 +80,13 @@ extension Tablet {
 
     private func changeRole(_ change: RoleChange, into output: inout TabletOutput) {
         let leader = change.leader.flatMap { node(of: $0) }.map { "node \($0)" } ?? "nobody"
-        output.notices.append(
-            Notice(
-                .info,
-                "tablet \(id): \(change.role) in term \(change.term), led by \(leader)"))
+        let (event, text): (Notice.Event, String) =
+            change.role == .leader
+            ? (.leaderElected, "this node is the leader in term \(change.term)")
+            : (.roleChanged, "\(change.role) in term \(change.term), led by \(leader)")
+        output.notices.append(Notice(.info, event, tablet: id, "tablet \(id): \(text)"))
         output.isReportDue = true
-        if change.role == .candidate { noteElection() }
+        if change.role == .candidate { tally.elections += 1 }
         if change.role == .leader { history.noteWrite(clock.last) }
         if change.role != .leader {
             split.proposed = nil

@@ -2,6 +2,7 @@ import TenonCore
 import TenonKV
 import TenonRaft
 import TenonStore
+import TenonWire
 
 /// The restore of the state machine after the store has installed a snapshot.
 extension Tablet {
@@ -47,6 +48,9 @@ extension Tablet {
             refuseMisrouted(into: &output)
         }
         applying.replaced(applied: restored.appliedIndex)
+        if !isPlanted(.watchPassesSnapshot) { restartWatches() }
+        reads.retryLocked()
+        pending.expiry = ExpirySearch()
         if isPlanted(.sessionsLostInSnapshot) { machine.loseSessions() }
         output.isSnapshotInstalled = true
     }
@@ -83,7 +87,7 @@ extension Tablet {
                 else {
                     return output.notices.append(
                         Notice(
-                            .warning,
+                            .warning, .snapshotReceiveFailed, tablet: id,
                             "tablet \(id): the snapshot at \(position.index) does not fit the "
                                 + "log: another one is asked for"))
                 }

@@ -7,6 +7,7 @@ import TenonWire
 ///
 /// A stale read sees the data at the last version that this replica has applied, the *closed
 /// version*. Versions rise with the log, so no later entry commits at or below the closed version.
+/// Only open transactions can still write there, and reads wait for them (Rule S10).
 ///
 /// Raft knows the age of this data (``Raft/closedSince(applied:)``), because leaders report it with
 /// their heartbeats. In two cases, the replica must ask the leader:
@@ -46,7 +47,7 @@ extension Tablet {
             answer(read.waiter, .refusal(notClosed(at: version)), into: &output)
             return true
         }
-        if isNewEnough(for: read.staleness, now: now) {
+        if contentAge(now: now).isWithin(read.staleness) {
             reads.enqueue(read)
         } else if raft.role == .leader {
             return false
@@ -66,20 +67,13 @@ extension Tablet {
         .unavailable, "this copy is being replaced by a newer one: ask another replica",
         retryAfterMilliseconds: 50)
 
-    private func isNewEnough(for staleness: Staleness, now: Instant) -> Bool {
-        switch staleness {
-        case .any: return true
-        case .none: return false
-        case .within(let bound):
-            guard case .within(let age) = contentAge(now: now) else { return false }
-            return age <= bound
-        }
-    }
-
     /// Returns the greatest possible age of this replica's data at `now`.
     func contentAge(now: Instant) -> ReadAge {
-        guard let since = raft.closedSince(applied: machine.appliedIndex) else { return .unknown }
-        return .within(milliseconds: Tablet.milliseconds(now.since(since)))
+        Tablet.age(closedSince: raft.closedSince(applied: machine.appliedIndex), now: now)
+    }
+
+    private static func age(closedSince: Instant?, now: Instant) -> ReadAge {
+        closedSince.map { .within(milliseconds: milliseconds(now.since($0))) } ?? .unknown
     }
 
     /// Converts `span` to milliseconds, as an upper bound for all clocks. The clocks of two nodes
@@ -97,9 +91,14 @@ extension Tablet {
         // A read that was confirmed after its arrival sees every write that was acknowledged before
         // its arrival.
         if read.isConfirmed { return .within(milliseconds: 0) }
-        if isNewEnough(for: read.staleness, now: times.lastTurn) {
+        // A watch was accepted for the replica's age at its arrival.
+        if case .watch = read.question { return .unknown }
+        let age =
+            read.lockWait.map { Tablet.age(closedSince: $0.closedSince, now: times.lastTurn) }
+            ?? contentAge(now: times.lastTurn)
+        if age.isWithin(read.staleness) {
             reached(.staleReadServed)
-            return contentAge(now: times.lastTurn)
+            return age
         }
         reached(.staleReadRefused)
         answer(
@@ -134,10 +133,21 @@ extension Tablet {
     }
 }
 
+extension ReadAge {
+    /// Whether a client that accepts `staleness` accepts data of this age.
+    fileprivate func isWithin(_ staleness: Staleness) -> Bool {
+        switch (staleness, self) {
+        case (.any, _): true
+        case (.within(let bound), .within(let age)): age <= bound
+        case (.within, _), (.none, _): false
+        }
+    }
+}
+
 extension PendingRead {
     /// The version that the client or the previous page has chosen; nil for the newest version. All
     /// replicas that have applied this version return equal data.
-    fileprivate var fixedVersion: Timestamp? {
+    var fixedVersion: Timestamp? {
         guard case .scan(let request) = question, let page = request.page else { return version }
         do throws(DecodingError) {
             return try PageToken(page).version ?? version

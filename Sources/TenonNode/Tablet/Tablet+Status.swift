@@ -5,8 +5,51 @@ import TenonStore
 import TenonWire
 
 extension Tablet {
-    /// The state of this replica for `tenon status`.
-    var status: NodeStatus.Tablet {
+    /// The state and the counts of this replica, without the lags of its followers.
+    var figures: ReplicaFigures {
+        let stored = store.status
+        var figures = ReplicaFigures(status)
+        figures.status.bytesOnDisk = UInt64(stored.diskBytes)
+        figures.isResting = raft.isResting
+        figures.isQuarantined = problem != nil
+        figures.memtableBytes = UInt64(stored.memtableBytes)
+        figures.compactionBytes = UInt64(stored.compactionBytes)
+        figures.writesHeld = UInt64(pending.held.count)
+        figures.storeBytesWritten = UInt64(stored.counters.bytesWritten)
+        figures.storeBytesTaken = UInt64(stored.counters.bytesTaken)
+        figures.elections = tally.elections
+        figures.appliesDelayed = applying.delayedCount
+        figures.scrubbedBytes = scrub.bytesRead
+        figures.untimelyEntries = timestamps.refusedCount
+        return figures
+    }
+
+    /// Whether this replica has applied all entries that a leader had committed at some time after
+    /// the replica's start.
+    var hasCaughtUp: Bool {
+        servesAsLeader || raft.isResting || raft.closedSince(applied: raft.applied) != nil
+    }
+
+    /// Returns the followers that lack committed entries; empty unless this replica leads.
+    ///
+    /// - Parameter earlier: the last result. It tells the age of entries that the log has dropped.
+    func lags(after earlier: [ReplicaFigures.Lag], at time: WallTime) -> [ReplicaFigures.Lag] {
+        guard raft.role == .leader else { return [] }
+        return raft.followers.filter { $0.match < raft.commit }.map { follower in
+            let node = follower.member.node
+            // A new leader does not know the position of a follower yet.
+            let missing = follower.match == .zero ? nil : raft.entry(at: follower.match.next)
+            let stamps = missing.flatMap {
+                $0.kind == .commands ? CommandBatch.stamps(of: $0.payload) : nil
+            }
+            let known = follower.match == .zero ? raft.basePosition.index : follower.match
+            return ReplicaFigures.Lag(
+                node: node, entries: raft.commit.rawValue - min(known, raft.commit).rawValue,
+                since: stamps?.last.wallTime ?? earlier.first { $0.node == node }?.since ?? time)
+        }
+    }
+
+    private var status: NodeStatus.Tablet {
         var status = NodeStatus.Tablet(tablet: id, role: roleName)
         status.term = raft.term.rawValue
         status.leader = leaderNode
@@ -21,7 +64,8 @@ extension Tablet {
         status.logDigest = machine.logDigest.value
         status.contentDigest = digests.content.digest
         status.contentDigestVersion = digests.content.version
-        status.bytesOnDisk = UInt64(store.status.diskBytes)
+        status.keyspace = record.keyspace
+        status.requestsPerSecond = tally.requestsPerSecond
         status.health = healthText
         status.sessions = UInt64(machine.sessionCounts.outcomes)
         return status

@@ -3,6 +3,7 @@ import TenonKV
 import TenonLog
 import TenonRaft
 import TenonStore
+import TenonWire
 
 /// Flushes, merges and copies of the tablet's store.
 extension Tablet {
@@ -138,7 +139,9 @@ extension Tablet {
             reached(.storeJobRetriedLater)
             storeWork.failed(now: now)
             output.notices.append(
-                Notice(.warning, "tablet \(id): \(error); tried again in a second"))
+                Notice(
+                    .warning, .fileFailed, tablet: id,
+                    "tablet \(id): \(error); tried again in a second"))
         }
     }
 

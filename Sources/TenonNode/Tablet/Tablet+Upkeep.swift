@@ -23,6 +23,7 @@ extension Tablet {
     private var upkeepDeadline: Instant {
         var due = scrubDeadline
         if hasWaiting { due = min(due, times.lastCheck + TurnSchedule.upkeepInterval) }
+        if let idle = reads.watches.idleDeadline { due = min(due, idle) }
         if hasLeaderUpkeep { due = min(due, times.lastUpkeep + Tablet.upkeepInterval) }
         return due
     }
@@ -32,7 +33,7 @@ extension Tablet {
         if reads.hasWaiting || !pending.held.isEmpty || health.isRepairing || health.isRebuilding {
             return true
         }
-        if proposals.isStuck || timestamps.isAhead { return true }
+        if proposals.isStuck || timestamps.isAhead || !transactions.queue.isEmpty { return true }
         return raft.role == .leader
             && (raft.logSpace != .here || raft.lastPosition.index > raft.commit)
     }
@@ -51,6 +52,8 @@ extension Tablet {
     var nextDeadline: Instant {
         var due = upkeepDeadline
         if needsTicks { due = min(due, raft.nextDeadline) }
+        if let round = transactionDeadline { due = min(due, round) }
+        if let search = expiryDeadline { due = min(due, search) }
         if let question = contacts.nextQuestion { due = min(due, question) }
         if let retry = storeWork.retryDeadline(after: times.lastTurn) { due = min(due, retry) }
         return due
@@ -70,6 +73,7 @@ extension Tablet {
     /// for their log digests (Rule S5).
     private func upkeep(now: Instant, time: WallTime?, into output: inout TabletOutput) {
         times.lastCheck = now
+        endWatchWaits(now: now)
         for read in reads.removeExpired(now: now) {
             reached(.readExpiredInTablet)
             answer(
@@ -78,6 +82,7 @@ extension Tablet {
                 into: &output)
         }
         refuseExpiredWrites(now: now, into: &output)
+        refuseLockedWrites(now: now, into: &output)
         giveUpStuckProposals(now: now, into: &output)
         scrubNext(now: now, into: &output)
         guard now.since(times.lastUpkeep) >= Tablet.upkeepInterval else { return }
@@ -89,9 +94,17 @@ extension Tablet {
         if digests.isComparisonDue(applied: machine.appliedIndex) { askForDigests(into: &output) }
     }
 
+    /// The longest time for which an open transaction holds the history floor back. Without this
+    /// bound, the outage of one tablet would fill the disks of other tablets.
+    private static let transactionHoldMax = TimeSpan.seconds(3_600)
+
     private func raiseHistoryFloor(at time: WallTime) {
+        let held = max(
+            machine.closedVersion(in: machine.bounds),
+            Timestamp(time).earlier(by: Tablet.transactionHoldMax))
         let floor = history.next(
-            after: machine.historyFloor, last: machine.lastVersion, at: time, now: times.lastTurn,
+            after: machine.historyFloor, last: min(machine.lastVersion, held), at: time,
+            now: times.lastTurn,
             scanRetention: configuration.scanRetention)
         if let floor { proposeUpkeep(.raiseHistoryFloor(to: floor)) }
     }

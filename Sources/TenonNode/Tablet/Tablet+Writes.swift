@@ -41,6 +41,7 @@ extension Tablet {
             return answer(waiter, .refusal(Tablet.overloaded), into: &output)
         }
         pending.draft.append(command, for: waiter, checkedFor: generation)
+        transactions.splitPause.drafted(command)
         pending.draft.append(
             keysRead: keys, valueBytes: valueBytes, blocks, at: store.contentGeneration)
     }
@@ -50,7 +51,7 @@ extension Tablet {
 
     static let readExpired = Refusal(
         .deadlinePassed,
-        "the deadline passed while the read waited for a quorum, a log entry or the disk")
+        "the deadline passed while the read waited for a quorum, a log entry, a lock or the disk")
 
     static let diskFull = Refusal(
         .diskFull,
@@ -105,7 +106,10 @@ extension Tablet {
             let index = try raft.propose(.commands, payload)
             if applying.fetched.hasRoom { applying.fetched.set(reads, at: index) }
             history.noteWrite(clock.last)
-            proposals.append(Proposal(index: index, term: raft.term, waiters: waiters))
+            transactions.splitPause.proposed(at: LogPosition(index: index, term: raft.term))
+            let times = ProposalTimes(proposedAt: waiters[0].meter.now)
+            proposals.append(
+                Proposal(index: index, term: raft.term, waiters: waiters, times: times))
             return true
         } catch {
             let refusal =
@@ -127,11 +131,17 @@ extension Tablet {
     /// - Returns: the index of the entry; nil if the command could not be proposed.
     @discardableResult
     func proposeUpkeep(_ operation: Operation) -> LogIndex? {
+        proposeUpkeep([operation], above: .zero)
+    }
+
+    /// Proposes several commands of the leader as one entry, with versions above `version`.
+    func proposeUpkeep(_ operations: [Operation], above version: Timestamp) -> LogIndex? {
         guard servesAsLeader, let agreed = times.agreed else { return nil }
         let before = clock
         var batch = CommandBatchBuilder()
-        batch.append(Bytes(Command(operation: operation).encoded()))
-        let base = clock.reserve(1, at: agreed)
+        for operation in operations { batch.append(Bytes(Command(operation: operation).encoded())) }
+        clock.observe(version)
+        let base = clock.reserve(operations.count, at: agreed)
         do {
             return try raft.propose(.commands, batch.finish(base: base))
         } catch {

@@ -34,6 +34,7 @@ final class Tablet {
     /// Proposed entries whose clients wait.
     var proposals = ProposalQueue()
     var reads = PendingReads()
+    var transactions = TransactionWork()
     /// The output of this turn's requests, which the node takes when the turn ends.
     var requestOutput = TabletOutput()
     /// An empty set of blocks, for reads that have loaded none.
@@ -68,8 +69,7 @@ final class Tablet {
     var logShare = LogShare()
     var settings = TabletSettings()
     var contacts = ReplicaContacts()
-    /// The number of elections in which this replica has asked for votes.
-    private(set) var elections: UInt64 = 0
+    var tally = TabletTally()
 
     init(
         record: ReplicaRecord, configuration: NodeConfiguration, raft: consuming Raft, store: Store,
@@ -135,10 +135,14 @@ final class Tablet {
 
     /// Ends the replica's service, because the data on its disk or in its log cannot be trusted
     /// (rules L2 and S5).
-    func quarantine(_ reason: String, into output: inout TabletOutput) {
+    func quarantine(
+        _ reason: String, as event: Notice.Event = .replicaQuarantined,
+        into output: inout TabletOutput
+    ) {
         guard health.quarantine(reason) else { return }
         applying.removeAll()
-        output.notices.append(Notice(.error, "tablet \(id) is quarantined: \(reason)"))
+        output.notices.append(
+            Notice(.error, event, tablet: id, "tablet \(id) is quarantined: \(reason)"))
         refuseAll(
             Refusal(.unavailable, "this replica is quarantined: \(reason)"), into: &output)
     }
@@ -148,7 +152,7 @@ final class Tablet {
     func rebuild(because reason: String, into output: inout TabletOutput) {
         guard problem == nil else { return }
         reached(.storeRebuildBegun)
-        quarantine("rebuilding its store: \(reason)", into: &output)
+        quarantine("rebuilding its store: \(reason)", as: .storeDamaged, into: &output)
         digests.content.giveUp()
         health.beginRebuild()
     }
@@ -159,8 +163,6 @@ final class Tablet {
         health.endRebuild()
         digests.restart()
     }
-
-    func noteElection() { elections += 1 }
 
     /// Returns the output of this turn's requests, and starts an empty output.
     func takeRequestOutput() -> TabletOutput {

@@ -2,6 +2,7 @@ import TenonCore
 import TenonLog
 import TenonRaft
 import TenonStore
+import TenonWire
 
 /// The work that a tablet returns to its node after an event or a turn.
 struct TabletOutput {
@@ -16,6 +17,7 @@ struct TabletOutput {
     /// Connections that got their first output of this turn.
     var touched: [ClientConnection] = []
     var nodeMessages: [(to: NodeID, message: NodeMessage)] = []
+    var transactionMessages: [TransactionMessage] = []
     var snapshotsWanted: [(tablet: TabletID, follower: ReplicaID)] = []
     /// The checkpoint that a job has made, and the snapshot transfer that needs the checkpoint. Nil
     /// if no checkpoint has ended, or if the job has failed.
@@ -53,6 +55,10 @@ enum TabletJob: Sendable, Hashable {
     case restoreBlocks
     /// Blocks for the content digest that is being computed.
     case digestBlocks
+    /// Blocks for a watch that is behind.
+    case watchBlocks
+    /// Blocks for the search for expired values.
+    case expiryBlocks
     /// Blocks for the scan of the directory.
     case directoryBlocks
     /// A slice of a flush, a merge or another store job.
@@ -73,4 +79,12 @@ struct RequestWaiter {
     var rulesVersion = Timestamp.zero
     /// The work that the answer causes for the audit log or a scan limit; nil for none.
     var followUp: FollowUp?
+
+    // For the ``RequestMeter``.
+
+    var arrivedAt = Instant.zero
+    var tablet = TabletID(0)
+    var trail: RequestTrail?
+    var kind = RequestKind.control
+    var row: RequestMeter.Row = 0
 }

@@ -28,6 +28,10 @@ extension Raft {
         closed.note(index, since: since, applied: applied)
     }
 
+    /// The time at which this follower last heard its leader, or at which a quorum last heard this
+    /// leader; nil if unknown.
+    package var quorumHeardAt: Instant? { role == .leader ? quorumRoundAt : leaderHeardAt }
+
     // MARK: Follower
 
     var closedQuestion: ClosedQuestion { ClosedQuestion(startNonce: startNonce, askedAt: clock) }

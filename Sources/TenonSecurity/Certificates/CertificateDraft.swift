@@ -131,7 +131,7 @@ package struct CertificateDraft {
     private static func name(ofHost host: String) throws(SecurityError) -> String {
         // A comma would begin another name.
         guard !host.isEmpty,
-            host.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || ".-:*".contains($0)) })
+            host.allSatisfy({ $0.isASCII && ($0.isLetter || $0.isNumber || "._-:*".contains($0)) })
         else {
             throw SecurityError("\"\(host)\" is no host name and no IP address")
         }

@@ -2,7 +2,7 @@ package import NIOCore
 
 /// Encrypts and decrypts the bytes of a channel.
 ///
-/// On a client, the handler also runs the handshake. Writes wait until `accept` has approved the
+/// The handler can also run the handshake. Writes wait until `accept` has approved the
 /// other end. A failure reaches the next handler as a ``SecurityError``, and closes the channel.
 package final class TLSHandler: ChannelDuplexHandler {
     package typealias InboundIn = ByteBuffer
@@ -11,7 +11,7 @@ package final class TLSHandler: ChannelDuplexHandler {
     package typealias OutboundOut = ByteBuffer
 
     private enum Phase {
-        case handshake(accept: (TLSPeer) throws(SecurityError) -> Void)
+        case handshake(accept: () throws(SecurityError) -> Void)
         case open
         case closed
     }
@@ -29,7 +29,13 @@ package final class TLSHandler: ChannelDuplexHandler {
         connecting session: TLSSession, accept: @escaping (TLSPeer) throws(SecurityError) -> Void
     ) {
         self.session = session
-        phase = .handshake(accept: accept)
+        phase = .handshake { () throws(SecurityError) in try accept(session.peer()) }
+    }
+
+    /// Creates the handler of an HTTP server. `accept` gets nil for a client without a certificate.
+    package init(servingHTTP session: TLSSession, accept: @escaping (TLSPeer?) -> Void) {
+        self.session = session
+        phase = .handshake { () throws(SecurityError) in accept(try session.optionalPeer()) }
     }
 
     /// Creates the handler for a session whose other end is already approved.
@@ -69,7 +75,7 @@ package final class TLSHandler: ChannelDuplexHandler {
             case .handshake(let accept):
                 try session.receive(bytes)
                 guard try session.continueHandshake() else { return flushSession(context) }
-                try accept(session.peer())
+                try accept()
                 phase = .open
                 let waiting = early
                 early = []

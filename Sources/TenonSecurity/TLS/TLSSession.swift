@@ -18,6 +18,14 @@ package final class TLSSession: @unchecked Sendable {
     package enum Role: Sendable {
         case client
         case server
+        /// The server of an HTTP address. Its client need not have a certificate.
+        case httpServer
+    }
+
+    /// Stops OpenSSL from freeing its state at the end of the process, while other threads may
+    /// still be in a handshake. Must be called before any other use of this module.
+    package static func keepLibraryUntilExit() {
+        _ = OPENSSL_init_crypto(UInt64(OPENSSL_INIT_NO_ATEXIT), nil)
     }
 
     /// The first byte of every TLS connection. Source: RFC 8446, section 5.1.
@@ -50,6 +58,7 @@ package final class TLSSession: @unchecked Sendable {
                 } else {
                     unsafe SSL_set_accept_state(session)
                 }
+                if role == .httpServer, unsafe copenssl_serve_http(session) != 1 { return false }
                 return unsafe SSL_get_rbio(session) != nil && SSL_get_wbio(session) != nil
             })
     }
@@ -86,6 +95,17 @@ package final class TLSSession: @unchecked Sendable {
         guard unsafe session.with(copenssl_has_protocol) == 1 else {
             throw SecurityError("the other end does not offer the protocol tenon/1 (ALPN)")
         }
+        return try verifiedPeer()
+    }
+
+    /// Returns the client of an HTTP server after a complete handshake; nil if the client has
+    /// presented no certificate.
+    package func optionalPeer() throws(SecurityError) -> TLSPeer? {
+        precondition(isEstablished, "the peer of an incomplete handshake")
+        return unsafe session.with(SSL_get0_peer_certificate) == nil ? nil : try verifiedPeer()
+    }
+
+    private func verifiedPeer() throws(SecurityError) -> TLSPeer {
         guard unsafe session.with(SSL_get_verify_result) == X509_V_OK else { throw failure() }
         var chain: [Certificate] = []
         for place

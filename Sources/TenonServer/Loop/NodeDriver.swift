@@ -4,6 +4,7 @@ internal import NIOCore
 internal import NIOPosix
 import TenonCore
 import TenonNode
+import TenonOperations
 import TenonWire
 
 /// Runs one node on one event loop: passes events to the node, and performs the node's effects.
@@ -47,15 +48,16 @@ final class NodeDriver: @unchecked Sendable {
     /// Holds the lock that keeps other processes out of the data folder.
     private let folder: NodeFolder
     /// Nil without `--enable-fault-injection`. No request then passes through fault injection.
-    private let faults: NodeFaults?
+    let faults: NodeFaults?
     /// Nil with `--insecure`.
     private(set) var security: NodeSecurity?
+    let monitoring: NodeMonitoring
 
     init(
         node: consuming Node, in folder: NodeFolder, logThread: LogThread, loop: any EventLoop,
         clock: any Clock,
         logger: Logger, inbound: InboundBounds, faults: NodeFaults?,
-        certificates: NodeCertificates?,
+        certificates: NodeCertificates?, monitoring: NodeMonitoring,
         freeBytes: @escaping @Sendable () -> UInt64
     ) {
         self.node = node
@@ -67,6 +69,7 @@ final class NodeDriver: @unchecked Sendable {
         self.inbound = inbound
         self.freeBytes = freeBytes
         self.faults = faults
+        self.monitoring = monitoring
         halted = loop.makePromise(of: ServerError?.self)
         security = certificates.map { NodeSecurity($0, dataFolder: folder.directory, driver: self) }
         faults?.linksChanged = { [weak self] in
@@ -100,24 +103,22 @@ final class NodeDriver: @unchecked Sendable {
         let effects = node.turn(now: clock.now, wallTime: clock.wallTime)
         perform(effects)
         guard haltReason == nil else { return }
-        noteTurn(since: requestedAt)
+        noteTurn(since: requestedAt, effects)
         refreshCounters()
         if node.wantsAnotherTurn { wantTurn() }
         scheduleTimer()
     }
 
-    private func noteTurn(since requestedAt: Instant) {
-        let span = clock.now.since(requestedAt).nanoseconds / 1_000
-        if span > node.counters.longestTurnMicroseconds {
-            node.counters.longestTurnMicroseconds = span
-        }
+    private func noteTurn(since requestedAt: Instant, _ effects: Effects) {
         // Between two turns, the loop sleeps or reads the input of the next turn.
         let cpu = ProcessResources.threadCPUMicroseconds
-        let used = cpu - cpuAtLastTurn
+        let bytes =
+            effects.peerOutput.reduce(0) { $0 + $1.bytes.count }
+            + effects.clientOutput.reduce(0) { $0 + $1.bytes.count }
+        node.observe(
+            turn: clock.now.since(requestedAt), cpuMicroseconds: cpu - cpuAtLastTurn,
+            bytesSent: bytes)
         cpuAtLastTurn = cpu
-        if used > node.counters.longestTurnCPUMicroseconds {
-            node.counters.longestTurnCPUMicroseconds = used
-        }
     }
 
     /// Schedules the node's next turn. One timer is enough: if the timer fires too early, the turn
@@ -137,7 +138,9 @@ final class NodeDriver: @unchecked Sendable {
     // MARK: Effects
 
     private func perform(_ effects: Effects) {
-        for notice in effects.notices { logger.log(notice) }
+        for notice in effects.notices { report(notice) }
+        if !effects.slowOperations.isEmpty { monitoring.observer.add(effects.slowOperations) }
+        if effects.hasNewRules { shareAccessRules() }
         if let reason = effects.halt { return halt(reason, isFinal: effects.isHaltFinal) }
         if let work = effects.logWork {
             logThread.perform(work, then: loop) { result in
@@ -149,11 +152,7 @@ final class NodeDriver: @unchecked Sendable {
             peerLinks[PeerLinkKey(node: output.node, stream: output.stream)]?.send(output.bytes)
         }
         for output in effects.clientOutput {
-            guard let channel = clients[output.connection], !isSwallowed(output.bytes) else {
-                continue
-            }
-            channel.writeAndFlush(channel.allocator.buffer(bytes: output.bytes), promise: nil)
-            if !channel.isWritable { reportUnread(output.connection, channel) }
+            if !isSwallowed(output.bytes) { send(output.bytes, on: output.connection) }
         }
         for job in effects.jobs { start(job) }
         security?.perform(effects)
@@ -308,6 +307,24 @@ final class NodeDriver: @unchecked Sendable {
         node.received(frame, from: connection, now: turnRequestedAt)
     }
 
+    func channel(of connection: ConnectionID) -> (any Channel)? { clients[connection] }
+
+    /// Sends an answer of the server itself.
+    func send(_ answer: Answer, to request: RequestID, on connection: ConnectionID) {
+        var writer = ByteWriter()
+        if let bytes = writer.frameIfFits(.answer, id: request, { answer.encode(to: &$0) }) {
+            let refusal = Refusal(.tooLarge, "the answer has \(bytes) B, which no frame can hold")
+            return send(.refusal(refusal), to: request, on: connection)
+        }
+        send(writer.take(), on: connection)
+    }
+
+    private func send(_ bytes: [UInt8], on connection: ConnectionID) {
+        guard let channel = clients[connection] else { return }
+        channel.writeAndFlush(channel.allocator.buffer(bytes: bytes), promise: nil)
+        if !channel.isWritable { reportUnread(connection, channel) }
+    }
+
     /// Resumes a client whose socket takes more, because the client has read answers.
     func clientBecameWritable(_ connection: ConnectionID) {
         guard let channel = clients[connection] else { return }
@@ -343,9 +360,10 @@ final class NodeDriver: @unchecked Sendable {
         channel.close(promise: nil)
     }
 
-    /// Updates the counters that need system calls, at most ten times per second.
+    /// Updates the health and the counters that need system calls, at most ten times per second.
     private func refreshCounters() {
         guard resources.isDue(now: turnRequestedAt) else { return }
+        monitoring.observer.pulse(unreadyReasons: node.unreadyReasons(now: clock.now), at: time)
         for connection in slowClients {
             if let channel = clients[connection] { reportUnread(connection, channel) }
         }
@@ -353,52 +371,6 @@ final class NodeDriver: @unchecked Sendable {
         node.counters.memoryResidentBytes = resources.residentBytes()
         node.counters.diskFreeBytes = freeBytes()
         if let faults { node.counters.faultInjection = UInt64(1 + faults.count) }
-    }
-
-    // MARK: Requests for the server
-
-    /// Performs and answers a request about faults or certificates. Returns false for all other
-    /// frames, which the node answers.
-    private func handleServerRequest(_ frame: Frame, _ connection: ConnectionID) -> Bool {
-        guard frame.kind == .request, RequestBody.isForServer(frame.body),
-            let request = try? Request(from: frame.body), let channel = clients[connection]
-        else { return false }
-        let reply: @Sendable (Answer) -> Void = { answer in
-            var writer = ByteWriter()
-            writer.frame(.answer, id: frame.id) { answer.encode(to: &$0) }
-            channel.writeAndFlush(channel.allocator.buffer(bytes: writer.take()), promise: nil)
-        }
-        let isSupported =
-            if case .security = request.body { security != nil } else { faults != nil }
-        guard isSupported else { return false }
-        do {
-            let event = try node.admit(serverRequest: request, from: connection)
-            perform(request.body) { answer in
-                if var event {
-                    if case .refusal = answer { event.outcome = .failed }
-                    self.node.record(event)
-                }
-                reply(answer)
-            }
-        } catch {
-            reply(.refusal(error))
-        }
-        return true
-    }
-
-    private func perform(_ body: RequestBody, _ reply: @escaping @Sendable (Answer) -> Void) {
-        switch body {
-        case .injectFault(let order):
-            logger.warning("by order faulty from now on: \(order)")
-            faults?.take(order, on: loop)
-            reply(.done)
-        case .clearFaults:
-            logger.warning("all faults end by order")
-            faults?.clear()
-            reply(.done)
-        case .security(let request): security?.perform(request, reply)
-        default: reply(.refusal(Refusal(.invalid, "the request is not for the server")))
-        }
     }
 
     /// Whether an injected fault keeps `output` from clients. The welcome passes, because without
@@ -464,17 +436,6 @@ final class NodeDriver: @unchecked Sendable {
         node.linkDown(
             key.node, key.stream, problem: problem, isReset: isReset, now: clock.now)
         wantTurn()
-    }
-}
-
-extension Logger {
-    /// Writes a notice of the node at the level of the notice.
-    func log(_ notice: Notice) {
-        switch notice.level {
-        case .info: info("\(notice.text)")
-        case .warning: warning("\(notice.text)")
-        case .error: error("\(notice.text)")
-        }
     }
 }
 

@@ -2,7 +2,7 @@
 ///
 /// The node must always be able to open its files and to reach its peers. So clients use at most
 /// half of the file descriptors, and connections before their hello use at most an eighth. TLS
-/// handshakes use another eighth.
+/// handshakes use another eighth, and the HTTP address a sixteenth.
 struct InboundBounds {
     /// The largest number of connected clients.
     var clientsMax: Int

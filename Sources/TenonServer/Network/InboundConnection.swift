@@ -181,6 +181,10 @@ final class InboundConnection: ChannelInboundHandler {
         case .clientHello:
             guard frame.kind == .clientHello else { throw unexpected(frame) }
             let hello = try ClientHello(from: frame.body)
+            // A member with a token is a gateway, and needs a place like any other client.
+            guard hello.token == .empty || driver.takesClients else {
+                return close(context, "is one client too many")
+            }
             endHelloWait()
             decoder.admitLongFrames()
             var credential = peer?.credential ?? .insecure

@@ -244,7 +244,9 @@ final class PeerDialer: @unchecked Sendable {
         // Only a refused connection proves that the peer's process is gone. A peer that does not
         // answer may still run (Rule C1).
         let isRefused = PeerDialer.isRefusal(error)
-        driver.linkDown(key, problem: "\(address): \(error)", isReset: isRefused)
+        let reason =
+            isRefused ? "connection refused, so the node probably does not run" : "\(error)"
+        driver.linkDown(key, problem: "\(address): \(reason)", isReset: isRefused)
         again()
     }
 

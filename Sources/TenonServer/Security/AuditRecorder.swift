@@ -3,7 +3,9 @@ internal import Synchronization
 import TenonAudit
 import TenonClient
 import TenonCore
+import TenonOperations
 import TenonSecurity
+import TenonText
 import TenonWire
 
 /// The task that writes this node's events to the audit log, as a client of the node's own cluster.
@@ -25,6 +27,7 @@ final class AuditRecorder: Sendable {
     /// The file that remembers the node's newest record outside the chain.
     private let headFile: PrivateFile
     private let lastOwn: Mutex<AuditHead>
+    private let appends = Mutex(ServerFigures.Probes())
     private let batches = AsyncStream.makeStream(
         of: Batch.self, bufferingPolicy: .bufferingOldest(1))
     private let task = Mutex<Task<Void, Never>?>(nil)
@@ -44,6 +47,9 @@ final class AuditRecorder: Sendable {
     /// The newest record that this node has written.
     var head: AuditHead { lastOwn.withLock { $0 } }
 
+    /// The durations and failures of all appends, which take the way of a client's write.
+    var probes: ServerFigures.Probes { appends.withLock { $0 } }
+
     /// Starts the task.
     ///
     /// - Parameter address: the address of this node, from which the client learns all others.
@@ -53,7 +59,6 @@ final class AuditRecorder: Sendable {
     ) throws {
         var configuration = TenonClient.Configuration()
         configuration.certificates = certificates.folder.path
-
         configuration.certificateTime = time
         let client = try TenonClient(
             endpoints: [Endpoint("\(address)")], configuration: configuration)
@@ -96,9 +101,11 @@ final class AuditRecorder: Sendable {
             do {
                 try await writer.append(
                     batch.events, secret: batch.secret, as: certificates.current, at: batch.time)
+                appends.withLock { $0.durations.record(TimeSpan(.now - begin)) }
                 if isLogged { logger.info("the audit log is writable again") }
                 return true
             } catch {
+                appends.withLock { $0.failures += 1 }
                 failingSince = failingSince ?? begin
                 // A failover or a renewal makes a few attempts fail, which needs no warning.
                 if !isLogged, !Task.isCancelled,
@@ -108,7 +115,10 @@ final class AuditRecorder: Sendable {
                         "the audit log is not writable, so events wait in memory: \(error)")
                     isLogged = true
                 }
-                try? await Task.sleep(for: AuditRecorder.retryPause)
+                // Until the audit log exists, each attempt fetches the directory, which can be large.
+                let cost = min((ContinuousClock.now - begin) * 8, .seconds(2))
+                let isFirst = appends.withLock { $0.durations.count == 0 }
+                try? await Task.sleep(for: max(AuditRecorder.retryPause, isFirst ? cost : .zero))
             }
         }
         return false

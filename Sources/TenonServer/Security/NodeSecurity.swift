@@ -1,6 +1,7 @@
 internal import Logging
 internal import NIOCore
 import TenonCore
+import TenonHTTP
 import TenonNode
 import TenonSecurity
 import TenonText
@@ -57,9 +58,8 @@ final class NodeSecurity: @unchecked Sendable {
         wasInvited = certificates.folder.invitedSerialFile.exists
     }
 
-    /// The time by which certificates are checked. With the cluster's time, a node whose own clock
-    /// jumps by a year keeps its clients (Rule S2).
-    private var time: WallTime { node.clusterTime ?? driver.wallTime }
+    /// The time by which certificates are checked.
+    private var time: WallTime { driver.time }
 
     /// Starts the regular checks and the recorder, which connects to this node at `address`.
     func start(at address: NetworkAddress) throws {
@@ -76,6 +76,21 @@ final class NodeSecurity: @unchecked Sendable {
     /// Records an event of the node itself.
     func record(_ verb: String, detail: String = "") {
         node.record(AuditEvent(verb, by: "\(Holder.node(node.id))", at: time, detail: detail))
+    }
+
+    /// Records the logins and denials at the HTTP address.
+    func record(_ visits: [Gatekeeper.Visit: Int]) {
+        for (visit, count) in visits {
+            var event = AuditEvent(
+                "login", by: visit.principal, from: visit.address, at: time,
+                detail: visit.denial.map { "HTTP: \($0)" } ?? "HTTP")
+            event.repeats = UInt32(clamping: count)
+            if visit.denial != nil {
+                event.outcome = .denied
+                node.counters.requestsDenied += UInt64(count)
+            }
+            node.record(event)
+        }
     }
 
     /// Performs the effects of a turn that concern certificates and the audit log.
@@ -215,8 +230,12 @@ final class NodeSecurity: @unchecked Sendable {
                 : nil,
         ].compactMap { $0 }
         for warning in current where !warnings.contains(warning) {
-            driver.logger.warning("\(warning)")
+            driver.report(Notice(.warning, .certificateWarning, warning))
         }
+        let authority = own.authorities.map(\.expiresAt).max() ?? .never
+        driver.monitoring.note(
+            certificates: [("node", own.certificate.expiresAt), ("ca", authority)]
+                + (sightings.firstToExpire.map { [("client", $1)] } ?? []))
         warnings = current
         node.setServerWarnings(
             current

@@ -42,6 +42,10 @@ package struct ServeSettings: Sendable {
     var memory = MemoryBudget.standard
     package var retainedLogBytes = 32 << 20
     package var logLevel = "info"
+    package var logFormat = NodeLog.Format.text
+    var http = HTTPSettings()
+    /// The duration from which a request counts as a slow operation.
+    var slowMilliseconds = 100
     /// Whether the node accepts requests for fault injection (``FaultOrder``). For tests and drills
     /// only.
     package var takesFaults = false
@@ -71,10 +75,10 @@ package struct ServeSettings: Sendable {
         ("scan-retention", .text), ("insecure", .flag),
         ("allow-volatile", .flag), ("segment-bytes", .size), ("segments", .integer),
         ("memtable-bytes", .size), ("cache-bytes", .size), ("memory-bytes", .size),
-
         ("retained-log-bytes", .size), ("log-level", .text),
         ("enable-fault-injection", .flag), ("distances", .text), ("node-certs", .text),
-        ("join-token", .text), ("allow-core-dumps", .flag),
+        ("join-token", .text), ("allow-core-dumps", .flag), ("http", .text), ("http-host", .text),
+        ("http-token-alone", .flag), ("log-format", .text), ("slow", .text),
     ]
 
     /// Reads the settings from flags, environment and file.
@@ -125,7 +129,7 @@ package struct ServeSettings: Sendable {
         settings.memory = try await MemoryBudget(
             totalBytes: size("memory-bytes", reader), cacheBytes: size("cache-bytes", reader))
         try await settings.takeUp(\.retainedLogBytes, reader.size("retained-log-bytes"))
-        try await settings.takeUp(\.logLevel, reader.text("log-level"))
+        try await settings.takeMonitoring(reader)
         try await settings.takeUp(\.takesFaults, reader.flag("enable-fault-injection"))
         settings.distances = try distances(await reader.text("distances") ?? "")
         try settings.check()
@@ -141,6 +145,22 @@ package struct ServeSettings: Sendable {
             throw SettingError(
                 setting: "join",
                 problem: "--cluster is for the nodes that found a cluster: give one of the two")
+        }
+    }
+
+    /// Reads the settings of the log and of the HTTP address.
+    private mutating func takeMonitoring(_ reader: SettingReader) async throws(SettingError) {
+        http = try await HTTPSettings(reader)
+        try await takeUp(\.logLevel, reader.text("log-level"))
+        if let text = try await reader.text("log-format") {
+            guard let format = NodeLog.Format(rawValue: text) else {
+                throw SettingError(
+                    setting: "log-format", problem: "\"\(text)\": write text or json")
+            }
+            logFormat = format
+        }
+        if let text = try await reader.text("slow") {
+            slowMilliseconds = try ServeSettings.milliseconds(text, setting: "slow")
         }
     }
 
@@ -210,7 +230,9 @@ package struct ServeSettings: Sendable {
     }
 
     private func check() throws(SettingError) {
-        let addresses = [listen, advertised ?? listen] + members.map(\.address)
+        let addresses =
+            [listen, advertised ?? listen, http.address(beside: listen) ?? listen]
+            + members.map(\.address)
         if isInsecure, let open = addresses.first(where: { !$0.isLoopback }) {
             throw SettingError(
                 setting: "insecure",
@@ -278,6 +300,7 @@ package struct ServeSettings: Sendable {
         }
         configuration.address = "\(advertised ?? listen)"
         configuration.locality = locality
+        configuration.slowBound = .milliseconds(slowMilliseconds)
         configuration.tabletCount = tablets
         configuration.retention = .milliseconds(retentionMilliseconds)
         configuration.scanRetention = .milliseconds(scanRetentionMilliseconds)

@@ -76,7 +76,8 @@ final class ClientLink {
                     frame, from: id, now: process.host.clock.local(at: cluster.now))
             }
         } catch {
-            process.host.notices.append(Notice(.warning, "closing a client: \(error)"))
+            process.host.notices.append(
+                Notice(.warning, .messageDropped, "closing a client: \(error)"))
             closeByNode()
         }
         cluster.want(turnOf: process)

@@ -111,7 +111,7 @@ package final class RegisterWorkload {
         case .outcome(let outcome, let point):
             operation.at = HistoryOperation.Point(tablet: point.tablet, version: point.version)
             note(outcome, &operation, place)
-        case .values, .page, .directory, .status, .document, .done, .refusal:
+        case .values, .page, .directory, .status, .document, .done, .refusal, .changes:
             preconditionFailure("a register was answered \(answer)")
         }
     }
@@ -132,7 +132,7 @@ package final class RegisterWorkload {
         case .sessionExpired, .duplicate, .notRun:
             operation.result = .unknown
             operation.at = nil
-        case .transaction, .upkeep, .refused:
+        case .transaction, .upkeep, .refused, .voted, .declined:
             preconditionFailure("a register write came to \(outcome)")
         }
     }

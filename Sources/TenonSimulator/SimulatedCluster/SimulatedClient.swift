@@ -210,6 +210,12 @@ package final class SimulatedClient {
         return tablet.map { ($0.id, $0.generation) } ?? (call.tablet, .first)
     }
 
+    /// Returns the tablet of the default keyspace that contains `key`, as far as the client knows.
+    package func participant(holding key: Bytes, founding: TabletID) -> Participant {
+        let tablet = directory?.tablet(of: .default, holding: stretch.key(key))
+        return Participant(tablet: tablet?.id ?? founding, generation: tablet?.generation ?? .first)
+    }
+
     private func link(to rank: Int) -> ClientLink? {
         if let link = links[rank] { return link }
         let host = cluster.hosts[rank]
@@ -290,6 +296,7 @@ package final class SimulatedClient {
             again(after: SimulatedClient.pause / 4, atNext: false)
         case .unavailable, .overloaded, .deadlinePassed, .staleDescriptor:
             again(after: SimulatedClient.pause, atNext: true)
+        case .locked: again(after: SimulatedClient.pause, atNext: false)
         case .invalid, .tooLarge, .diskFull, .historyGone, .denied, .wrongEpoch:
             finish(self.call?.mayBeApplied == true ? .unknown(refusal) : .notApplied(refusal))
         }
@@ -360,6 +367,7 @@ extension RequestBody {
         case .get(let key, _, _): key
         case .getMany(let keys, _, _): keys.first
         case .scan(let scan): scan.from
+        case .watch(let watch): watch.from
         case .write(let command): RequestBody.firstKey(of: command)
         default: nil
         }
@@ -368,14 +376,7 @@ extension RequestBody {
     private static func firstKey(of command: Bytes) -> Bytes? {
         do throws(DecodingError) {
             var reader = ByteReader(command)
-            switch try Command(from: &reader).operation {
-            case .put(let key, _, _), .delete(let key, _), .get(let key): return key
-            case .deleteRange(let from, _): return from
-            case .transaction(let transaction):
-                return transaction.conditions.first?.key
-                    ?? (transaction.then + transaction.else).lazy.compactMap(\.key).first
-            case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: return nil
-            }
+            return try Command(from: &reader).operation.firstKey
         } catch {
             preconditionFailure("a client's own command cannot be read: \(error)")
         }
@@ -383,12 +384,12 @@ extension RequestBody {
 }
 
 extension Operation {
-    fileprivate var key: Bytes? {
-        switch self {
-        case .put(let key, _, _), .delete(let key, _), .get(let key): key
-        case .deleteRange(let from, _): from
-        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: nil
-        }
+    /// The key that selects the tablet; nil if the operation has no key.
+    var firstKey: Bytes? {
+        if case .deleteRange(let from, _) = self { return from }
+        guard let steps else { return key }
+        return steps.conditions.first?.key
+            ?? (steps.then + steps.else).lazy.compactMap(\.firstKey).first
     }
 }
 
@@ -404,7 +405,7 @@ extension Answer {
             .values(values, at: point.standing(in: tablet))
         case .page(let items, let next, let point):
             .page(items, next: next, at: point.standing(in: tablet))
-        case .directory, .status, .done, .refusal, .document: self
+        case .directory, .status, .done, .refusal, .document, .changes: self
         }
     }
 }

@@ -102,6 +102,9 @@ extension SimulatedCluster {
 
     private func perform(_ effects: Effects, of process: SimulatedProcess) {
         process.host.notices += effects.notices
+        for operation in effects.slowOperations {
+            process.host.slowOperations = process.host.slowOperations.suffix(15) + [operation]
+        }
         if let reason = effects.halt { return halt(process, reason) }
         if let work = effects.logWork { start(work, process) }
         for output in effects.peerOutput {
@@ -154,7 +157,7 @@ extension SimulatedCluster {
         let delay = draw(options.logDelay)
         process.logWork = work
         observer?.logBegins(work, on: process.host)
-        let begin = max(now, process.host.diskStallsUntil) + delay / 2
+        let begin = max(now + process.host.logSlowness, process.host.diskStallsUntil) + delay / 2
         schedule(at: begin, for: process) { [unowned self] in
             process.logWork = nil
             let result = SimulatedCluster.run(work, on: process.log)

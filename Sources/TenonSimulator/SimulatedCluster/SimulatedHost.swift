@@ -22,12 +22,16 @@ package final class SimulatedHost {
     package internal(set) var endReason: String?
     /// The messages of all processes of this machine to the operator.
     package internal(set) var notices: [Notice] = []
+    /// The last 16 slow operations.
+    package internal(set) var slowOperations: [SlowOperation] = []
     package var clock = HostClock()
     /// The unsynced data that remains if the disk crashes in the middle of an operation
     /// (``SimulatedDisk/crashAfter(operations:)``). Nil if only the process dies.
     package var survivalInWrite: Survival?
     /// The earliest time at which new disk work can begin.
     package var diskStallsUntil = Instant.zero
+    /// The time that each write of the log takes in addition.
+    package var logSlowness = TimeSpan.zero
     /// Changes the configuration before each start.
     package var adjust: ((inout NodeConfiguration) -> Void)?
     /// Events that have arrived while the process is paused.

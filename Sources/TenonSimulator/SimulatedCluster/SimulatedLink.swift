@@ -245,7 +245,8 @@ extension SimulatedCluster {
                     now: target.host.clock.local(at: now))
             }
         } catch {
-            target.host.notices.append(Notice(.warning, "closing a link: \(error)"))
+            target.host.notices.append(
+                Notice(.warning, .messageDropped, "closing a link: \(error)"))
             breakLink(link, "\(error)", isReset: true)
         }
         want(turnOf: target)

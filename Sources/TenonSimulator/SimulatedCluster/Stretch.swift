@@ -115,8 +115,9 @@ extension Stretch {
         case .getMany(let keys, let at, let staleness):
             .getMany(keys: keys.map { key($0) }, at: at, staleness: staleness)
         case .scan(let scan): .scan(self.scan(scan))
+        case .watch(let watch): .watch(self.watch(watch))
         case .write, .describe, .status, .accessReport, .security, .transferLeadership,
-            .contentDigest, .direct,
+            .contentDigest, .direct, .monitor,
             .injectFault, .clearFaults, .acceptClock:
             short
         }
@@ -128,6 +129,12 @@ extension Stretch {
         scan.to = short.to.map { key($0) }
         scan.page = short.page.map { token($0) { border($0) } }
         return scan
+    }
+
+    private func watch(_ short: WatchRequest) -> WatchRequest {
+        var watch = short
+        (watch.from, watch.to) = (key(short.from), short.to.map { key($0) })
+        return watch
     }
 
     /// A page token with a changed key.
@@ -151,16 +158,24 @@ extension Stretch {
         case .deleteRange(let from, let to):
             .deleteRange(from: key(from), to: to.map { key($0) })
         case .get(let key): .get(key: self.key(key))
-        case .transaction(let transaction):
-            .transaction(
-                Transaction(
-                    conditions: transaction.conditions.map {
-                        KeyCondition(key: key($0.key), condition: condition($0.condition))
-                    },
-                    then: transaction.then.map { operation($0) },
-                    else: transaction.else.map { operation($0) }))
-        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest: short
+        case .putExpiring(let key, let value, let lifetime):
+            .putExpiring(key: self.key(key), value: self.value(value), lifetime: lifetime)
+        case .transaction(let transaction): .transaction(self.transaction(transaction))
+        case .step(.prepare(let prepare)):
+            .step(
+                .prepare(
+                    Prepare(
+                        age: prepare.age, participants: prepare.participants,
+                        part: transaction(prepare.part), places: prepare.places)))
+        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step, .add: short
         }
+    }
+
+    private func transaction(_ short: Transaction) -> Transaction {
+        Transaction(
+            conditions: short.conditions.map {
+                KeyCondition(key: key($0.key), condition: condition($0.condition))
+            }, then: short.then.map { operation($0) }, else: short.else.map { operation($0) })
     }
 
     private func condition(_ short: Condition) -> Condition {
@@ -183,8 +198,22 @@ extension Stretch {
                     return item
                 }, next: next.map { token($0) { short(border: $0) } }, at: point)
         case .outcome(let outcome, let point): .outcome(short(outcome), at: point)
+        case .changes(let batch): .changes(short(batch))
         case .directory, .status, .document, .done, .refusal: long
         }
+    }
+
+    private func short(_ long: ChangeBatch) -> ChangeBatch {
+        var batch = long
+        for (place, item) in long.changes.enumerated() {
+            guard case .put(let key, let value) = item.change else { continue }
+            batch.changes[place].change = .put(key: short(key: key), value: short(value: value))
+        }
+        return batch
+    }
+
+    private func short(_ long: OperationResult) -> OperationResult {
+        long.mapValue { StoredValue(bytes: short(value: $0.bytes), version: $0.version) }
     }
 
     private func short(_ long: StoredValue?) -> StoredValue? {
@@ -197,16 +226,10 @@ extension Stretch {
         switch long {
         case .conditionFailed(let current): .conditionFailed(current: short(current))
         case .transaction(let version, let succeeded, let results):
-            .transaction(
-                version: version, succeeded: succeeded,
-                results: results.map { result in
-                    switch result {
-                    case .value(let value): .value(short(value))
-                    case .conditionFailed(let current): .conditionFailed(current: short(current))
-                    case .written, .deleted: result
-                    }
-                })
-        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun: long
+            .transaction(version: version, succeeded: succeeded, results: results.map { short($0) })
+        case .voted(let vote): .voted(vote.mapResults { short($0) })
+        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun, .declined:
+            long
         }
     }
 }

@@ -9,7 +9,7 @@ package enum ScenarioCatalogue {
         members, membersEverything, moves, time, relay, quietGroups, splits,
         splitSessions, cities, leases, stale, elsewhere, learners, witness,
         keyspaces, absences, scans, evictions, borders, stalls,
-        backlogs, revocations,
+        backlogs, revocations, transactions, participants,
     ]
 
     /// Returns the scenario with this name; nil if there is none.
@@ -225,6 +225,37 @@ package enum ScenarioCatalogue {
         scenario.tabletCount = 2
         scenario.operationsPerSecond = 60
         scenario.hasRevocations = true
+        return scenario
+    }()
+
+    private static let transactions: Scenario = {
+        var mix = FaultMix([
+            (.crash, 4), (.powerCut, 3), (.powerCutAll, 1), (.isolate, 5), (.cutPair, 2),
+            (.oneWay, 2),
+            (.handOver, 5), (.resetClients, 3), (.loss, 3), (.pause, 2), (.diskStall, 1),
+            (.clockDrift, 2),
+        ])
+        mix.lasts = .milliseconds(100)...(.seconds(3))
+        var scenario = Scenario(
+            "transactions", "Transfers over three tablets, watches and expiry, while nodes fail.",
+            mix: mix)
+        scenario.tabletCount = 3
+        scenario.workloads = [LedgerWorkload.name]
+        scenario.operationsPerSecond = 400
+        return scenario
+    }()
+
+    private static let participants: Scenario = {
+        var scenario = transactions
+        scenario.name = "participants"
+        scenario.summary = "Transfers over tablets that are split and moved."
+        scenario.mix = FaultMix([
+            (.split, 8), (.move, 5), (.crash, 3), (.powerCut, 2), (.isolate, 2), (.handOver, 2),
+            (.loss, 1),
+        ])
+        scenario.mix.gapMax = .seconds(1)
+        scenario.mix.lasts = .milliseconds(50)...(.seconds(2))
+        scenario.spareCount = 2
         return scenario
     }()
 

@@ -278,6 +278,7 @@ package final class Simulation {
             return "nobody leads tablet \(tablet)"
         }
         if own.membership.isJoint { return "tablet \(tablet) is between two sets of voters" }
+        if let work = cluster.host(leader).node?.probeUnfinishedWork(of: tablet) { return work }
         for member in own.membership.members {
             guard let host = cluster.hosts.first(where: { $0.nodeID == member.node }) else {
                 return "nobody is node \(member.node)"

@@ -69,7 +69,7 @@ extension HistoryOperation {
         case .outcome(let outcome, let point):
             note(point)
             note(outcome)
-        case .directory, .status, .document, .done, .refusal:
+        case .directory, .status, .document, .done, .refusal, .changes:
             preconditionFailure("\(action) was answered \(answer)")
         }
     }
@@ -99,7 +99,7 @@ extension HistoryOperation {
         case .refused:
             result = .fail
             at = nil
-        case .upkeep: preconditionFailure("\(action) came to \(outcome)")
+        case .upkeep, .voted, .declined: preconditionFailure("\(action) came to \(outcome)")
         }
     }
 }

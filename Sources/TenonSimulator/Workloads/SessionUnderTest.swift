@@ -109,7 +109,7 @@ struct SessionUnderTest {
             writes[place].refusalCount += 1
             if writes[place].refusalCount == SessionUnderTest.refusalsMax { giveUp(place) }
             return nil
-        case .written, .deleted, .conditionFailed, .transaction, .upkeep: break
+        case .written, .deleted, .conditionFailed, .transaction, .upkeep, .voted, .declined: break
         }
         if let first = writes[place].outcome {
             guard first != outcome else { return nil }

@@ -192,7 +192,7 @@ extension Answer {
     fileprivate var age: ReadAge? {
         switch self {
         case .value(_, let point), .values(_, let point), .page(_, _, let point): point.age
-        case .outcome, .directory, .status, .document, .done, .refusal: nil
+        case .outcome, .directory, .status, .document, .done, .refusal, .changes: nil
         }
     }
 }

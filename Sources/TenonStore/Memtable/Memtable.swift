@@ -14,7 +14,7 @@ final class Memtable: @unchecked Sendable {
     private(set) var tombstones = RangeTombstones()
     /// Number of entries, including old versions.
     private(set) var entryCount = 0
-    /// Version of the last write. No later write may have a lower version.
+    /// The highest version of all writes. Only late writes may have a lower version.
     private(set) var lastVersion: Timestamp
     private(set) var isFrozen = false
 
@@ -35,6 +35,14 @@ final class Memtable: @unchecked Sendable {
     /// - Complexity: O(log n).
     func insert(_ key: StoreKey, _ value: Bytes?, at version: Timestamp) {
         beginWrite(at: version)
+        insertLate(key, value, at: version)
+    }
+
+    /// Writes a value or a tombstone at a version that may be below ``lastVersion``. The key has no
+    /// newer version, and no newer range tombstone covers the key.
+    func insertLate(_ key: StoreKey, _ value: Bytes?, at version: Timestamp) {
+        precondition(!isFrozen, "a write at \(version) to a frozen memtable")
+        lastVersion = max(lastVersion, version)
         precondition(key.bytes.count <= Limits.keyBytesMax, "a key of \(key.bytes.count) B")
         precondition((value?.count ?? 0) < 1 << 31, "a value of \(value?.count ?? 0) B")
         if tombstones.newestVersion == version {

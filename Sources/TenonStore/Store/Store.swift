@@ -102,6 +102,13 @@ package final class Store {
         memtable.insert(key, nil, at: version)
     }
 
+    /// Writes a value, or deletes the key if `value` is nil. Other keys may have newer versions
+    /// already, but this key has none. A transaction over tablets writes this way (Rule S10).
+    package func writeLate(_ key: StoreKey, _ value: Bytes?, at version: Timestamp) {
+        counters.bytesTaken += key.bytes.count + (value?.count ?? 0)
+        memtable.insertLate(key, value, at: version)
+    }
+
     /// Deletes all keys from `lower` up to `upper`, not included, that were written until now. An
     /// empty range deletes nothing.
     ///

@@ -19,15 +19,20 @@ struct WritePace {
 
     mutating func wrote(_ bytes: Int) { allowance -= bytes }
 
-    var mayWrite: Bool { allowance > 0 }
+    /// Whether a write may begin. Writes that did not wait can use up the space, so an allowance
+    /// alone is not enough.
+    ///
+    /// - Parameter room: Bytes that may be written before the limit is reached; nil while the limit
+    ///   is far away.
+    func allowsWrite(room: Int?) -> Bool { room.map { $0 > 0 && allowance > 0 } ?? true }
 }
 
 extension Store {
     /// Whether a leader may propose a write now. If not, the answer can change after each slice of
     /// a flush or compaction.
     package var mayWrite: Bool {
-        (memtableSpace == nil || memtablePace.mayWrite)
-            && (levelZeroSpace == nil || levelZeroPace.mayWrite)
+        memtablePace.allowsWrite(room: memtableSpace)
+            && levelZeroPace.allowsWrite(room: levelZeroSpace)
     }
 
     /// Records a proposed write. While a limit is far away, writes do not count towards it.

@@ -34,6 +34,11 @@ package enum JSON: Hashable, Sendable {
     /// Returns an integer as a JSON number.
     package static func integer(_ value: some BinaryInteger) -> JSON { .number(String(value)) }
 
+    /// Returns a list of strings.
+    package static func strings(_ texts: some Sequence<String>) -> JSON {
+        .array(texts.map(JSON.string))
+    }
+
     /// Returns a number with `digits` digits after the decimal point; null if `value` is not
     /// finite. A number of more than 15 digits can have fewer digits after the point.
     package static func decimal(_ value: Double, digits: Int) -> JSON {

@@ -17,15 +17,23 @@ package struct JSONParser {
 
     private let bytes: ArraySlice<UInt8>
     private var offset: Int
+    /// The number of values that may still follow.
+    private var valuesLeft: Int
 
-    private init(_ bytes: ArraySlice<UInt8>) {
+    private init(_ bytes: ArraySlice<UInt8>, valuesMax: Int) {
+        valuesLeft = valuesMax
         self.bytes = bytes
         offset = bytes.startIndex
     }
 
     /// Parses a text that contains one value, and otherwise only white space.
-    package static func parse(_ bytes: ArraySlice<UInt8>) throws(JSONError) -> JSON {
-        var parser = JSONParser(bytes)
+    ///
+    /// - Parameter valuesMax: the largest number of values, including nested ones. A value of two
+    ///   bytes takes about 30 bytes of memory.
+    package static func parse(_ bytes: ArraySlice<UInt8>, valuesMax: Int = .max) throws(JSONError)
+        -> JSON
+    {
+        var parser = JSONParser(bytes, valuesMax: valuesMax)
         let value = try parser.value(depth: 0)
         parser.skipSpace()
         guard parser.offset == bytes.endIndex else { throw parser.error("more than one value") }
@@ -34,6 +42,8 @@ package struct JSONParser {
 
     private mutating func value(depth: Int) throws(JSONError) -> JSON {
         guard depth <= JSONParser.depthMax else { throw error("nested too deep") }
+        guard valuesLeft > 0 else { throw error("too many values") }
+        valuesLeft -= 1
         skipSpace()
         switch peek {
         case UInt8(ascii: "{"): return try object(depth)

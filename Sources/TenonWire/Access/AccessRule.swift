@@ -31,6 +31,8 @@ package enum Duty: String, CaseIterable, Sendable {
     case auditor
     /// Reserved for the keys of encryption at rest. Today a custodian only reads the status.
     case custodian
+    /// Reads the status, the metrics and the console, as every other duty may.
+    case monitor
 }
 
 /// A permission for the keys of a keyspace that begin with a prefix.

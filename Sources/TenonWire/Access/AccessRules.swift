@@ -4,7 +4,7 @@ package import TenonCore
 /// every node keeps a copy on disk.
 ///
 ///     certificate ─▶ principal ─ Grant ─▶ AccessRole ─▶ AccessRule: keyspace, prefix, verbs
-///     token ───────────┘                      └───────▶ Duty: operator, security, auditor, custodian
+///     token ───────────┘                      └───────▶ Duty: operator, security, auditor, …
 package struct AccessRules: Hashable, Sendable {
     /// Rises with each change; 0 for the rules of a new cluster.
     package var version = Timestamp.zero
@@ -59,6 +59,8 @@ package struct AccessRules: Hashable, Sendable {
     /// The principals that combine a duty with another role, sorted by name. An auditor may also
     /// have roles that do not write, as a supervisor does.
     package var principalsWithMixedDuties: [String] {
+        // The role `monitor` adds no right to another duty, and endangers no data.
+        let grants = grants.filter { $0.role != Duty.monitor.rawValue }
         let withDuty = grants.filter { Duty(rawValue: $0.role) != nil }
         let mixed = withDuty.filter { duty in
             grants.contains { other in

@@ -8,6 +8,7 @@ extension Directory {
         var copy = self
         copy.isClipped = true
         copy.keyspaces = []
+        if rights.duties.isEmpty { copy.drills = [] }
         copy.tablets = tablets.filter { $0.id == .directory }
         let byKeyspace = Dictionary(grouping: tablets, by: \.keyspace)
         for var keyspace in keyspaces {

@@ -7,7 +7,7 @@ import TenonText
 
 /// The operations of a benchmark's clients.
 enum BenchWorkload: String, ExpressibleByArgument, CaseIterable, Sendable {
-    case put, get, mixed, scan
+    case put, get, mixed, scan, transfer
 }
 
 struct Bench: AsyncParsableCommand {
@@ -25,7 +25,10 @@ struct Bench: AsyncParsableCommand {
             """)
 
     @OptionGroup var connection: ConnectionOptions
-    @Option(help: "put, get, mixed (half puts, half gets) or scan (100 keys each).")
+    @Option(
+        help:
+            "put, get, mixed (half puts, half gets), scan (100 keys each) or transfer (between two keys)."
+    )
     var workload: BenchWorkload
     @Option(help: "The number of clients.")
     var clients = 256
@@ -33,10 +36,14 @@ struct Bench: AsyncParsableCommand {
     var valueSize = 100
     @Option(help: "The number of different keys.")
     var keys = 1_000_000
+    @Flag(help: "Use a few keys very often, and most keys seldom.")
+    var skewed = false
     @Option(help: "The keyspace of a running cluster.")
     var keyspace = "default"
     @Option(help: "The prefix of all keys, for example to measure one home of the keyspace.")
     var keyPrefix = ""
+    @Option(help: ArgumentHelp("Watch this number of keys during the measurement.", valueName: "n"))
+    var watches = 0
     @Option(help: "The duration of the measurement.")
     var seconds = 30.0
     @Option(
@@ -62,6 +69,9 @@ struct Bench: AsyncParsableCommand {
         }
         guard (1...Limits.valueBytesMax).contains(valueSize) else {
             throw ValidationError("--value-size must be from 1 to \(Limits.valueBytesMax).")
+        }
+        guard (0...keys).contains(watches) else {
+            throw ValidationError("--watches must be from 0 to the number of --keys.")
         }
         guard (1...9).contains(local ?? 1) else {
             throw ValidationError("--local must be from 1 to 9.")
@@ -139,8 +149,10 @@ struct Bench: AsyncParsableCommand {
             workload: workload, keyspace: keyspace, clients: clients,
             keys: BenchKeys(
                 count: UInt64(keys), valueSize: valueSize, prefix: Bytes(keyPrefix)),
-            seconds: seconds, rate: rate)
-        let report = try await BenchRun(client: client, plan: plan).run()
+            seconds: seconds, rate: rate, isSkewed: skewed)
+        let report = try await BenchWatches(count: watches, plan: plan).during(like: client) {
+            try await BenchRun(client: client, plan: plan).run()
+        }
         print(json ? report.json.text : report.text)
         guard report.isVerified else {
             Console.error(

@@ -28,6 +28,9 @@ struct BenchKeys: Hashable, Sendable {
         return Bytes(key)
     }
 
+    /// Returns the key of account number `place`, for transfers.
+    func account(_ place: UInt64) -> Bytes { Bytes(key(place).array + "/account".utf8) }
+
     /// Returns the value that write number `sequence` stores for key number `place`. The value
     /// starts with `sequence` in 16 hexadecimal digits. The other bytes follow from both numbers.
     ///

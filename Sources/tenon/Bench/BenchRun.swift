@@ -4,6 +4,7 @@ import TenonClient
 import TenonCore
 import TenonText
 import TenonWire
+import TenonOperations
 
 /// A benchmark with its preparation, its measurement and its check.
 struct BenchRun {
@@ -17,7 +18,7 @@ struct BenchRun {
     func run() async throws -> BenchReport {
         let keyspace = client.keyspace(plan.keyspace)
         let data = BenchData(keyspace: keyspace, keys: plan.keys)
-        if plan.workload != .put { try await data.fillIn() }
+        if plan.workload != .put, plan.workload != .transfer { try await data.fillIn() }
         let before = try await StatusReport(asking: client)
         let cpuBefore = BenchRun.cpuSeconds
         let watch = Stopwatch()

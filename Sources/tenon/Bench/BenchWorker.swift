@@ -12,6 +12,16 @@ struct BenchPlan: Sendable {
     /// The operations per second of all clients together. If nil, each client sends its next
     /// request as soon as it has an answer.
     let rate: Double?
+    /// Whether some keys are used far more often than others.
+    let isSkewed: Bool
+
+    /// Draws the number of a key. If the keys are skewed, each power of two is an equally likely
+    /// bound. The frequency of a key then falls with its number, about as in Zipf's law.
+    func place(_ random: inout SeededGenerator) -> UInt64 {
+        guard isSkewed else { return random.below(keys.count) }
+        let bits = UInt64(UInt64.bitWidth - keys.count.leadingZeroBitCount)
+        return random.below(min(keys.count, 2 << random.below(bits)))
+    }
 }
 
 /// A client of a benchmark. It waits for each answer before it sends the next request.
@@ -102,7 +112,7 @@ struct BenchWorker {
     private mutating func step(
         _ begun: ContinuousClock.Instant
     ) async -> ContinuousClock.Instant {
-        let place = random.below(plan.keys.count)
+        let place = plan.place(&random)
         do throws(TenonError) {
             switch plan.workload {
             case .put: try await put(place)
@@ -110,6 +120,7 @@ struct BenchWorker {
             case .mixed:
                 if random.below(2) == 0 { try await put(place) } else { try await get(place) }
             case .scan: try await scan(place)
+            case .transfer: try await transfer(from: place)
             }
             let ended = ContinuousClock.now
             result.latencies.append(UInt32(clamping: BenchWorker.micros(ended - begun)))
@@ -132,6 +143,15 @@ struct BenchWorker {
         let value = plan.keys.value(place, sequence: sequence)
         let version = try await keyspace.write(plan.keys.key(place), value).value
         result.written.append(Written(place: place, version: version))
+    }
+
+    /// Moves 1 to another account. The accounts lie beside the keys of the other workloads.
+    private mutating func transfer(from place: UInt64) async throws(TenonError) {
+        let other = (place + 1 + random.below(max(1, plan.keys.count - 1))) % plan.keys.count
+        let steps = [(place, -1), (other, 1)].map { place, amount in
+            Operation.add(Addition(key: plan.keys.account(place), amount: Int64(amount)))
+        }
+        if try await !keyspace.transaction(if: [], then: steps).succeeded { result.mismatches += 1 }
     }
 
     private mutating func get(_ place: UInt64) async throws(TenonError) {

@@ -3,6 +3,7 @@ import TenonClient
 import TenonCore
 import TenonText
 import TenonWire
+import TenonOperations
 
 struct ClockCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -103,16 +104,5 @@ extension StatusReport {
         return TextTable(
             header: ["node", "agreed time (ms)", "own clock ahead", "known", "state"], rows: rows
         ).description
-    }
-}
-
-extension NodeStatus.Clock {
-    /// For scripts.
-    var json: JSON {
-        [
-            "state": .string(state), "timeMs": .integer(time.milliseconds),
-            "errorMs": .integer(errorMilliseconds), "stepMs": .integer(stepMilliseconds),
-            "known": .integer(known), "members": .integer(members),
-        ]
     }
 }

@@ -2,6 +2,7 @@ import TenonSecurity
 import ArgumentParser
 import Foundation
 import TenonClient
+import TenonText
 
 /// The cluster that a client command talks to.
 struct ConnectionOptions: ParsableArguments {

@@ -2,6 +2,7 @@ import ArgumentParser
 import TenonClient
 import TenonCore
 import TenonText
+import TenonRequests
 
 struct Get: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -3,6 +3,7 @@ import Foundation
 import TenonClient
 import TenonCore
 import TenonText
+import TenonRequests
 
 struct Put: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -14,12 +15,16 @@ struct Put: AsyncParsableCommand {
             EXAMPLES
               tenon put alice 100
               tenon put alice 90 --if-value 100
+              tenon put session/4711 alice --expires-in 30s
               gzip -c notes | base64 -w0 | tenon put bm90ZXM= - --base64
             """)
 
     @OptionGroup var options: KeyspaceOptions
     @OptionGroup var form: ByteForm
     @OptionGroup var condition: ConditionOptions
+    @Option(
+        help: ArgumentHelp("Delete the value after this time: 500ms, 30s, 2h.", valueName: "time"))
+    var expiresIn: TimeOption?
     @Flag(help: "Print JSON.")
     var json = false
     @Argument(help: "The key.")
@@ -33,7 +38,12 @@ struct Put: AsyncParsableCommand {
         try await options.withKeyspace { keyspace in
             let value = try value == "-" ? standardInput() : form.bytes(of: value, "value")
             try await printing(json: json) {
-                let written = try await keyspace.write(key, value, if: condition)
+                let written =
+                    if let lifetime = expiresIn?.span {
+                        try await keyspace.write(key, value, lifetime: lifetime, if: condition)
+                    } else {
+                        try await keyspace.write(key, value, if: condition)
+                    }
                 return (AnswerJSON.written(written), "version \(written.value)")
             }
         }

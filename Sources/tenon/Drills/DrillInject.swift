@@ -2,6 +2,7 @@ import ArgumentParser
 import TenonClient
 import TenonCore
 import TenonWire
+import TenonText
 
 /// `tenon drill inject`: a single fault by command.
 struct DrillInject: AsyncParsableCommand {

@@ -1,8 +1,10 @@
 import ArgumentParser
 import Foundation
+import TenonClient
 import TenonDrills
 import TenonLocalCluster
 import TenonText
+import TenonWire
 
 struct DrillRun: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -15,7 +17,7 @@ struct DrillRun: AsyncParsableCommand {
             interruption exceeds its bound.
 
             With `scenario NAME`, workloads of a bank run beside the load of the drill that --under \
-            names: transfer, journal, queries, burst, end-of-day, or all of them.
+            names: transfer, clearing, journal, queries, burst, end-of-day, or all of them.
 
             With --negative-control, the nodes break one rule on purpose. The drill must then fail, \
             and the exit code is 0 if it does. This needs a special build, which \
@@ -30,7 +32,8 @@ struct DrillRun: AsyncParsableCommand {
     @Argument(help: "The name of the drill: see `tenon drill list`.")
     var name: String
 
-    @Argument(help: "After `scenario`: transfer, journal, queries, burst, end-of-day or all.")
+    @Argument(
+        help: "After `scenario`: transfer, clearing, journal, queries, burst, end-of-day or all.")
     var scenario: String?
 
     @Option(help: "The drill that runs beside a scenario.")
@@ -186,7 +189,8 @@ struct DrillRun: AsyncParsableCommand {
         let temporary = FileManager.default.temporaryDirectory
             .appending(path: "tenon-drill-\(ProcessInfo.processInfo.processIdentifier)").path
         let request = LocalCluster.Request(
-            nodes: nodes ?? plan.nodes, basePort: nil, tablets: tablets,
+            nodes: nodes ?? plan.nodes, basePort: nil,
+            tablets: tablets ?? (scenarios.contains(.clearing) ? 3 : nil),
             serveOptions: try ClusterLayout.serveOptions(
                 settings: plan.settings + options.settings)
                 + (plan.needsOrders || options.enableFaultInjection
@@ -212,7 +216,21 @@ struct DrillRun: AsyncParsableCommand {
         run.isNegativeControl = negativeControl
         if !json { run.progress = { Console.note($0) } }
         run.warn = { Console.note($0) }
-        return try await run.report(on: cluster)
+        let report = try await run.report(on: cluster)
+        if run.cleansUp, !negativeControl { await record(report, of: plan) }
+        return report
+    }
+
+    /// Leaves the result in the directory of the cluster, for its console and its alerts.
+    private func record(_ report: DrillReport, of plan: DrillPlan) async {
+        do {
+            // The drill may have replaced nodes and certificates.
+            _ = try await LocalCluster.open(directory: folder.directory).withClient {
+                try await $0.direct(.recordDrill(report.record(of: plan)), timeout: .seconds(30))
+            }
+        } catch {
+            Console.note("note: the cluster has not recorded the result: \(error)")
+        }
     }
 
     /// Writes and removes a file beside the report. A drill can run for hours, so a wrong path must

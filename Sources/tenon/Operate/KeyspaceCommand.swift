@@ -3,6 +3,7 @@ import TenonClient
 import TenonCore
 import TenonText
 import TenonWire
+import TenonOperations
 
 /// `tenon keyspace`: creates, changes, lists and deletes keyspaces.
 struct KeyspaceCommand: AsyncParsableCommand {

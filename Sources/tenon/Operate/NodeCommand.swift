@@ -3,6 +3,7 @@ import TenonClient
 import TenonCore
 import TenonText
 import TenonWire
+import TenonOperations
 
 /// `tenon node`: lists the nodes of the cluster, drains them and removes them.
 struct NodeCommand: AsyncParsableCommand {
@@ -223,7 +224,7 @@ struct WaitOptions: ParsableArguments {
     func wait(
         _ failure: String, success: String? = nil, _ client: TenonClient,
         needsLeaders: Bool = false,
-        _ pending: (Directory) -> String?
+        _ pending: (Directory) async throws -> String?
     ) async throws {
         guard !noWait else { return }
         let watch = Stopwatch()
@@ -234,7 +235,7 @@ struct WaitOptions: ParsableArguments {
                 needsLeaders
                 ? try? await client.describeWithLeaders() : try? await client.describe()
             if let directory = answer {
-                guard let left = pending(directory) else {
+                guard let left = try await pending(directory) else {
                     Console.progressEnded()
                     if let success { print(success) }
                     return

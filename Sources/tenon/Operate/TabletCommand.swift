@@ -3,6 +3,7 @@ import TenonClient
 import TenonCore
 import TenonText
 import TenonWire
+import TenonOperations
 
 /// `tenon tablet`: lists, splits and moves tablets, and transfers their leadership.
 struct TabletCommand: AsyncParsableCommand {
@@ -85,6 +86,9 @@ extension TabletCommand {
             abstract: "Transfer the leadership of a tablet to another of its nodes.",
             discussion: "EXAMPLE\n  tenon tablet transfer 2 --to n3")
 
+        /// Seconds after which the command repeats its order.
+        private static let repeatSeconds = 2.0
+
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
         @Option(help: "The new leader.")
@@ -103,13 +107,20 @@ extension TabletCommand {
                 }
                 if directory.tablets.first(where: { $0.id == id })?.leader == node.id { return }
                 try await client.transferLeadership(of: id, to: node.id)
+                var sinceOrder = Stopwatch()
                 try await wait.wait(
                     "tablet \(tablet) still has another leader",
                     success: "\(to) leads tablet \(tablet)", client,
                     needsLeaders: true
                 ) { directory in
                     let own = directory.tablets.first { $0.id == id }
-                    return own?.leader == node.id ? nil : "waiting until \(to) leads"
+                    if own?.leader == node.id { return nil }
+                    // A leader gives a transfer up if its successor does not take over in time.
+                    if sinceOrder.seconds >= Transfer.repeatSeconds {
+                        try await client.transferLeadership(of: id, to: node.id)
+                        sinceOrder = Stopwatch()
+                    }
+                    return "waiting until \(to) leads"
                 }
             }
         }

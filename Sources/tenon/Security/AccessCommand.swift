@@ -12,7 +12,8 @@ struct AccessCommand: AsyncParsableCommand {
         abstract: "Decide which clients may use which keys.",
         discussion: """
             Access is denied unless a role of the principal allows it. The built-in roles are \
-            operator, security, auditor, custodian and all-data. At first, admin has all of them.
+            operator, security, auditor, custodian, monitor and all-data. At first, admin has all \
+            of them.
 
             EXAMPLE
               tenon access role create clearing --allow 'accounts:sh/ read,write'
@@ -81,8 +82,9 @@ extension AccessCommand {
         static let configuration = CommandConfiguration(
             abstract: "Create and revoke service tokens.",
             discussion: """
-                A token lets a gateway act as a principal. The gateway connects with its own \
-                certificate, and passes the token in TENON_TOKEN.
+                A token lets a program act as a principal. Over HTTP, the program sends the header \
+                `Authorization: Bearer TOKEN`. The command `tenon` takes a token from TENON_TOKEN, \
+                beside its own certificate.
 
                 EXAMPLE
                   tenon access token create payments --for 30d
@@ -108,12 +110,10 @@ extension AccessCommand.Token {
         var lifetime: TimeOption?
 
         func run() async throws {
-            let text = "tenon-token-" + Bytes.random(count: AccessRules.digestBytes).hexadecimalText
             try await change.connection.withClient { client in
                 let until = try await client.accessReport().time.later(
                     by: lifetime?.span ?? .days(30))
-                let token = ServiceToken(
-                    digest: Bytes(text).sha256, principal: "\(principal)", until: until)
+                let (text, token) = ServiceToken.new(for: "\(principal)", until: until)
                 try await change.carryOut(.addToken(token), client, saying: text)
             }
         }
@@ -134,5 +134,13 @@ extension AccessCommand.Token {
             try await change.carryOut(
                 .revokeTokens(principal: "\(principal)"), saying: "\(principal) has no tokens")
         }
+    }
+}
+
+extension ServiceToken {
+    /// Returns the text of a new token, and the record that the cluster keeps.
+    static func new(for principal: String, until: WallTime) -> (text: String, token: ServiceToken) {
+        let text = "tenon-token-" + Bytes.random(count: AccessRules.digestBytes).hexadecimalText
+        return (text, ServiceToken(digest: Bytes(text).sha256, principal: principal, until: until))
     }
 }

@@ -68,35 +68,42 @@ extension CertCommand {
 
         func run() async throws {
             try await reportingErrors(isOrder: true) {
-                for (holder, path) in try targets() {
+                for (holder, path, host) in try targets() {
                     print(
                         try authority.existing.issueFolder(
-                            for: holder, in: path, hosts: hosts, lifetime: lifetime?.span
+                            for: holder, in: path, hosts: host.map { [$0] + hosts } ?? hosts,
+                            lifetime: lifetime?.span
                         ).line(in: path))
                 }
             }
         }
 
-        private func targets() throws -> [(holder: Holder, path: String)] {
+        /// Returns the certificates to issue. A founder also gets the host of its address, for HTTPS.
+        private func targets() throws -> [(holder: Holder, path: String, host: String?)] {
             if let data {
                 return [
                     (
                         try CertificateFolder(data + "/certs", of: .node).load().holder,
-                        data + "/certs"
+                        data + "/certs", nil
                     )
                 ]
             }
             if let number {
                 return [
-                    (.node(NodeID(number)), try authority.existing.folder(named: "node-\(number)"))
+                    (
+                        .node(NodeID(number)),
+                        try authority.existing.folder(named: "node-\(number)"), nil
+                    )
                 ]
             }
             do {
-                let list = try ServeSettings.memberList(cluster ?? "").map {
-                    ($0.name, "\($0.address)")
-                }
-                return try ClusterMember.ranked(list).map {
-                    (.node($0.id), try authority.existing.folder(named: $0.name))
+                let list = try ServeSettings.memberList(cluster ?? "")
+                return try ClusterMember.ranked(list.map { ($0.name, "\($0.address)") }).map {
+                    member in
+                    (
+                        .node(member.id), try authority.existing.folder(named: member.name),
+                        list.first { $0.name == member.name }?.address.host
+                    )
                 }
             } catch let error as SettingError {
                 throw ValidationError("\(error)")

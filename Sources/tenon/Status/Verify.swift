@@ -3,6 +3,7 @@ import TenonClient
 import TenonCore
 import TenonText
 import TenonWire
+import TenonOperations
 
 struct Verify: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -2,6 +2,7 @@ import TenonAudit
 import TenonSecurity
 import ArgumentParser
 import TenonClient
+import TenonText
 
 /// The exit codes that scripts rely on.
 enum Exit {
@@ -33,7 +34,7 @@ extension TenonError {
             "see `tenon node list`, `tenon keyspace list` or `tenon tablet list` for the result"
         case .unavailable where outcome == .unknown: "read the key to see what happened"
         case .unavailable: "see `tenon status`, or raise --timeout"
-        case .overloaded: "try again later"
+        case .overloaded, .conflict: "try again later"
         case .diskFull: "free disk space; reads and deletes still work"
         case .historyGone: "read a newer version, or raise the --retention of the keyspace"
         default: nil
@@ -63,11 +64,4 @@ func reportingErrors(isOrder: Bool, _ body: () async throws -> Void) async throw
         Console.error("cannot write to standard output: \(reason); the output is incomplete")
         throw Exit.notApplied
     }
-}
-
-/// The reason why a command cannot use its input.
-struct InputError: Error, CustomStringConvertible {
-    let description: String
-
-    init(_ description: String) { self.description = description }
 }

@@ -1,6 +1,7 @@
 import Dispatch
 import Foundation
 import Glibc
+import TenonText
 
 /// The lines of a file or of standard input.
 ///

@@ -4,6 +4,7 @@ import TenonCore
 import TenonLocalCluster
 import TenonText
 import TenonWire
+import TenonOperations
 
 /// `tenon explain`: the losses that a keyspace survives, with the reasons.
 struct Explain: AsyncParsableCommand {
@@ -41,13 +42,8 @@ struct Explain: AsyncParsableCommand {
             let led = directory.led(as: report.nodes.map(\.status))
             let missing = MissingReplicas(directory, report.nodes.compactMap(\.status))
             let explanation = Explanation(
-                keyspace, in: led, down: Set(down), missing: missing
-            ) { leader in
-                let peers = report.nodes.first { $0.node.id == leader }?.status?.peers ?? []
-                return Dictionary(
-                    peers.map { ($0.node, $0.roundTripMicroseconds) },
-                    uniquingKeysWith: { one, _ in one })
-            }
+                keyspace, in: led, down: Set(down), missing: missing,
+                roundTrips: report.roundTrips)
             print(json ? explanation.json.text : explanation.text)
             if !explanation.risks.isEmpty { throw Exit.negative }
         }

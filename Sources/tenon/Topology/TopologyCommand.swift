@@ -5,6 +5,7 @@ import TenonLocalCluster
 import TenonPlacement
 import TenonText
 import TenonWire
+import TenonOperations
 
 /// `tenon topology`: the losses that the keyspaces of a cluster survive.
 struct TopologyCommand: AsyncParsableCommand {
@@ -44,10 +45,7 @@ extension TopologyCommand {
         func run() async throws {
             try await connection.withClient(defaultTimeout: .seconds(2)) { client in
                 let directory = try await client.describe()
-                let report = try await StatusReport(asking: client)
-                let down = report.nodes.filter { $0.status == nil }.map(\.node.id)
-                let missing = MissingReplicas(directory, report.nodes.compactMap(\.status))
-                let check = TopologyCheck(directory, down: Set(down), missing: missing)
+                let check = TopologyCheck(directory, as: try await StatusReport(asking: client))
                 print(json ? check.json.text : check.text)
                 if !check.risks.isEmpty { throw Exit.negative }
             }

@@ -1,0 +1,314 @@
+// The six screens. Each is a function from the answer of /v1/overview to elements.
+import {
+  h, badge, sign, card, empty, meter, table, chart, sparkline, count, plural, list, clock, sum, micros, bytes, span,
+} from './drawing.js';
+
+const modes = {
+  'normal': ['good', 'Normal'], 'node-lost': ['warn', 'Node lost'], 'dc-lost': ['warn', 'Datacenter lost'],
+  'city-lost': ['warn', 'City lost'], 'majority-lost': ['bad', 'Majority lost'],
+};
+const levels = { node: ['node', 'nodes'], dc: ['datacenter', 'datacenters'], city: ['city', 'cities'] };
+
+export function modeOf(data) {
+  const [tone, name] = modes[data.mode];
+  return { tone, name };
+}
+
+const names = nodes => nodes.map(node => node.name);
+const title = (text, ...note) => h('.title', h('h1', text), h('p.note', note));
+const runbook = (id, text = 'Runbook') => h('a', { href: `/console/runbooks#${id}` }, text);
+
+// Returns [{ name, nodes }] for each value of `key`, in the order of the nodes.
+function groups(nodes, key) {
+  const found = new Map();
+  for (const node of nodes) found.set(key(node), [...found.get(key(node)) ?? [], node]);
+  return [...found].map(([name, members]) => ({ name, nodes: members }));
+}
+
+const citiesOf = data => groups(data.nodes, node => node.city);
+const linkOf = (from, to) => from.reachable ? from.peers.find(peer => peer.node === to.name) : undefined;
+
+function stateOf(node, data) {
+  if (!node.reachable) return ['bad', node.seenAtMs ? `silent for ${span(data.timeMs - node.seenAtMs)}` : 'silent'];
+  if (node.state !== 'serving') return ['warn', node.state];
+  if (node.unreadyReasons.length) return ['warn', 'not ready'];
+  return ['good', node.witness ? 'witness' : `leads ${count(node.leads)}`];
+}
+
+// Returns the largest further loss that a keyspace survives, such as "2 nodes or 1 city".
+function spareText(spare) {
+  const parts = Object.keys(levels).filter(level => spare[level] > 0).map(level => plural(spare[level], ...levels[level]));
+  return new Intl.ListFormat('en', { type: 'disjunction' }).format(parts);
+}
+
+function healthOf(keyspace) {
+  if (keyspace.spare.node < 0) return ['bad', 'Not serving'];
+  if (keyspace.leaderless) return ['warn', `${plural(keyspace.leaderless, 'tablet')} without a leader`];
+  return keyspace.risks.length ? ['warn', 'At risk'] : ['good', `Survives a ${levels[keyspace.goal][0]}`];
+}
+
+// Overview
+
+function verdict(data) {
+  const silent = data.nodes.filter(node => !node.reachable);
+  const lostCities = citiesOf(data).filter(city => city.name && city.nodes.every(node => !node.reachable));
+  const stopped = data.keyspaces.filter(keyspace => keyspace.spare.node < 0);
+  const risky = data.keyspaces.filter(keyspace => keyspace.risks.length && !keyspace.system);
+  const leaderless = sum(data.keyspaces.map(keyspace => keyspace.leaderless));
+  const lost = [...names(lostCities), ...names(silent.filter(node => !names(lostCities).includes(node.city)))];
+  const loss = lost.length ? `${list(lost)} ${lost.length > 1 ? 'do' : 'does'} not answer. ` : '';
+  const service = stopped.length ? `${plural(stopped.length, 'keyspace')} cannot serve.`
+    : leaderless ? `${plural(leaderless, 'tablet')} ${leaderless > 1 ? 'have' : 'has'} no leader.` : 'All data is served.';
+  const tone = stopped.length ? 'bad' : lost.length || leaderless || risky.length ? 'warn' : 'good';
+  const facts = [
+    `${data.nodes.length - silent.length} of ${plural(data.nodes.length, 'node')} up`, plural(data.tabletCount, 'tablet'),
+    risky.length ? `at risk: ${list(names(risky).slice(0, 4))}` : 'no keyspace at risk', `security: ${data.security}`];
+  const help = stopped.length ? 'a-tablet-has-no-leader' : lost.length ? 'a-node-is-down' : risky.length ? 'a-keyspace-has-no-spare' : null;
+  return h('.verdict', sign(tone), h('.title', h('h1', loss + service),
+    h('p.note', facts.join(' · '), help && [' · ', runbook(help)])));
+}
+
+function tiles({ history }) {
+  const tile = (label, values, format, kind, value = values.at(-1)) => h('.card.tile',
+    h('h2', label), h('p.figure', values.length ? format(value) : '–'), sparkline(history.timeMs, values, kind));
+  const failures = history.refusals;
+  return h('.tiles',
+    tile('Writes per second', history.writes, count, 'first'), tile('Reads per second', history.reads, count, 'second'),
+    tile('Write latency, p99', history.writeP99Micros, value => value ? micros(value) : '–', 'first'),
+    tile('Refusals, last minute', failures, count, 'third', sum(failures.slice(-60))));
+}
+
+// Returns the median round trip between two cities; null if no node of one hears a node of the other.
+function roundTrip(one, other) {
+  const times = one.nodes.flatMap(from => other.nodes.map(to => to.reachable && linkOf(from, to)))
+    .filter(link => link?.answering).map(link => link.roundTripMicros).sort((a, b) => a - b);
+  return times[times.length >> 1] ?? null;
+}
+
+// Draws the links as arcs above the cities. On a narrow screen, only their labels remain.
+function arcs(cities) {
+  const pairs = cities.flatMap((one, from) => cities.map((other, to) => ({ one, other, from, to })).slice(from + 1));
+  const step = 34;
+  const height = step * (cities.length - 1) + 26;
+  const x = (place, reach) => 100 * (place + 0.5 + reach * 0.06 - Math.sign(reach) * 0.2) / cities.length;
+  const drawn = pairs.map(pair => {
+    const reach = pair.to - pair.from;
+    const [left, right] = [x(pair.from, -reach), x(pair.to, reach)];
+    return { ...pair, left, right, rise: step * reach, time: roundTrip(pair.one, pair.other) };
+  });
+  return h('.arcs', { class: cities.length > 5 ? 'many' : '', style: `--height:${height}px` },
+    h('svg', { viewBox: `0 0 100 ${height}`, preserveAspectRatio: 'none', 'aria-hidden': true },
+      drawn.map(({ left, right, rise, time }) => h('path', {
+        class: time === null ? 'cut' : '',
+        d: `M${left} ${height}C${left} ${height - rise * 4 / 3} ${right} ${height - rise * 4 / 3} ${right} ${height}`,
+      }))),
+    h('ul', { 'aria-label': 'Round trips between cities' }, drawn.map(({ one, other, left, right, rise, time }) =>
+      h('li', { class: time === null ? 'bad' : '', style: `left:${(left + right) / 2}%;top:${height - rise}px` },
+        h('span', `${one.name ?? 'unknown'} – ${other.name ?? 'unknown'} `), time === null ? 'no link' : micros(time)))));
+}
+
+function places(data) {
+  const cities = citiesOf(data);
+  const most = Math.max(1, ...data.nodes.map(node => node.leads));
+  const row = node => {
+    const [tone, text] = stateOf(node, data);
+    return h('li', sign(tone), h('strong', node.name), h('span.note', node.dc), meter(node.leads / most),
+      h('span.state', { class: tone === 'good' ? 'note' : tone }, text));
+  };
+  const box = city => {
+    const up = city.nodes.filter(node => node.reachable).length;
+    return h('.city', { class: up ? '' : 'down' },
+      h('.city-head', h('h3', city.name ?? 'No city named'), h('span', { class: up < city.nodes.length ? 'bad' : 'note' },
+        `${up} of ${city.nodes.length} up`)),
+      h('ul', city.nodes.map(row)));
+  };
+  return card('Cities and nodes', cities.length > 1 ? 'Lines show measured round trips. Bars show leaderships.' : 'Bars show leaderships.',
+    cities.length > 1 && arcs(cities),
+    h('.cities', { style: `--columns:${cities.length > 5 ? 4 : cities.length}` }, cities.map(box)));
+}
+
+function nodeTable(data) {
+  const known = figure => node => node.seenAtMs ? figure(node) : '–';
+  const used = node => node.diskSizeBytes ? 1 - node.diskFreeBytes / node.diskSizeBytes : 0;
+  const warnings = [...new Set(data.nodes.flatMap(node => !node.reachable ? [] : [
+    ...node.warnings, ...node.unreadyReasons.map(reason => `${node.name} is not ready: ${reason}`),
+    ...node.clock === 'agreed' ? [] : [`${node.name}: clock ${node.clock}`],
+    ...node.faultInjection ? ['fault injection is enabled, which is only for tests'] : []]))];
+  return card('Nodes', 'A silent node shows its last known figures.', table('Nodes', [
+    ['Node', node => node.name], ['State', node => badge(...stateOf(node, data))], ['Address', node => h('code', node.address)],
+    ['Replicas', known(node => count(node.replicas)), 'number'], ['On disk', known(node => bytes(node.storeBytes)), 'number'],
+    ['Disk free', known(node => [meter(used(node), used(node) > 0.9 ? 'bad' : ''), bytes(node.diskFreeBytes)]), 'number'],
+    ['Memory', known(node => bytes(node.memoryBytes)), 'number'],
+    ['Processor', known(node => `${Math.round(node.cpuMicros / 1e4)} %`), 'number'],
+    ['Up for', known(node => span(node.uptimeMs)), 'number'], ['Release', known(node => node.release)]], data.nodes),
+  warnings.length > 0 && h('ul.remarks', warnings.map(text => h('li', sign('warn'), text))));
+}
+
+function overview(data) {
+  const { history } = data;
+  const lines = (writes, reads) => [{ name: 'Writes', values: writes, kind: 'first' }, { name: 'Reads', values: reads, kind: 'second' }];
+  return [verdict(data), tiles(data), places(data),
+    h('.pair', chart('Operations per second', history.timeMs, lines(history.writes, history.reads), count),
+      chart('Latency, p99', history.timeMs, lines(history.writeP99Micros, history.readP99Micros), micros)),
+    nodeTable(data)];
+}
+
+// Keyspaces
+
+function lossChoice(data, state) {
+  const choice = group => {
+    const members = names(group.nodes);
+    const isChosen = members.every(name => state.lost.includes(name));
+    const rest = state.lost.filter(name => !members.includes(name));
+    return h('button.choice', { 'aria-pressed': isChosen, onclick: () => state.change({ lost: isChosen ? rest : [...rest, ...members] }) },
+      group.label ?? group.name);
+  };
+  const named = key => groups(data.nodes.filter(key), key);
+  const centers = named(node => node.dc && `${node.city}/${node.dc}`).map(group => ({ ...group, label: group.nodes[0].dc }));
+  const rows = [['Cities', named(node => node.city)], ['Datacenters', centers], ['Nodes', named(node => node.name)]];
+  return card('What if we lose …', 'Choose any places. The cluster is not touched.',
+    rows.filter(([, all]) => all.length).map(([label, all]) =>
+      h('.choices', { role: 'group', 'aria-label': label }, h('span.note', label), h('div', all.map(choice)))));
+}
+
+function outcomeOf(keyspace, state) {
+  if (!state.lost.length) {
+    const spare = spareText(keyspace.spare);
+    if (keyspace.spare.node < 0) return ['bad', 'Does not serve now.', 'Too few voters answer.'];
+    return spare ? ['plain', 'Serves now.', `It survives the further loss of ${spare}.`]
+      : ['warn', 'Serves now.', 'The next loss can stop it.'];
+  }
+  const answer = state.whatIf?.keyspaces.find(other => other.name === keyspace.name);
+  if (!answer || state.whatIf.asked !== state.lost) return ['plain', 'Asking the cluster…', ''];
+  const part = `${count(answer.tabletsStopped)} of ${plural(keyspace.tablets, 'tablet')}`;
+  const writes = answer.mayLoseWrites ? 'If the nodes are destroyed, the newest writes may be lost.' : 'No acknowledged write is lost.';
+  const spare = spareText(answer.spare);
+  return {
+    'by itself': ['good', 'Would keep serving.', `${writes} ${spare ? `It then still survives the loss of ${spare}.` : 'The next loss could stop it.'}`],
+    'when a voter elsewhere answers': ['warn', `Writes would stop in ${part}.`, `${writes} Writes need voters in two places.`],
+    'by operator command': ['bad', `${part} would stop.`, `A node must return, or an operator must recover. ${writes}`],
+    'not': ['bad', `${part} would stop.`, 'Some data has no copy on another node.'],
+  }[answer.survives];
+}
+
+function placement(keyspace, data, state) {
+  const seat = node => {
+    const place = keyspace.places.find(other => other.node === node.name);
+    const isLost = !node.reachable || state.lost.includes(node.name);
+    const role = !place ? 'no replica' : place.leads ? `leads ${count(place.leads)}` : node.witness ? 'witness' : place.voters ? 'voter' : 'learner';
+    const kind = [!place ? 'unused' : place.leads ? 'leader' : node.witness || !place.voters ? 'light' : '', isLost ? 'lost' : ''];
+    return h('li.seat', { class: kind.join(' ') }, h('strong', node.name), h('span', isLost ? 'lost' : role));
+  };
+  return h('.placement', citiesOf(data).map(city => h('div',
+    city.name && h('h3', city.name, keyspace.homes.includes(city.name) && h('span.tag', 'home')), h('ul', city.nodes.map(seat)))));
+}
+
+function keyspaces(data, state) {
+  const box = keyspace => {
+    const [tone, head, rest] = outcomeOf(keyspace, state);
+    const { commit } = keyspace;
+    const facts = [plural(keyspace.tablets, 'tablet'), plural(keyspace.voters, 'voter'), bytes(keyspace.bytes),
+      `${count(keyspace.requestsPerSecond)} requests/s`,
+      commit && `a commit on ${commit.leader} waits for ${commit.node}, ${micros(commit.roundTripMicros)}`];
+    return h('section.card.keyspace',
+      h('.card-head', h('h2', keyspace.name), badge(...healthOf(keyspace))), h('p.note', facts.filter(Boolean).join(' · ')),
+      placement(keyspace, data, state),
+      h('p.outcome', { class: tone }, sign(tone), h('span', h('strong', head), ' ', rest)),
+      keyspace.risks.length > 0 && h('ul.remarks', keyspace.risks.map(text => h('li', sign('warn'), text))));
+  };
+  const hidden = data.keyspaceCount - data.keyspaces.length;
+  return [title('Keyspaces', 'The places of all copies, and the losses that they survive.',
+    hidden > 0 && ` tenon topology check lists ${plural(hidden, 'more keyspace')}.`),
+  lossChoice(data, state), h('.pair.even', data.keyspaces.map(box))];
+}
+
+// Network
+
+function network(data) {
+  const nodes = citiesOf(data).flatMap(city => city.nodes);
+  const slowest = Math.max(1, ...nodes.flatMap(node => node.reachable ? node.peers.map(peer => peer.answering ? peer.roundTripMicros : 0) : []));
+  const cell = (from, to) => {
+    const link = linkOf(from, to);
+    if (from === to) return h('td.self', h('span.unseen', 'itself'));
+    if (!link) return h('td.unknown', '?');
+    if (link.answering) return h('td.heat', { style: `--heat:${Math.round(8 + 30 * link.roundTripMicros / slowest)}%` }, micros(link.roundTripMicros));
+    return link.relay ? h('td.relayed', `via ${link.relay}`) : h('td.cut', '✕ cut');
+  };
+  const label = (node, scope) => h('th', { scope }, h('strong', { class: node.reachable ? '' : 'bad' }, node.name), h('span.note', node.city));
+  const broken = nodes.flatMap(to => {
+    const deaf = nodes.filter(from => linkOf(from, to)?.answering === false);
+    const problem = deaf.map(from => linkOf(from, to).problem).find(Boolean) ?? 'the connection is open, but no answer comes';
+    return deaf.length ? [h('li', sign('bad'), `${list(names(deaf))} ${deaf.length > 1 ? 'do' : 'does'} not hear ${to.name}: ${problem}`)] : [];
+  });
+  return [title('Network', 'Each node sends heartbeats to each other node. A link counts only if the answers return.'),
+    card('Round trips', 'The row hears the column. A question mark means that the row’s node is silent.',
+      h('.scroll', { tabindex: 0, role: 'group', 'aria-label': 'Round trips' }, h('table.matrix',
+        h('thead', h('tr', h('td'), nodes.map(node => label(node, 'col')))),
+        h('tbody', nodes.map(from => h('tr', label(from, 'row'), nodes.map(to => cell(from, to))))))),
+      broken.length > 0 && h('ul.remarks', broken))];
+}
+
+// Tablets
+
+function tablets(data, state) {
+  const orders = {
+    'Tablet': row => -row.tablet, 'Requests/s': row => row.requestsPerSecond, 'Lag': row => row.lagEntries, 'On disk': row => row.bytes,
+  };
+  const order = orders[state.sortedBy];
+  const rows = [...data.tablets].sort((a, b) => order(b) - order(a) || a.tablet - b.tablet);
+  const heading = text => !orders[text] ? text
+    : h('button.sort', { 'aria-pressed': text === state.sortedBy, onclick: () => state.change({ sortedBy: text }) }, text);
+  const bar = (key, format) => {
+    const most = Math.max(1, ...rows.map(row => row[key]));
+    return row => [meter(row[key] / most), h('span.value', format(row[key]))];
+  };
+  const silent = names(data.nodes.filter(node => !node.reachable));
+  const voter = row => name => h('span.tag', { class: name === row.leader ? 'leader' : silent.includes(name) ? 'lost' : '' }, name);
+  const health = row => row.problem ? badge('bad', row.problem) : !row.leader ? badge('bad', 'no leader')
+    : row.voters.some(name => silent.includes(name)) ? badge('warn', 'voter silent') : row.moving ? badge('plain', 'moving') : badge('good', 'whole');
+  const border = row => row.from ?? (row.from64 && `base64 ${row.from64}`);
+  const keys = rows.some(border) ? [['First key', row => h('code', border(row))]] : [];
+  const note = data.tabletCount > rows.length
+    ? `The ${rows.length} of ${count(data.tabletCount)} tablets with the most load, lag or size.` : 'A tablet is a range of keys with its own leader.';
+  return [title('Tablets', note), h('.card', table('Tablets', [
+    ['Tablet', row => row.tablet], ['Keyspace', row => row.keyspace], ['Requests/s', bar('requestsPerSecond', count), 'number'],
+    ['State', health], ...keys, ['Leader', row => row.leader ?? '–'], ['Voters', row => row.voters.map(voter(row))],
+    ['Lag', row => count(row.lagEntries), 'number'], ['On disk', bar('bytes', bytes), 'number']], rows, heading))];
+}
+
+// Drills
+
+function drills(data) {
+  const ago = time => `${span(data.timeMs - time)} ago`;
+  const tile = ([level, example]) => {
+    const passed = Math.max(0, ...data.drills.filter(drill => drill.level === level).map(drill => drill.passedAtMs ?? 0));
+    const [tone, text] = !passed ? ['plain', 'Not rehearsed'] : data.timeMs - passed > 90 * 864e5 ? ['warn', 'Overdue'] : ['good', 'Passed'];
+    return h('.card.rehearsal', h('.card-head', h('h2', `Loss of a ${levels[level][0]}`), badge(tone, text)),
+      h('p.figure', passed ? ago(passed) : 'never'), h('code', `tenon drill run ${example}`));
+  };
+  return [title('Drills', 'A drill injects a fault under load, and checks that no acknowledged write is lost.'),
+    h('.thirds', Object.entries({ node: 'leader-kill', dc: 'dc-loss', city: 'city-loss' }).map(tile)),
+    card('Last run of each drill', '', !data.drills.length ? empty('No drill has run on this cluster.', 'A drill leaves its result here when it ends.')
+      : table('Drills', [
+        ['Drill', drill => drill.name], ['Result', drill => drill.passed ? badge('good', 'passed') : badge('bad', 'failed')],
+        ['Loss of', drill => levels[drill.level][0]], ['Ran', drill => ago(drill.ranAtMs), 'number'],
+        ['Longest gap', drill => micros(drill.gapMs * 1e3), 'number'], ['Writes lost', drill => count(drill.lost), 'number']], data.drills))];
+}
+
+// Events
+
+function events(data, state) {
+  const shown = data.events.filter(event => !state.onlyProblems || event.level !== 'info');
+  const filter = (text, onlyProblems) =>
+    h('button.choice.calm', { 'aria-pressed': state.onlyProblems === onlyProblems, onclick: () => state.change({ onlyProblems }) }, text);
+  const line = event => h('li', h('time.note', { datetime: event.time, title: event.time }, clock(Date.parse(event.time))),
+    badge({ info: 'plain', warning: 'warn', error: 'bad' }[event.level], event.level), h('strong', event.node),
+    h('span.text', event.text, event.repeats > 0 && h('span.note', ` and ${count(event.repeats)} similar`), ' ',
+      event.runbook && runbook(event.runbook)));
+  return [title('Events', 'The newest notices, commands and changes of the mode, from all nodes.'),
+    h('.card', h('.choices', h('div', filter('All', false), filter('Warnings and errors', true))),
+      shown.length ? h('ol.events', shown.map(line)) : empty('Nothing to report.', 'Each node remembers the events since its start.'))];
+}
+
+export const screens = Object.entries({ overview, keyspaces, network, tablets, drills, events })
+  .map(([id, draw]) => ({ id, title: id[0].toUpperCase() + id.slice(1), draw }));

@@ -1,0 +1,129 @@
+public import TenonCore
+internal import TenonWire
+
+/// A lock that this process holds. See ``Keyspace/withLock(_:lease:waitingAtMost:_:)``.
+public struct HeldLock: Hashable, Sendable {
+    /// The key of the lock.
+    public let key: Bytes
+    /// The value of the key, which is new for each holder.
+    public let value: Bytes
+    /// The fencing token, which rises from holder to holder. Another system should refuse a token
+    /// that is below a token it has seen.
+    public let token: Version
+
+    /// The condition that the lock is still held. Give it to each transaction that needs the lock.
+    public var condition: KeyCondition { KeyCondition(key: key, condition: .value(value)) }
+}
+
+extension Keyspace {
+    /// Runs `body` while this process holds a lock, and then releases the lock.
+    ///
+    /// The lock is a key that expires. The client renews the key three times per lease. If the
+    /// process dies or stalls, another process gets the lock when the lease has ended.
+    ///
+    /// ```swift
+    /// try await jobs.withLock("lock/report") { lock in
+    ///     try await jobs.transaction(if: [lock.condition], then: [.put("report", "done")])
+    /// }
+    /// ```
+    /// A stalled holder cannot know that it has lost the lock. So only ``HeldLock/condition`` and
+    /// ``HeldLock/token`` make its writes safe.
+    ///
+    /// - Parameters:
+    ///   - key: The key of the lock.
+    ///   - lease: The time after the last renewal at which the lock expires, at least a second.
+    ///   - wait: The longest wait for the lock; nil waits until the task is cancelled.
+    ///   - body: The work. Its task is cancelled if the lock cannot be renewed in time.
+    /// - Throws: ``TenonError/Kind/conflict`` if another process holds the lock for the whole wait,
+    ///   ``TenonError/Kind/lockLost`` if the lock was lost, and the errors of `body`.
+    public func withLock<Result: Sendable>(
+        _ key: some BytesConvertible, lease: Duration = .seconds(10),
+        waitingAtMost wait: Duration? = nil,
+        _ body: @escaping @Sendable (HeldLock) async throws -> Result
+    ) async throws -> Result {
+        guard lease >= .seconds(1) else {
+            throw TenonError(.invalid, .notApplied, "the lease of a lock must be at least 1 s")
+        }
+        let lease = TimeSpan(lease)
+        let end = wait.map { ClientLoop.now + TimeSpan($0) } ?? .distantFuture
+        let (lock, takenAt) = try await acquire(key.tenonBytes, lease: lease, until: end)
+        do {
+            let result = try await withThrowingTaskGroup(of: Result.self) { group in
+                group.addTask { try await body(lock) }
+                group.addTask { throw await renew(lock, lease: lease, since: takenAt) }
+                defer { group.cancelAll() }
+                guard let result = try await group.next() else { throw CancellationError() }
+                return result
+            }
+            await release(lock)
+            return result
+        } catch {
+            await release(lock)
+            throw error
+        }
+    }
+
+    /// Takes a lock. Also returns a time before the start of its lease.
+    private func acquire(_ key: Bytes, lease: TimeSpan, until end: Instant) async throws(TenonError)
+        -> (HeldLock, Instant)
+    {
+        var random = SystemRandomNumberGenerator()
+        let value = Bytes(ClientID(using: &random).description)
+        while true {
+            let begin = ClientLoop.now
+            do throws(TenonError) {
+                let token = try await write(key, value, lifetime: lease, if: .absent).value
+                return (HeldLock(key: key, value: value, token: token), begin)
+            } catch {
+                guard error.kind == .conditionFailed, let at = error.at else { throw error }
+                guard ClientLoop.now < end else {
+                    throw TenonError(.conflict, .notApplied, "another process holds the lock")
+                }
+                try await awaitChange(of: key, after: at.version, until: end)
+            }
+        }
+    }
+
+    /// Waits until a key has changed, at most for a few seconds.
+    private func awaitChange(of key: Bytes, after version: Version, until end: Instant)
+        async throws(TenonError)
+    {
+        do throws(TenonError) {
+            _ = try await perform(
+                .ask(.watch(WatchRequest(from: key, to: key.successor, after: version))),
+                .key(keyspace: name, key), deadline: min(end, ClientLoop.now + WatchRequest.waitMax)
+            )
+        } catch {
+            // The next attempt to take the lock shows whether the cluster answers.
+            guard error.kind == .unavailable || error.kind == .historyGone else { throw error }
+        }
+    }
+
+    /// Renews a lock until the task is cancelled or the lock is lost. Returns the reason.
+    private func renew(_ lock: HeldLock, lease: TimeSpan, since start: Instant) async -> TenonError
+    {
+        let renewal = Transaction(
+            conditions: [lock.condition],
+            then: [.putExpiring(key: lock.key, value: lock.value, lifetime: lease)])
+        var renewedAt = start
+        do throws(TenonError) {
+            while true {
+                try await Keyspace.pause((renewedAt + lease / 3).since(ClientLoop.now))
+                let begin = ClientLoop.now
+                // The holder stops a tenth of the lease early, because clocks differ.
+                guard try await run(renewal, renewedAt + lease / 10 * 9).succeeded else {
+                    return TenonError(.lockLost, .unknown, "the lock has expired or was deleted")
+                }
+                renewedAt = begin
+            }
+        } catch {
+            guard error.kind != .cancelled else { return error }
+            return TenonError(.lockLost, .unknown, "the lock was not renewed: \(error.message)")
+        }
+    }
+
+    /// Releases a lock, also in a cancelled task. If this fails, the lock expires by itself.
+    private func release(_ lock: HeldLock) async {
+        await Task { _ = try? await delete(lock.key, if: .value(lock.value)) }.value
+    }
+}

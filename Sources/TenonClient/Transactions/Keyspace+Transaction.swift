@@ -1,0 +1,210 @@
+public import TenonCore
+internal import TenonWire
+
+/// Transactions with a fixed list of steps, and the calls that are built on them.
+extension Keyspace {
+    /// Runs several steps as one atomic write.
+    ///
+    /// If all conditions hold, the transaction runs the steps of `then`, otherwise those of `else`.
+    /// The keys may lie in up to 32 tablets: see <doc:ConditionsAndTransactions>.
+    ///
+    /// ```swift
+    /// let result = try await accounts.transaction(
+    ///     if: [.key("alice", .version(alice.version)), .key("bob", .version(bob.version))],
+    ///     then: [.put("alice", "90"), .put("bob", "110")])
+    /// if !result.succeeded { print("another client changed a balance: read both again") }
+    /// ```
+    /// - Throws: ``TenonError/Kind/conflict`` if other transactions lock the keys until the timeout,
+    ///   ``TenonError/Kind/tooLarge`` for more than 4,096 steps or 8 MiB, and the errors of
+    ///   ``put(_:_:if:timeout:)``. A transaction over several tablets that deletes a range is
+    ///   ``TenonError/Kind/invalid``.
+    @discardableResult
+    public func transaction(
+        if conditions: [KeyCondition] = [], then: [TransactionStep], else: [TransactionStep] = [],
+        timeout: Duration? = nil
+    ) async throws -> TransactionResult {
+        try await transaction(
+            if: conditions, then: then.map(\.operation), else: `else`.map(\.operation),
+            timeout: timeout)
+    }
+
+    /// Runs a transaction of encoded operations. Callers within this package get a typed error.
+    @discardableResult
+    package func transaction(
+        if conditions: [KeyCondition], then: [Operation], else: [Operation] = [],
+        timeout: Duration? = nil
+    ) async throws(TenonError) -> TransactionResult {
+        try await run(
+            Transaction(conditions: conditions, then: then, else: `else`),
+            client.deadline(after: timeout))
+    }
+
+    /// Runs a transaction: as one write if a single tablet has all keys, and otherwise by votes.
+    func run(_ transaction: Transaction, _ deadline: Instant) async throws(TenonError)
+        -> TransactionResult
+    {
+        try Keyspace.check(transaction)
+        let (outcome, point) = try await following { () async throws(TenonError) in
+            guard let tablet = try await onlyTablet(of: transaction, deadline) else {
+                return try await commitByVotes(transaction, deadline)
+            }
+            return try await commit(
+                .transaction(transaction), .part(tablet.id, tablet.generation), deadline)
+        }
+        guard case .transaction(let version, let succeeded, let results) = outcome else {
+            throw outcome.unexpectedAnswer
+        }
+        return TransactionResult(
+            succeeded: succeeded, results: results,
+            at: Point(tablet: point.tablet, version: version))
+    }
+
+    /// Returns the tablet that has all keys of a transaction; nil if there is none.
+    private func onlyTablet(
+        of transaction: Transaction, _ deadline: Instant
+    ) async throws(TenonError) -> TabletDescriptor? {
+        let ranges = transaction.ranges
+        guard let first = ranges.first else {
+            throw TenonError(.invalid, .notApplied, "the transaction has no operations")
+        }
+        let tablets = try await tablets(deadline)
+        guard let tablet = tablets.first(where: { $0.holds(first.from) }) else { throw noTablet }
+        return ranges.allSatisfy { tablet.holds(from: $0.from, to: $0.to) } ? tablet : nil
+    }
+
+    // MARK: Expiry and sums
+
+    /// Sets a value that the cluster deletes after `lifetime`.
+    ///
+    /// The value never expires early, and usually within a tenth of a second after its time. A
+    /// later write of the key replaces the value together with its lifetime.
+    ///
+    /// ```swift
+    /// try await sessions.put("session/4711", "alice", expiresIn: .seconds(30))
+    /// ```
+    /// - Returns: The version of the write.
+    /// - Throws: ``TenonError/Kind/invalid`` for a lifetime below a millisecond or above a hundred
+    ///   years, and the errors of ``put(_:_:if:timeout:)``.
+    @discardableResult
+    public func put(
+        _ key: some BytesConvertible, _ value: some BytesConvertible, expiresIn lifetime: Duration,
+        if condition: Condition = .none, timeout: Duration? = nil
+    ) async throws -> Version {
+        try await write(
+            key.tenonBytes, value.tenonBytes, lifetime: TimeSpan(lifetime), if: condition,
+            timeout: timeout
+        ).value
+    }
+
+    /// Writes an encoded value that expires. Callers within this package get a typed error.
+    package func write(
+        _ key: Bytes, _ value: Bytes, lifetime: TimeSpan, if condition: Condition,
+        timeout: Duration? = nil
+    ) async throws(TenonError) -> Response<Version> {
+        let isPlain = condition == .none
+        let result = try await transaction(
+            if: isPlain ? [] : [KeyCondition(key: key, condition: condition)],
+            then: [.putExpiring(key: key, value: value, lifetime: lifetime)],
+            else: isPlain ? [] : [.get(key: key)], timeout: timeout)
+        guard result.succeeded else { throw result.failure("the condition does not hold") }
+        return Response(result.version, at: result.at)
+    }
+
+    /// Adds to the number that a key has as decimal text. A key without a value counts as 0.
+    ///
+    /// Many clients can add to a key at the same time, and none of them has to try again.
+    ///
+    /// ```swift
+    /// let left = try await stock.add(-1, to: "tickets", within: 0 ... .max)
+    /// ```
+    /// - Returns: The new number.
+    /// - Throws: ``TenonError/Kind/conditionFailed`` if the value is no number, or if the sum would
+    ///   leave `bounds`. Also throws the errors of ``put(_:_:if:timeout:)``.
+    @discardableResult
+    public func add(
+        _ amount: Int64, to key: some BytesConvertible,
+        within bounds: ClosedRange<Int64> = .min ... .max, timeout: Duration? = nil
+    ) async throws -> Int64 {
+        let addition = Addition(key: key.tenonBytes, amount: amount, bounds: bounds)
+        let sum = try await add(addition, timeout: timeout).value
+        guard let number = sum.text.flatMap({ Int64($0) }) else {
+            throw TenonError(.unavailable, .unknown, "a node sent a sum that is no number")
+        }
+        return number
+    }
+
+    /// Adds to a number, and returns the new value. Callers within this package get a typed error.
+    package func add(_ addition: Addition, timeout: Duration? = nil) async throws(TenonError)
+        -> Response<StoredValue>
+    {
+        let result = try await transaction(
+            if: [], then: [.add(addition)], else: [.get(key: addition.key)], timeout: timeout)
+        guard result.succeeded, let sum = result.results.first?.storedValue else {
+            throw result.failure(Keyspace.additionFailed)
+        }
+        return Response(sum.compacted(), at: result.at)
+    }
+
+    static let additionFailed = "the value is no number, or the sum would be out of bounds"
+
+    // MARK: Checks before a request is sent
+
+    private static func check(_ transaction: Transaction) throws(TenonError) {
+        let operations = transaction.operationCount
+        let bytes = transaction.byteCount
+        guard operations <= Limits.transactionOperationsMax, bytes <= Limits.transactionBytesMax
+        else {
+            throw TenonError(
+                .tooLarge, .notApplied,
+                "a transaction of \(operations) operations and \(bytes) B; the bounds are "
+                    + "\(Limits.transactionOperationsMax) and \(Limits.transactionBytesMax) B")
+        }
+        for item in transaction.conditions {
+            try check(item.key)
+            try check(item.condition)
+        }
+        for operation in transaction.then + transaction.else { try check(operation) }
+    }
+
+    private static func check(_ operation: Operation) throws(TenonError) {
+        if let key = operation.key { try check(key) }
+        switch operation {
+        case .put(_, let value, let condition):
+            try check(value: value)
+            try check(condition)
+        case .putExpiring(_, let value, let lifetime):
+            try check(value: value)
+            guard (.milliseconds(1)...Limits.lifetimeMax).contains(lifetime) else {
+                throw TenonError(
+                    .invalid, .notApplied, "the lifetime must be from 1 ms to a hundred years")
+            }
+        case .delete(_, let condition): try check(condition)
+        case .deleteRange(let from, let to): try check(from: from, to: to)
+        case .get, .add: break
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step:
+            throw TenonError(.invalid, .notApplied, "a transaction holds writes and gets only")
+        }
+    }
+}
+
+extension TransactionResult {
+    /// Returns the error for a single write whose condition has failed. The list `else` has read
+    /// the key.
+    fileprivate func failure(_ message: String) -> TenonError {
+        TenonError(
+            .conditionFailed, .notApplied, message,
+            current: results.first?.storedValue?.compacted(), at: at)
+    }
+}
+
+extension Transaction {
+    /// The key ranges of all conditions and steps. The range of a single key ends at the key's
+    /// successor.
+    fileprivate var ranges: [(from: Bytes, to: Bytes?)] {
+        conditions.map { ($0.key, $0.key.successor) }
+            + (then + `else`).compactMap { step in
+                if case .deleteRange(let from, let to) = step { return (from, to) }
+                return step.key.map { ($0, $0.successor) }
+            }
+    }
+}

@@ -1,0 +1,146 @@
+internal import TenonCore
+internal import TenonWire
+
+/// Transactions over several tablets (Rule S10).
+///
+/// The client asks all participants for their votes at once. It coordinates nothing: the leaders
+/// end the transaction, even if the client dies.
+extension Keyspace {
+    /// Runs attempts until one is committed. An attempt is lost if an older transaction needs its
+    /// locks. All attempts have the same age, so each transaction is the oldest in the end.
+    func commitByVotes(_ transaction: Transaction, _ deadline: Instant) async throws(TenonError)
+        -> (Outcome, Point)
+    {
+        var given = context?.session == nil ? nil : context
+        let age = try await clusterTime(deadline)
+        repeat {
+            let session = if let session = given?.session { session } else { try openSession() }
+            defer { if given == nil { client.transactionSessions.close(session) } }
+            let attempt = with(.replacingSession(of: context, by: session))
+            do throws(TenonError) {
+                if let result = try await attempt.attempt(transaction, age: age, deadline) {
+                    return result
+                }
+            } catch {
+                // Another client may have run a request with the same session.
+                throw given == nil || error.kind == .denied ? error : error.withUnknownOutcome
+            }
+            given = given?.next
+        } while ClientLoop.now < deadline
+        throw TenonError(
+            .conflict, given == nil ? .notApplied : .unknown,
+            "older transactions needed the keys until the deadline")
+    }
+
+    /// Returns the cluster's time, and waits until a node has stated it.
+    private func clusterTime(_ deadline: Instant) async throws(TenonError) -> Timestamp {
+        while client.loop.clusterTime == .zero {
+            try await Keyspace.pause(.milliseconds(20))
+            _ = try await client.describe(deadline: deadline)
+        }
+        return client.loop.clusterTime
+    }
+
+    /// Lets the task sleep.
+    static func pause(_ span: TimeSpan) async throws(TenonError) {
+        do {
+            try await Task.sleep(for: .nanoseconds(span.nanoseconds))
+        } catch {
+            throw TenonError(.cancelled, .notApplied, "the calling task was cancelled")
+        }
+    }
+
+    private func openSession() throws(TenonError) -> Session {
+        guard let session = client.transactionSessions.open(firstIssue: client.loop.clusterTime)
+        else { throw Dispatch.windowIsFull }
+        return session
+    }
+
+    /// Runs an attempt with the session of the context. Returns nil if the attempt is lost.
+    ///
+    /// After a split, the client divides the keys again and keeps the session. The votes then tell
+    /// whether the transaction was committed before the split.
+    private func attempt(_ transaction: Transaction, age: Timestamp, _ deadline: Instant)
+        async throws(TenonError) -> (Outcome, Point)?
+    {
+        var mayHaveRun = false
+        while true {
+            do throws(TenonError) {
+                let run = try await divide(transaction, age: age, deadline)
+                switch try await collectVotes(run, deadline).get() {
+                case .committed(let outcome):
+                    return (
+                        outcome, Point(tablet: run.prepares[0].participant.tablet, version: .zero)
+                    )
+                case .lost: return nil
+                case .refused(let reason): throw TenonError(.invalid, .notApplied, reason)
+                case .unknown:
+                    throw TenonError(
+                        .sessionExpired, .unknown,
+                        "a tablet does not know its vote for this transaction: read the keys")
+                }
+            } catch {
+                guard error.kind == .moved else {
+                    throw mayHaveRun ? error.withUnknownOutcome : error
+                }
+                mayHaveRun = mayHaveRun || error.outcome == .unknown
+            }
+        }
+    }
+
+    private func divide(_ transaction: Transaction, age: Timestamp, _ deadline: Instant)
+        async throws(TenonError) -> TransactionRun
+    {
+        let tablets = try await tablets(deadline)
+        guard let first = tablets.first else { throw noTablet }
+        do {
+            return try TransactionRun(transaction, age: age) { key in
+                let tablet = tablets.index(in: first.keyspace, holding: key).map { tablets[$0] }
+                return tablet.map { Participant(tablet: $0.id, generation: $0.generation) }
+            }
+        } catch {
+            throw switch error {
+            case .noTablet: noTablet
+            case .deletesRange:
+                TenonError(
+                    .invalid, .notApplied,
+                    "a transaction over several tablets cannot delete a range: name the keys")
+            case .tooManyTablets(let count):
+                TenonError(
+                    .invalid, .notApplied,
+                    "the keys are in \(count) tablets, but a transaction can use only "
+                        + "\(Limits.transactionTabletsMax)")
+            }
+        }
+    }
+
+    /// Sends all prepares, and returns as soon as the end of the attempt is known.
+    private func collectVotes(_ run: TransactionRun, _ deadline: Instant) async
+        -> Result<TransactionRun.Ending, TenonError>
+    {
+        await withTaskGroup(of: (TabletID, CallResult).self) { group in
+            for (participant, prepare) in run.prepares {
+                let call = Call(
+                    work: .write(.step(.prepare(prepare))),
+                    route: .part(participant.tablet, participant.generation), deadline: deadline,
+                    context: context)
+                group.addTask { [client] in (participant.tablet, await client.loop.perform(call)) }
+            }
+            defer { group.cancelAll() }
+            var run = run
+            var failure: TenonError?
+            for await (tablet, result) in group {
+                switch result {
+                case .success(.outcome(let outcome, _)):
+                    if let ending = run.take(outcome, from: tablet) { return .success(ending) }
+                case .success(let other): failure = other.unexpectedAnswer
+                // Without this tablet's vote, the attempt is never committed.
+                case .failure(let error) where error.outcome == .notApplied || error.kind == .moved:
+                    return .failure(error)
+                case .failure(let error): failure = error
+                }
+            }
+            return failure.map { .failure($0) } ?? .success(.unknown)
+        }
+    }
+}

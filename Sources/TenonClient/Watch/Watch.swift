@@ -1,0 +1,100 @@
+public import TenonCore
+internal import TenonWire
+
+/// The changes of one version, which have taken effect together.
+public struct WatchEvent: Hashable, Sendable {
+    /// The version of the changes.
+    public let version: Version
+    /// The changes. Deletions of ranges come before the other changes of their tablet.
+    public let changes: [Change]
+    /// The position after this event.
+    public let position: WatchPosition
+}
+
+/// The changes of a range of keys, as an endless sequence. See <doc:WatchingChanges>.
+///
+/// The sequence reports each change once, or throws an error. It continues through changes of
+/// leaders, splits and moves, and waits while no replica answers.
+public struct Watch: AsyncSequence, Sendable {
+    /// The position before the first event.
+    public let start: WatchPosition
+    let keyspace: Keyspace
+    let isInOrder: Bool
+
+    /// Returns an iterator that begins at ``start``.
+    public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(self) }
+
+    /// An iterator over the events of a watch.
+    public struct AsyncIterator: AsyncIteratorProtocol {
+        private typealias Reply = (poll: WatchProgress.Poll, result: CallResult, deadline: Instant)
+
+        /// The requests under way, which end with the iterator.
+        private final class Requests {
+            var tasks: [WatchProgress.Poll: Task<Void, Never>] = [:]
+
+            deinit { for task in tasks.values { task.cancel() } }
+        }
+
+        private let keyspace: Keyspace
+        private let epoch: Epoch
+        private var progress: WatchProgress
+        private let requests = Requests()
+        private let mailbox: AsyncStream<Reply>.Continuation
+        private var replies: AsyncStream<Reply>.Iterator
+
+        fileprivate init(_ watch: Watch) {
+            keyspace = watch.keyspace
+            epoch = watch.start.epoch
+            progress = WatchProgress(watch.start, isInOrder: watch.isInOrder)
+            let (stream, continuation) = AsyncStream.makeStream(of: Reply.self)
+            (replies, mailbox) = (stream.makeAsyncIterator(), continuation)
+        }
+
+        /// Waits for the next event.
+        ///
+        /// - Throws: ``TenonError/Kind/historyGone`` if changes may be missing, because the caller
+        ///   is further behind than the keyspace's retention, or after an operator's recovery.
+        public mutating func next() async throws -> WatchEvent? {
+            while true {
+                try keyspace.require(epoch)
+                if let event = progress.nextEvent() { return event }
+                if progress.needsTablets {
+                    let tablets = try await keyspace.tablets(keyspace.client.deadline(after: nil))
+                    guard !tablets.isEmpty else { throw keyspace.noTablet }
+                    progress.divide(among: tablets)
+                }
+                for (poll, tablet, request) in progress.nextPolls() { send(request, poll, tablet) }
+                guard let reply = await replies.next(isolation: #isolation) else {
+                    throw TenonError(.cancelled, .notApplied, "the calling task was cancelled")
+                }
+                try take(reply)
+            }
+        }
+
+        private func send(
+            _ request: WatchRequest, _ poll: WatchProgress.Poll, _ tablet: Participant
+        ) {
+            let deadline = keyspace.client.deadline(after: nil) + WatchRequest.waitMax
+            let call = Call(
+                work: .ask(.watch(request)), route: .part(tablet.tablet, tablet.generation),
+                deadline: deadline, context: keyspace.context)
+            requests.tasks[poll] = Task { [loop = keyspace.client.loop, mailbox] in
+                mailbox.yield((poll, await loop.perform(call), deadline))
+            }
+        }
+
+        private mutating func take(_ reply: Reply) throws(TenonError) {
+            requests.tasks[reply.poll] = nil
+            switch reply.result {
+            case .success(.changes(let batch)): progress.received(batch, for: reply.poll)
+            case .success(let other): throw other.unexpectedAnswer
+            case .failure(let error):
+                // An earlier failure has another cause than an outage, for example a shutdown.
+                let isLate = ClientLoop.now + .seconds(1) >= reply.deadline
+                let isOutage = isLate && (error.kind == .unavailable || error.kind == .overloaded)
+                guard isOutage || error.kind == .moved else { throw error }
+                progress.failed(reply.poll, hasMoved: error.kind == .moved)
+            }
+        }
+    }
+}

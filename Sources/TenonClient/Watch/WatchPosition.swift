@@ -1,0 +1,85 @@
+public import TenonCore
+internal import TenonWire
+
+/// The point up to which a watch has reported all changes. A new watch can continue there.
+///
+/// A position is valid for the same range, or for a part of it.
+public struct WatchPosition: Hashable, Sendable {
+    /// A range of keys, and the version up to which its changes were reported.
+    struct Part: Hashable, Sendable {
+        var from: Bytes
+        var to: Bytes?
+        var version: Version
+    }
+
+    /// The parts, in the order of keys and without gaps.
+    let parts: [Part]
+    /// The epoch in which the changes were reported (Rule C10); 0 if unknown.
+    let epoch: Epoch
+
+    private static let format: UInt8 = 1
+
+    init(_ parts: [Part], epoch: Epoch) {
+        self.parts = parts
+        self.epoch = epoch
+    }
+
+    /// Creates the position after a version, for all keys. Use the version of an earlier read.
+    public init(after version: Version) {
+        self.init([Part(from: Bytes(), version: version)], epoch: Epoch(0))
+    }
+
+    /// Restores a position from its ``bytes``.
+    ///
+    /// - Throws: ``TenonError/Kind/invalid`` if the bytes are not a position.
+    public init(bytes: Bytes) throws {
+        do throws(DecodingError) {
+            var reader = ByteReader(bytes)
+            guard try reader.uint8() == WatchPosition.format else { throw .malformed("format") }
+            let epoch = try reader.identifier(Epoch.self)
+            var from: Bytes? = try reader.key()
+            var parts: [Part] = []
+            while let lower = from, !reader.isAtEnd {
+                let version = try reader.identifier(Version.self)
+                from = try reader.flag("end") ? reader.rangeBound() : nil
+                guard from.map({ lower < $0 }) ?? true else { throw .malformed("order") }
+                parts.append(Part(from: lower, to: from, version: version))
+            }
+            try reader.finish()
+            self.init(parts, epoch: epoch)
+        } catch {
+            throw TenonError(
+                .invalid, .notApplied, "invalid position: pass the position of an event unchanged")
+        }
+    }
+
+    /// The position as bytes, for example to store it beside the results of the events.
+    public var bytes: Bytes {
+        var writer = ByteWriter()
+        writer.uint8(WatchPosition.format)
+        writer.identifier(epoch)
+        writer.lengthPrefixed(parts.first?.from ?? Bytes())
+        for part in parts {
+            writer.identifier(part.version)
+            writer.flag(part.to != nil)
+            if let to = part.to { writer.lengthPrefixed(to) }
+        }
+        return Bytes(writer.take())
+    }
+
+    /// Returns the position for a range; nil if this position does not cover the range.
+    func clipped(from: Bytes, to: Bytes?) -> WatchPosition? {
+        let inside = parts.compactMap { $0.clipped(from: from, to: to) }
+        guard inside.first?.from == from, inside.last?.to == to else { return nil }
+        return WatchPosition(inside, epoch: epoch)
+    }
+}
+
+extension WatchPosition.Part {
+    /// Returns the share of the part that lies in a range; nil if there is none.
+    func clipped(from lower: Bytes, to upper: Bytes?) -> Self? {
+        let end = [to, upper].compactMap(\.self).min()
+        let start = max(from, lower)
+        return end.map { $0 <= start } ?? false ? nil : Self(from: start, to: end, version: version)
+    }
+}

@@ -1,0 +1,124 @@
+internal import TenonCore
+internal import TenonWire
+
+/// The state of a watch in the client: one *lane* for each tablet, with the changes that the caller
+/// has not taken yet (Rule S11).
+///
+/// A lane asks for more only when the caller has taken its changes. So a slow caller needs little
+/// memory, and delays no other watch.
+///
+/// - Invariant: Each change is reported once, and the changes of a lane in the order of versions.
+struct WatchProgress {
+    /// A request for a lane. A lane has at most one request of each kind under way.
+    struct Poll: Hashable {
+        let lane: Int
+        /// Whether the request moves the tablet's clock, instead of waiting for a change.
+        let isReaching: Bool
+    }
+
+    private struct Lane {
+        let number: Int
+        /// The keys, and the version up to which the tablet has sent their changes.
+        var part: WatchPosition.Part
+        /// The tablet of the keys; nil until ``divide(among:)``.
+        var tablet: Participant?
+        var changes: ArraySlice<VersionedChange> = []
+    }
+
+    private var lanes: [Lane]
+    private var underWay: Set<Poll> = []
+    private var nextNumber: Int
+    private let epoch: Epoch
+    private let isInOrder: Bool
+
+    init(_ start: WatchPosition, isInOrder: Bool) {
+        lanes = start.parts.enumerated().map { Lane(number: $0, part: $1) }
+        nextNumber = lanes.count
+        epoch = start.epoch
+        self.isInOrder = isInOrder
+    }
+
+    private var position: WatchPosition {
+        let parts = lanes.map { lane in
+            var part = lane.part
+            part.version = lane.changes.first?.version.previous ?? part.version
+            return part
+        }
+        return WatchPosition(parts, epoch: epoch)
+    }
+
+    /// Whether a lane needs ``divide(among:)`` before it can ask.
+    var needsTablets: Bool { lanes.contains { $0.tablet == nil && $0.changes.isEmpty } }
+
+    /// Gives each lane without a tablet its tablet. A lane over several tablets becomes several.
+    mutating func divide(among tablets: [TabletDescriptor]) {
+        lanes = lanes.flatMap { lane -> [Lane] in
+            guard lane.tablet == nil, lane.changes.isEmpty else { return [lane] }
+            return tablets.compactMap { tablet in
+                guard let part = lane.part.clipped(from: tablet.lower, to: tablet.upper) else {
+                    return nil
+                }
+                nextNumber += 1
+                return Lane(
+                    number: nextNumber, part: part,
+                    tablet: Participant(tablet: tablet.id, generation: tablet.generation))
+            }
+        }
+    }
+
+    /// Returns the requests to send now.
+    ///
+    /// For one order over tablets, an idle tablet must promise that it has no older change. Its
+    /// request makes the tablet reach the newest version that waits here (Rule S8).
+    mutating func nextPolls() -> [(poll: Poll, tablet: Participant, request: WatchRequest)] {
+        let waiting = isInOrder ? lanes.compactMap(\.changes.last?.version).max() : nil
+        var polls: [(Poll, Participant, WatchRequest)] = []
+        for lane in lanes where lane.changes.isEmpty {
+            guard let tablet = lane.tablet else { continue }
+            var request = WatchRequest(
+                from: lane.part.from, to: lane.part.to, after: lane.part.version)
+            if let waiting, waiting > lane.part.version {
+                (request.reaching, request.mayWait, request.staleness) = (waiting, false, .none)
+            }
+            let poll = Poll(lane: lane.number, isReaching: request.reaching != nil)
+            if underWay.insert(poll).inserted { polls.append((poll, tablet, request)) }
+        }
+        return polls
+    }
+
+    /// Takes the answer to a request. Two answers for a lane may overlap.
+    mutating func received(_ batch: ChangeBatch, for poll: Poll) {
+        guard let place = end(poll) else { return }
+        let known = lanes[place].part.version
+        lanes[place].changes += batch.changes.drop { $0.version <= known }
+        lanes[place].part.version = max(known, batch.through)
+    }
+
+    /// Notes that a request got no answer. If the tablet was split, the lane is divided again.
+    mutating func failed(_ poll: Poll, hasMoved: Bool) {
+        guard let place = end(poll), hasMoved else { return }
+        lanes[place].tablet = nil
+    }
+
+    /// Returns the index of a request's lane; nil if the lane was divided meanwhile.
+    private mutating func end(_ poll: Poll) -> Int? {
+        underWay.remove(poll)
+        return lanes.firstIndex { $0.number == poll.lane }
+    }
+
+    /// Removes and returns the changes of the lowest version that may be reported; nil for none.
+    mutating func nextEvent() -> WatchEvent? {
+        guard let version = lanes.compactMap(\.changes.first?.version).min(),
+            !isInOrder || lanes.allSatisfy({ $0.part.version >= version })
+        else { return nil }
+        var changes: [Change] = []
+        for place in lanes.indices {
+            let count = lanes[place].changes.prefix { $0.version == version }.count
+            changes += lanes[place].changes.prefix(count).map(\.change)
+            lanes[place].changes.removeFirst(count)
+            // An empty slice would keep its whole answer in memory.
+            if lanes[place].changes.isEmpty { lanes[place].changes = [] }
+        }
+        return WatchEvent(version: version, changes: changes, position: position)
+    }
+}

@@ -1,0 +1,46 @@
+/// A step of a transaction that adds to a number. The value is decimal text.
+package struct Addition: Hashable, Sendable {
+    package var key: Bytes
+    package var amount: Int64
+    /// The lowest and the highest sum that the step may write.
+    package var lowest: Int64
+    package var highest: Int64
+
+    package init(key: Bytes, amount: Int64, lowest: Int64 = .min, highest: Int64 = .max) {
+        self.key = key
+        self.amount = amount
+        self.lowest = lowest
+        self.highest = highest
+    }
+
+    package init(key: Bytes, amount: Int64, bounds: ClosedRange<Int64>) {
+        self.init(key: key, amount: amount, lowest: bounds.lowerBound, highest: bounds.upperBound)
+    }
+
+    /// The longest text of a number, in bytes: a sign and 19 digits.
+    private static let textBytesMax = 20
+
+    /// Returns the new value. A key without a value counts as 0.
+    ///
+    /// - Returns: nil if the current value is no number, or if the sum is out of bounds.
+    package func sum(with current: StoredValue?) -> Bytes? {
+        let text = current?.bytes ?? "0"
+        guard text.count <= Addition.textBytesMax, let number = text.text.flatMap({ Int64($0) })
+        else { return nil }
+        let (sum, overflow) = number.addingReportingOverflow(amount)
+        return !overflow && sum >= lowest && sum <= highest ? Bytes(String(sum)) : nil
+    }
+
+    /// Layout: key · amount 8 · lowest sum 8 · highest sum 8.
+    func encode(to writer: inout ByteWriter) {
+        writer.lengthPrefixed(key)
+        for number in [amount, lowest, highest] { writer.integer(number) }
+    }
+
+    init(from reader: inout ByteReader) throws(DecodingError) {
+        key = try reader.key()
+        amount = try reader.integer(Int64.self)
+        lowest = try reader.integer(Int64.self)
+        highest = try reader.integer(Int64.self)
+    }
+}

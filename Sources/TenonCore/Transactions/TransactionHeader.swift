@@ -1,0 +1,112 @@
+/// The identity of a transaction over tablets: the client and the sequence number of its session.
+package struct TransactionID: Hashable, Comparable, Sendable {
+    package var client: ClientID
+    package var sequence: SequenceNumber
+
+    package init(_ session: Session) {
+        client = session.client
+        sequence = session.sequence
+    }
+
+    package static func < (left: TransactionID, right: TransactionID) -> Bool {
+        (left.client.high, left.client.low, left.sequence)
+            < (right.client.high, right.client.low, right.sequence)
+    }
+
+    /// Layout: client 16 · sequence 8.
+    package func encode(to writer: inout ByteWriter) {
+        writer.identifier(client)
+        writer.identifier(sequence)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodingError) {
+        client = try reader.identifier(ClientID.self)
+        sequence = try reader.identifier(SequenceNumber.self)
+    }
+}
+
+/// A tablet that a transaction reads or writes, with the generation of its key range.
+package struct Participant: Hashable, Sendable {
+    package var tablet: TabletID
+    package var generation: Generation
+
+    package init(tablet: TabletID, generation: Generation) {
+        self.tablet = tablet
+        self.generation = generation
+    }
+}
+
+/// The facts about a transaction that all its participants share (Rule S10).
+package struct TransactionHeader: Hashable, Sendable {
+    package var id: TransactionID
+    /// The first issue of the transaction's session (Rule S3).
+    package var firstIssue: Timestamp
+    /// The time of the first attempt. Later attempts keep this time, so they get older.
+    package var age: Timestamp
+    /// The participants, in the order of their numbers.
+    package var participants: [Participant]
+
+    package init(_ session: Session, age: Timestamp, participants: [Participant]) {
+        id = TransactionID(session)
+        firstIssue = session.firstIssue
+        self.age = age
+        self.participants = participants
+    }
+
+    /// The session of the transaction. Its mark is zero, so it lets a tablet forget no write.
+    package var session: Session {
+        Session(
+            client: id.client, sequence: id.sequence, firstIssue: firstIssue,
+            lowWaterMark: SequenceNumber(0))
+    }
+
+    /// Layout: id 24 · first issue 8 · age 8 · participants.
+    package func encode(to writer: inout ByteWriter) {
+        id.encode(to: &writer)
+        writer.identifier(firstIssue)
+        writer.identifier(age)
+        participants.encode(to: &writer)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodingError) {
+        id = try TransactionID(from: &reader)
+        firstIssue = try reader.identifier(Timestamp.self)
+        age = try reader.identifier(Timestamp.self)
+        participants = try [Participant](from: &reader)
+    }
+}
+
+extension [Participant] {
+    /// A hash of the list. Votes for different lists never count together.
+    package var digest: UInt64 {
+        var digest = Digest()
+        for participant in self {
+            digest.combine(participant.tablet.rawValue)
+            digest.combine(participant.generation.rawValue)
+        }
+        return digest.value
+    }
+
+    /// Layout: count 4 · (tablet 8 · generation 8)…
+    func encode(to writer: inout ByteWriter) {
+        writer.uint32(UInt32(count))
+        for participant in self {
+            writer.identifier(participant.tablet)
+            writer.identifier(participant.generation)
+        }
+    }
+
+    init(from reader: inout ByteReader) throws(DecodingError) {
+        self = []
+        let count = try reader.count(
+            "list of tablets", itemBytes: 16, atMost: Limits.transactionTabletsMax)
+        guard count >= 2 else { throw .malformed("a vote among \(count) tablets") }
+        for _ in 0..<count {
+            let tablet = try reader.identifier(TabletID.self)
+            guard last.map({ $0.tablet < tablet }) ?? true else {
+                throw .malformed("order of a transaction's tablets")
+            }
+            append(Participant(tablet: tablet, generation: try reader.identifier(Generation.self)))
+        }
+    }
+}

@@ -1,0 +1,77 @@
+/// The connections, running requests and bytes of an HTTP address, with their bounds.
+struct HTTPBounds {
+    /// A kind of request that needs work, and may outlive its connection.
+    enum Work {
+        case observation, data
+
+        /// The largest number of such requests that are computed or sent at the same time.
+        var runningMax: Int { self == .observation ? 64 : 1_024 }
+    }
+
+    /// The largest size of all bodies and unsent answers together, in bytes.
+    static let bytesMax = 64 << 20
+    /// The size up to which an answer is sent in any case, in bytes.
+    private static let smallAnswerBytes = 16 << 10
+
+    private let connectionsMax: Int
+    /// For each connection, the number of its last use; nil while a principal's request runs.
+    private var lastUses: [Int: UInt64?] = [:]
+    private var useCount: UInt64 = 0
+    private var running: [Work: Int] = [:]
+    private var bytes = 0
+
+    init(connectionsMax: Int) { self.connectionsMax = connectionsMax }
+
+    var connectionCount: Int { lastUses.count }
+
+    /// Adds a connection. If there are too many, returns the connection to close: the one that has
+    /// been idle for the longest time, which can be the new one. So silent strangers cannot lock
+    /// out a health check.
+    mutating func opened(_ connection: Int) -> Int? {
+        note(connection, isBusy: false, isNew: true)
+        guard lastUses.count > connectionsMax else { return nil }
+        let surplus = lastUses.min { ($0.value ?? .max) < ($1.value ?? .max) }?.key ?? connection
+        closed(surplus)
+        return surplus
+    }
+
+    /// Notes whether a request of a principal runs on a connection.
+    mutating func note(_ connection: Int, isBusy: Bool, isNew: Bool = false) {
+        guard isNew || lastUses[connection] != nil else { return }
+        useCount += 1
+        lastUses[connection] = .some(isBusy ? nil : useCount)
+    }
+
+    mutating func closed(_ connection: Int) { lastUses.removeValue(forKey: connection) }
+
+    /// Counts a request, unless too many of its kind are running.
+    mutating func begin(_ work: Work) -> Bool {
+        guard running[work, default: 0] < work.runningMax else { return false }
+        running[work, default: 0] += 1
+        return true
+    }
+
+    mutating func end(_ work: Work) {
+        precondition(running[work, default: 0] > 0, "a request for \(work) ends, but none runs")
+        running[work, default: 0] -= 1
+    }
+
+    /// Counts bytes of a body, unless they do not fit.
+    mutating func reserve(body count: Int) -> Bool {
+        guard bytes + count <= Self.bytesMax else { return false }
+        bytes += count
+        return true
+    }
+
+    /// Counts the bytes of an answer, unless the memory is already used up.
+    mutating func reserve(answer count: Int) -> Bool {
+        guard count <= Self.smallAnswerBytes || bytes < Self.bytesMax else { return false }
+        bytes += count
+        return true
+    }
+
+    mutating func release(_ count: Int) {
+        precondition(count <= bytes, "\(count) B are released, but only \(bytes) B are counted")
+        bytes -= count
+    }
+}

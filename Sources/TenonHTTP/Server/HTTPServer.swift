@@ -1,0 +1,156 @@
+package import NIOCore
+import NIOHTTP1
+import NIOPosix
+internal import Synchronization
+package import TenonClient
+import TenonCore
+package import TenonOperations
+import TenonSecurity
+
+/// The HTTP address of a node.
+///
+/// `@unchecked Sendable`: only `loop` uses the variables outside of the mutex.
+package final class HTTPServer: @unchecked Sendable {
+    /// The time limits of a connection.
+    package struct Deadlines: Sendable {
+        /// From the connection to the end of its first head, including the TLS handshake.
+        package var firstHead = TimeAmount.seconds(10)
+        /// From an answer to the end of the next head. Prometheus scrapes more often than this.
+        package var nextHead = TimeAmount.seconds(120)
+        /// For a whole body, and for the client to take a whole answer.
+        package var transfer = TimeAmount.seconds(30)
+
+        package init() {}
+    }
+
+    /// The event loop of all connections.
+    package let loop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
+    /// The event loop of the node's own clients. They read files, which must not stop a health
+    /// check.
+    package let clientLoop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
+    /// Runs the requests for data on ``clientLoop``. That loop then reads no further values while
+    /// it turns earlier values into JSON, so values cannot pile up.
+    let gatewayExecutor: any TaskExecutor
+    let site: Site
+    let deadlines: Deadlines
+    var bounds: HTTPBounds
+    private var channels: [Int: any Channel] = [:]
+    private var lastNumber = 0
+    private let counts = Mutex(ServerFigures.HTTP())
+    private let listener = Mutex<(any Channel)?>(nil)
+
+    /// - Parameters:
+    ///   - node: the node's first address, and the settings for a client of it.
+    ///   - connectionsMax: the largest number of open connections.
+    package init(
+        _ observer: NodeObserver, _ gatekeeper: Gatekeeper,
+        node: (endpoint: Endpoint, configuration: TenonClient.Configuration), connectionsMax: Int,
+        deadlines: Deadlines = Deadlines()
+    ) {
+        gatewayExecutor = LoopExecutor(clientLoop)
+        let clients = GatewayClients(
+            node.endpoint, node.configuration, atMost: max(1, connectionsMax / 4), on: clientLoop)
+        site = Site(observer: observer, gatekeeper: gatekeeper, gateway: Gateway(clients: clients))
+        bounds = HTTPBounds(connectionsMax: connectionsMax)
+        self.deadlines = deadlines
+    }
+
+    /// The connections and answers since the start. Any thread may read them.
+    package var figures: ServerFigures.HTTP { counts.withLock { $0 } }
+
+    /// Begins to listen, and returns the port.
+    @discardableResult
+    package func bind(host: String, port: Int) async throws -> Int {
+        let channel = try await ServerBootstrap(group: loop)
+            .serverChannelOption(.backlog, value: 1_024)
+            .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
+            .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
+            .childChannelOption(.allowRemoteHalfClosure, value: true)
+            .childChannelInitializer { channel in
+                channel.eventLoop.makeCompletedFuture { try self.serve(channel) }
+            }
+            .bind(host: host, port: port).get()
+        listener.withLock { $0 = channel }
+        return channel.localAddress?.port ?? port
+    }
+
+    /// Closes the port and all connections.
+    package func shutdown() async {
+        listener.withLock { $0 }?.close(promise: nil)
+        await site.gateway.clients.shutdown()
+        loop.execute { for channel in self.channels.values { channel.close(promise: nil) } }
+    }
+
+    private func serve(_ channel: any Channel) throws {
+        lastNumber += 1
+        let number = lastNumber
+        let connection = HTTPConnection(number, on: channel, of: self)
+        let pipeline = channel.pipeline.syncOperations
+        try pipeline.addHandler(ProtocolSwitch(connection, site))
+        try pipeline.configureHTTPServerPipeline(withErrorHandling: false)
+        try pipeline.addHandler(connection)
+        channels[number] = channel
+        channel.closeFuture.whenComplete { _ in
+            self.channels[number] = nil
+            self.bounds.closed(number)
+            self.count { _ in }
+        }
+        let surplus = bounds.opened(number)
+        if let surplus { loop.execute { self.channels[surplus]?.close(promise: nil) } }
+        count {
+            $0.opened += 1
+            if surplus != nil { $0.refused += 1 }
+        }
+    }
+
+    /// Lets `change` update the figures.
+    func count(_ change: (inout ServerFigures.HTTP) -> Void) {
+        let connections = bounds.connectionCount
+        counts.withLock {
+            $0.connections = connections
+            change(&$0)
+        }
+    }
+}
+
+/// Runs tasks on an event loop.
+private final class LoopExecutor: TaskExecutor {
+    private let loop: any EventLoop
+
+    init(_ loop: any EventLoop) { self.loop = loop }
+
+    func enqueue(_ job: consuming ExecutorJob) {
+        let job = UnownedJob(job)
+        loop.execute { unsafe job.runSynchronously(on: self.asUnownedTaskExecutor()) }
+    }
+}
+
+/// Adds TLS to a connection whose first byte begins a handshake. So a loopback address serves both
+/// `http://` and `https://`, and a network address can answer `http://` with an explanation.
+private final class ProtocolSwitch: ChannelInboundHandler, RemovableChannelHandler {
+    typealias InboundIn = ByteBuffer
+
+    private let connection: HTTPConnection
+    private let site: Site
+
+    init(_ connection: HTTPConnection, _ site: Site) {
+        self.connection = connection
+        self.site = site
+    }
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        let pipeline = context.pipeline.syncOperations
+        defer { pipeline.removeHandler(context: context, promise: nil) }
+        guard unwrapInboundIn(data).readableBytesView.first == TLSSession.firstByte,
+            let credentials = site.gatekeeper.credentials
+        else { return context.fireChannelRead(data) }
+        do {
+            let session = try TLSSession(.httpServer, credentials(), at: site.observer.time)
+            let handler = TLSHandler(servingHTTP: session, accept: connection.secured)
+            try pipeline.addHandler(handler, position: .after(self))
+            context.fireChannelRead(data)
+        } catch {
+            context.fireErrorCaught(error)
+        }
+    }
+}

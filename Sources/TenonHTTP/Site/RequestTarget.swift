@@ -1,0 +1,56 @@
+import TenonCore
+
+/// The path and the query of a request.
+///
+/// Source: RFC 3986, sections 2.1 and 3.
+struct RequestTarget: Sendable {
+    /// The path with its escapes. The server never shortens `//` or `/../`, because keys may
+    /// contain both.
+    let path: Substring
+    private let query: Substring
+
+    init(_ uri: String) {
+        let parts = uri.utf8.split(
+            separator: UInt8(ascii: "?"), maxSplits: 1, omittingEmptySubsequences: false)
+        path = Substring(parts[0])
+        query = parts.count > 1 ? Substring(parts[1]) : ""
+    }
+
+    /// Returns the parameters of the query.
+    ///
+    /// - Throws: an answer for an unknown or repeated parameter. An ignored parameter could change
+    ///   the meaning of a request.
+    func parameters(allowing names: [String]) throws(Response) -> [String: Bytes] {
+        var found: [String: Bytes] = [:]
+        for pair in query.utf8.split(separator: UInt8(ascii: "&")) {
+            let spaced = pair.map { $0 == UInt8(ascii: "+") ? UInt8(ascii: " ") : $0 }
+            let end = spaced.firstIndex(of: UInt8(ascii: "=")) ?? spaced.count
+            guard let name = try Self.decode(spaced[..<end]).text, names.contains(name) else {
+                let known = names.isEmpty ? "none" : names.joined(separator: ", ")
+                throw .malformed("a parameter is unknown; this request accepts \(known)")
+            }
+            let value = try Self.decode(spaced.dropFirst(end + 1))
+            guard found.updateValue(value, forKey: name) == nil else {
+                throw .malformed("the parameter \(name) is given twice")
+            }
+        }
+        return found
+    }
+
+    /// Replaces each escape `%XX` by its byte.
+    static func decode(_ text: some Sequence<UInt8>) throws(Response) -> Bytes {
+        var (bytes, rest) = ([UInt8](), text.makeIterator())
+        func digit() -> Int? { rest.next().flatMap { Character(Unicode.Scalar($0)).hexDigitValue } }
+        while let byte = rest.next() {
+            guard byte == UInt8(ascii: "%") else {
+                bytes.append(byte)
+                continue
+            }
+            guard let high = digit(), let low = digit() else {
+                throw .malformed("a % in the URL needs two hexadecimal digits: write % as %25")
+            }
+            bytes.append(UInt8(high << 4 | low))
+        }
+        return Bytes(bytes)
+    }
+}

@@ -1,0 +1,116 @@
+import NIOCore
+import NIOHTTP1
+import TenonCore
+import TenonOperations
+import TenonText
+import TenonWire
+
+/// A request whose head has passed all checks.
+struct AdmittedRequest: Sendable {
+    let head: HTTPRequestHead
+    let target: RequestTarget
+    let resource: Resource
+    let visitor: Visitor
+    var body: [UInt8] = []
+}
+
+/// Answers the requests to a node's HTTP address.
+struct Site: Sendable {
+    let observer: NodeObserver
+    let gatekeeper: Gatekeeper
+    let gateway: Gateway
+
+    /// Checks the head of a request.
+    ///
+    /// - Throws: the answer for a request that may not run. Its body need not be read.
+    func admit(_ head: HTTPRequestHead, on transport: Transport) throws(Response) -> AdmittedRequest
+    {
+        let target = RequestTarget(head.uri)
+        let resource = try Resource(head.method, path: target.path)
+        let visitor = try gatekeeper.admit(
+            head.headers, needing: resource.need, on: transport, at: observer.time)
+        if resource == .operation {
+            let type = head.headers.first(name: "Content-Type")?.prefix { $0 != ";" && $0 != " " }
+            // A form on a web page can send other types without the browser asking first.
+            guard type?.lowercased() == Response.jsonType else {
+                throw Response(
+                    .unsupportedMediaType, error: "invalid",
+                    "this path needs the header `Content-Type: application/json`")
+            }
+        }
+        return AdmittedRequest(head: head, target: target, resource: resource, visitor: visitor)
+    }
+
+    /// Returns the answer if it needs no work; otherwise nil. So a health check never waits for a
+    /// thread that computes other answers.
+    func immediateAnswer(to request: AdmittedRequest) -> Response? {
+        switch request.resource {
+        case .live:
+            observer.isLive
+                ? Response(json: ["ok": true])
+                : Response(
+                    .serviceUnavailable, error: "unavailable",
+                    "the node's event loop has not run for 10 s: restart the node")
+        case .ready: readiness(observer.unreadyReasons)
+        case .file(let name): SiteFile.response(name)
+        case .redirection(let path): Response(.found, type: "text/plain", []).with("Location", path)
+        case .observation, .key, .scan, .operation: nil
+        }
+    }
+
+    private func readiness(_ reasons: [String]) -> Response {
+        guard !reasons.isEmpty else { return Response(json: ["ok": true]) }
+        return Response(.serviceUnavailable, error: "unavailable", reasons.joined(separator: "; "))
+    }
+
+    /// Returns the answer to a request without an immediate answer.
+    @concurrent
+    func answer(_ request: AdmittedRequest) async -> Response {
+        do {
+            guard case .observation(let observation) = request.resource else {
+                return try await gateway.answer(request, at: observer.time)
+            }
+            return try await answer(observation, request) ?? .starting
+        } catch {
+            return error
+        }
+    }
+
+    /// Returns nil while the node reads its data folder.
+    private func answer(_ observation: Resource.Observation, _ request: AdmittedRequest)
+        async throws(Response) -> Response?
+    {
+        let name = observer.name
+        switch observation {
+        case .metrics:
+            return await observer.metrics().map {
+                Response(type: "text/plain; version=0.0.4; charset=utf-8", $0)
+            }
+        case .status: return await observer.status().map { Response(json: $0) }
+        case .cluster:
+            return await observer.survey().map { Response(type: Response.jsonType, $0.statusText) }
+        case .events:
+            return Response(json: ["events": .array(observer.events.map { $0.json(on: name) })])
+        case .slow:
+            let operations = observer.slowOperations.map { $0.json(on: name) }
+            return Response(json: ["operations": .array(operations)])
+        case .history: return Response(json: observer.history.json)
+        case .overview:
+            return await observer.survey().map {
+                Response(json: $0.overview(for: request.visitor.rights))
+            }
+        case .whatIf: return try await whatIf(request.target)
+        }
+    }
+
+    private func whatIf(_ target: RequestTarget) async throws(Response) -> Response? {
+        let list = try target.parameters(allowing: ["lose"])["lose"]?.array ?? []
+        let names = String(decoding: list, as: UTF8.self).split(separator: ",").map(String.init)
+        guard let survey = await observer.survey() else { return nil }
+        do {
+            return Response(json: try survey.whatIf(losing: names))
+        } catch {
+            throw Response(.unprocessableEntity, error: "invalid", error.description)
+        }
+    }
+}

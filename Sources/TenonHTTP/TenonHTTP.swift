@@ -1,0 +1,38 @@
+// # TenonHTTP
+//
+// ## Purpose
+//
+// This module serves a node's second address: health, metrics, the console, and keys for programs
+// in any language. It runs on threads of its own, so no request can delay a heartbeat.
+//
+//     socket ─▶ ProtocolSwitch ─▶ (TLS) ─▶ HTTPConnection ─ head ─▶ Resource, Gatekeeper
+//                                               │ body
+//                                               ▼
+//                                             Site ─┬─▶ NodeObserver: metrics, status, overview
+//                                                   ├─▶ Gateway ─▶ TenonClient ─▶ leaders
+//                                                   └─▶ files of the console
+//
+// ## Inputs
+//
+// - Requests in HTTP/1.1, with a client certificate or a service token.
+// - The node's observations, and its copy of the access rules.
+//
+// ## Outputs
+//
+// - Answers. Each error has a JSON body that states whether a write may have happened.
+// - Logins and denials for the audit log.
+//
+// ## Invariants
+//
+// - Bytes without TLS are accepted only on a loopback address.
+// - The body of a request is stored only after its principal is known.
+// - The gateway has no rights of its own. The leader of a tablet checks the caller's token.
+// - Connections, waiting times and the memory of bodies and answers have bounds. Health checks do
+//   not count towards the bound of running requests.
+//
+// ## Where to read first
+//
+// - `Site/Resource.swift`: all paths, with their methods and the right that each needs.
+// - `Site/Gatekeeper.swift`: the checks of transport, origin and principal.
+// - `Server/HTTPConnection.swift`: the life of a connection, with its deadlines.
+// - `Gateway/Gateway.swift`: reads and writes.

@@ -1,0 +1,112 @@
+package import TenonCore
+
+/// The keys that a command reads and writes. No open transaction may lock them when it runs.
+package struct LockRequest: Hashable, Sendable {
+    /// The keys that the command only reads.
+    package private(set) var reads: [Bytes] = []
+    package private(set) var writes: [Bytes] = []
+    /// The ranges that the command deletes. They are sorted, and do not overlap.
+    package private(set) var ranges: [KeyInterval] = []
+
+    /// The number of keys and ranges.
+    package var count: Int { reads.count + writes.count + ranges.count }
+
+    /// Collects the keys of `operation`. Both lists of a transaction count.
+    package init(_ operation: Operation) {
+        guard let transaction = operation.steps else {
+            add(operation)
+            return
+        }
+        reads = transaction.conditions.map(\.key)
+        for step in transaction.then { add(step) }
+        for step in transaction.else { add(step) }
+        let written = Set(writes)
+        writes = written.sorted()
+        reads = Set(reads).subtracting(written).sorted()
+        mergeRanges()
+    }
+
+    init(reads: [Bytes], writes: [Bytes]) {
+        self.reads = reads
+        self.writes = writes
+    }
+
+    private mutating func mergeRanges() {
+        var merged: [KeyInterval] = []
+        for range in ranges.sorted(by: { $0.lower < $1.lower }) where !range.isEmpty {
+            guard let last = merged.last, last.contains(range.lower) else {
+                merged.append(range)
+                continue
+            }
+            merged[merged.count - 1].upper = last.upper.flatMap { end in
+                range.upper.map { max(end, $0) }
+            }
+        }
+        ranges = merged
+    }
+
+    /// Whether one of the ranges contains `key`.
+    fileprivate func deletes(_ key: Bytes) -> Bool {
+        var (low, high) = (0, ranges.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if ranges[middle].lower <= key { low = middle + 1 } else { high = middle }
+        }
+        return low > 0 && ranges[low - 1].contains(key)
+    }
+
+    private mutating func add(_ operation: Operation) {
+        switch operation {
+        case .get(let key): reads.append(key)
+        case .deleteRange(let from, let to): ranges.append(KeyInterval(lower: from, upper: to))
+        default: if let key = operation.key { writes.append(key) }
+        }
+    }
+}
+
+/// The locks of transactions on keys. Many transactions may read a key, but a writer excludes all
+/// other transactions.
+package struct LockTable {
+    private var writers: [Bytes: TransactionID] = [:]
+    private var readers: [Bytes: Set<TransactionID>] = [:]
+
+    package init() {}
+
+    /// Locks the single keys of `request`. If a key has a writer, that writer keeps its lock.
+    package mutating func lock(_ request: LockRequest, for id: TransactionID) {
+        for key in request.writes where writers[key] == nil { writers[key] = id }
+        for key in request.reads { readers[key, default: []].insert(id) }
+    }
+
+    mutating func unlock(_ request: LockRequest, of id: TransactionID) {
+        for key in request.writes {
+            let holder = writers.removeValue(forKey: key)
+            precondition(holder == id, "a transaction releases a lock that it does not hold")
+        }
+        for key in request.reads {
+            readers[key]?.remove(id)
+            if readers[key]?.isEmpty == true { readers[key] = nil }
+        }
+    }
+
+    /// Returns the transactions whose locks stand in the way of `request`.
+    ///
+    /// - Complexity: O(1) for each key. A request with ranges visits all locks once.
+    package func holders(against request: LockRequest) -> Set<TransactionID> {
+        var holders: Set<TransactionID> = []
+        for key in request.reads { if let id = writers[key] { holders.insert(id) } }
+        for key in request.writes {
+            if let id = writers[key] { holders.insert(id) }
+            if let ids = readers[key] { holders.formUnion(ids) }
+        }
+        guard !request.ranges.isEmpty else { return holders }
+        // Tidy: the result is a set.
+        for (key, id) in writers where request.deletes(key) { holders.insert(id) }
+        // Tidy: the result is a set.
+        for (key, ids) in readers where request.deletes(key) { holders.formUnion(ids) }
+        return holders
+    }
+
+    func isLocked(_ key: Bytes) -> Bool { writers[key] != nil || readers[key] != nil }
+    func writer(of key: Bytes) -> TransactionID? { writers[key] }
+}

@@ -1,0 +1,170 @@
+package import TenonCore
+internal import TenonStore
+
+/// A change of a tablet's part in a transaction. The tablet's leader tells the other participants.
+package enum TransactionEvent: Hashable, Sendable {
+    /// The tablet has voted yes.
+    case voted(TransactionHeader, Decision)
+    /// The tablet has not voted yes, and never will.
+    case declined(TransactionHeader)
+    case committed(TransactionHeader, Decision)
+    case aborted(TransactionHeader)
+}
+
+/// The commands of transactions over tablets (Rule S10).
+extension StateMachine {
+    /// Runs a step of the commit protocol. The session table has admitted `session`.
+    func runStep(
+        _ step: CommitStep, of session: Session?, at version: Timestamp, _ run: EntryRun
+    ) throws(DecodingError) -> Outcome {
+        switch (step, session) {
+        case (.prepare(let prepare), let session?):
+            return vote(for: prepare, prepare.header(session), at: version, run)
+        case (.commit(let id, let decision), nil): return try commit(id, decision, at: version)
+        case (.abort(let id), nil):
+            if let ended = transactions.end(id, with: nil) { events.append(.aborted(ended.header)) }
+            revisitSkippedExpiries()
+        case (.refuse(let header), nil): refuse(header, at: version)
+        case (.forget(let id), nil): transactions.forget(id)
+        default: throw .malformed("only a prepare has a session")
+        }
+        return .upkeep(version: version)
+    }
+
+    /// Votes for a transaction whose keys are not locked.
+    private func vote(
+        for prepare: Prepare, _ header: TransactionHeader, at version: Timestamp, _ run: EntryRun
+    ) -> Outcome {
+        guard prepare.participants.contains(Participant(tablet: tablet, generation: generation))
+        else { return .notRun(.outsideTablet) }
+        // A client can name the same write with a later first issue, after its session has expired.
+        guard transactions.hasSpace, !transactions.contains(header.id) else {
+            return .notRun(.locked)
+        }
+        let part = prepare.part
+        let then = planIfSucceeding(part, at: version, run)
+        let otherwise = plan(part.else, at: version, run)
+        if let refusal = refusal(ofAnswers: (then?.answerBytes ?? 0) + otherwise.answerBytes, run) {
+            events.append(.declined(header))
+            return refusal
+        }
+        let decision = Decision(version: version, succeeded: then != nil)
+        var locks = LockRequest(.transaction(part))
+        if isPlanted(.sharedLocksLeftOut) { locks = LockRequest(reads: [], writes: locks.writes) }
+        transactions.add(
+            OpenTransaction(
+                header, vote: decision, locks: locks, then: then?.finalWrites ?? [],
+                otherwise: otherwise.finalWrites))
+        events.append(.voted(header, decision))
+        let results =
+            zip(prepare.places, then?.results ?? []).map(Vote.Result.init)
+            + zip(prepare.places.dropFirst(part.then.count), otherwise.results).map(
+                Vote.Result.init)
+        return .voted(Vote(tablet: tablet, among: header.participants, decision, results: results))
+    }
+
+    /// Writes the values of an open transaction. The command's version is above the decision's, so
+    /// all later writes get higher versions.
+    private func commit(
+        _ id: TransactionID, _ decision: Decision, at version: Timestamp
+    ) throws(DecodingError) -> Outcome {
+        guard let vote = transactions.open[id]?.vote else { return .upkeep(version: version) }
+        guard decision == decision.joined(with: vote), decision.version < version else {
+            throw .malformed("a commit at \(decision.version) after a vote at \(vote.version)")
+        }
+        guard let ended = transactions.end(id, with: decision) else {
+            preconditionFailure("tablet \(tablet) has lost an open transaction")
+        }
+        write(
+            decision.succeeded ? ended.then : ended.otherwise,
+            at: isPlanted(.commitAtOwnVersion) ? vote.version : decision.version, by: version)
+        events.append(.committed(ended.header, decision))
+        revisitSkippedExpiries()
+        return .written(version: decision.version)
+    }
+
+    /// Makes sure that the tablet never votes yes, unless it has done so already.
+    ///
+    /// The session table keeps the no vote. If the table has forgotten the session, it refuses the
+    /// prepare for good as well.
+    private func refuse(_ header: TransactionHeader, at version: Timestamp) {
+        guard !transactions.contains(header.id) else { return }
+        let session = header.session
+        switch sessions.admit(session, at: version) {
+        case .ahead: return
+        case .run(let client) where isPlanted(.sessionForgetsNo):
+            sessions.forgo(session, client: client)
+        case .run(let client):
+            reached(.voteDeclined)
+            sessions.record(.declined, for: session, client: client, at: version, bytes: 1)
+        case .duplicate:
+            // The client's mark must stay until the session floor has passed this session.
+            if let client = sessions.slot(of: session.client) {
+                sessions.forgo(session, client: client)
+            }
+        case .answered, .expired: break
+        }
+        events.append(.declined(header))
+    }
+
+    /// Whether an open transaction locks a key of `operation`.
+    func isLocked(_ operation: @autoclosure () -> Operation) -> Bool {
+        guard hasOpenTransactions, !locks.holders(against: LockRequest(operation())).isEmpty else {
+            return false
+        }
+        reached(.commandMetLock)
+        return true
+    }
+}
+
+/// The open transactions, for the tablet's leader and for reads.
+extension StateMachine {
+    package var hasOpenTransactions: Bool { !transactions.open.isEmpty }
+    /// Whether the bounds for open transactions allow another yes vote.
+    package var hasSpaceForTransaction: Bool { transactions.hasSpace }
+    package var locks: LockTable { transactions.locks }
+    /// The number of open transactions, and the number of remembered commits.
+    package var transactionCounts: (open: Int, remembered: Int) {
+        (transactions.open.count, transactions.commits.count)
+    }
+
+    /// The last event of each open or remembered transaction. A new leader continues from there.
+    package var standingEvents: [TransactionEvent] {
+        transactions.open.sorted { $0.key < $1.key }.map { .voted($1.header, $1.vote) }
+            + transactions.commits.sorted { $0.key < $1.key }.map {
+                .committed($1.header, $1.decision)
+            }
+    }
+
+    /// Returns the age of an open transaction; nil if the transaction is not open.
+    package func age(of id: TransactionID) -> Timestamp? { transactions.open[id]?.header.age }
+
+    /// Whether the applied entries prove that this tablet casts no further vote for a transaction.
+    /// A result of false proves nothing.
+    package func isPastVoting(for header: TransactionHeader) -> Bool {
+        sessions.hasOutcome(of: header.id)
+            || header.participants.contains { $0.tablet == tablet && $0.generation < generation }
+    }
+
+    /// Returns the lowest vote of the open transactions that write one of `keys`; nil if there is
+    /// none.
+    package func lowestVote(writing keys: [Bytes]) -> Timestamp? {
+        keys.compactMap { locks.writer(of: $0).flatMap { transactions.open[$0]?.vote.version } }
+            .min()
+    }
+
+    /// Returns the lowest vote of the open transactions that write in `interval`; nil if there is
+    /// none.
+    ///
+    /// - Complexity: O(locks).
+    package func lowestVote(writingIn interval: KeyInterval) -> Timestamp? {
+        guard hasOpenTransactions else { return nil }
+        return transactions.open.values.lazy
+            .filter { $0.locks.writes.contains(where: interval.contains) }.map(\.vote.version).min()
+    }
+
+    /// Returns the highest version up to which no key in `interval` can change any more.
+    package func closedVersion(in interval: KeyInterval) -> Timestamp {
+        lowestVote(writingIn: interval)?.previous ?? lastVersion
+    }
+}

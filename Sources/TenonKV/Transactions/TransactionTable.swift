@@ -1,0 +1,141 @@
+internal import TenonCore
+internal import TenonStore
+
+/// The transactions over tablets in which a tablet takes part, and their locks (Rule S10).
+///
+///     prepare ──▶ open ──commit──▶ remembered ──forget──▶ gone
+///                   └────────────abort──────────────────────▲
+///
+/// The table depends only on the applied entries. A flush writes its changes as system keys:
+///
+///     key  3 · tablet 8 · id 24     value  1 · open transaction, or 2 · header · decision
+///
+/// - Invariant: A transaction is open or remembered, never both. Only open transactions hold locks.
+struct TransactionTable {
+    typealias Commit = (header: TransactionHeader, decision: Decision)
+
+    /// The bounds for open transactions. A change needs a new logic version (Rule S6).
+    private static let openMax = 10_000
+    private static let openBytesMax = 64 << 20
+    private static let tag: UInt8 = 3
+
+    private let tablet: TabletID
+    private(set) var open: [TransactionID: OpenTransaction] = [:]
+    private(set) var commits: [TransactionID: Commit] = [:]
+    private(set) var locks = LockTable()
+    private var openBytes = 0
+    /// The transactions whose rows the next flush writes or deletes.
+    private var changed: Set<TransactionID> = []
+    /// The transactions that have a row in the store.
+    private var stored: Set<TransactionID> = []
+    /// Rows that came with a copy of another tablet's store, at a split.
+    private var foreignRows: [Bytes] = []
+
+    init(tablet: TabletID) { self.tablet = tablet }
+
+    /// Whether another transaction may open. The last transaction may exceed the bound of bytes.
+    var hasSpace: Bool {
+        open.count < TransactionTable.openMax && openBytes < TransactionTable.openBytesMax
+    }
+
+    func contains(_ id: TransactionID) -> Bool { open[id] != nil || commits[id] != nil }
+
+    mutating func add(_ transaction: OpenTransaction) {
+        let id = transaction.header.id
+        precondition(!contains(id), "tablet \(tablet) votes twice for write \(id.sequence)")
+        open[id] = transaction
+        openBytes += transaction.byteCount
+        locks.lock(transaction.locks, for: id)
+        noteChange(of: id)
+    }
+
+    /// Ends an open transaction, and returns it; nil if the transaction is not open.
+    ///
+    /// - Parameter decision: the commit, which the table remembers; nil for an abort.
+    mutating func end(_ id: TransactionID, with decision: Decision?) -> OpenTransaction? {
+        guard let transaction = open.removeValue(forKey: id) else { return nil }
+        openBytes -= transaction.byteCount
+        precondition(openBytes >= 0, "open transactions of \(openBytes) B")
+        locks.unlock(transaction.locks, of: id)
+        commits[id] = decision.map { (transaction.header, $0) }
+        noteChange(of: id)
+        return transaction
+    }
+
+    mutating func forget(_ id: TransactionID) {
+        if commits.removeValue(forKey: id) != nil { noteChange(of: id) }
+    }
+
+    /// Most transactions are gone before the next flush, and never get a row.
+    private mutating func noteChange(of id: TransactionID) {
+        if contains(id) || stored.contains(id) { changed.insert(id) } else { changed.remove(id) }
+    }
+
+    // MARK: Rows
+
+    /// The key range of all rows.
+    static func storedRange(itemsMax: Int) -> StoreRange {
+        StoreRange(from: .system([tag]), to: .system([tag + 1]), itemsMax: itemsMax)
+    }
+
+    static func isRow(_ key: Bytes) -> Bool { key.starts(with: [tag]) }
+
+    private func key(of id: TransactionID) -> StoreKey {
+        var writer = ByteWriter(capacity: 33)
+        writer.uint8(TransactionTable.tag)
+        writer.identifier(tablet)
+        id.encode(to: &writer)
+        return .system(Bytes(writer.take()))
+    }
+
+    /// Writes the changes since the last call into the memtable.
+    mutating func writeChanges(to store: Store, at version: Timestamp) {
+        for key in foreignRows { store.delete(.system(key), at: version) }
+        for id in changed.sorted() {
+            if let row = row(of: id) {
+                store.put(key(of: id), row, at: version)
+                stored.insert(id)
+            } else {
+                store.delete(key(of: id), at: version)
+                stored.remove(id)
+            }
+        }
+        (foreignRows, changed) = ([], [])
+    }
+
+    private func row(of id: TransactionID) -> Bytes? {
+        var writer = ByteWriter()
+        if let transaction = open[id] {
+            writer.uint8(1)
+            transaction.encode(to: &writer)
+        } else if let commit = commits[id] {
+            writer.uint8(2)
+            commit.header.encode(to: &writer)
+            commit.decision.encode(to: &writer)
+        }
+        return writer.isEmpty ? nil : Bytes(writer.take())
+    }
+
+    /// Restores a transaction from a row of ``writeChanges(to:at:)``.
+    mutating func restore(key: Bytes, value: Bytes) throws(DecodingError) {
+        var keyReader = ByteReader(key)
+        try keyReader.skip(1)
+        guard try keyReader.identifier(TabletID.self) == tablet else {
+            return foreignRows.append(key.compacted())
+        }
+        let id = try TransactionID(from: &keyReader)
+        var reader = ByteReader(value)
+        switch try reader.uint8() {
+        case 1:
+            let transaction = try OpenTransaction(from: &reader)
+            guard transaction.header.id == id, locks.holders(against: transaction.locks).isEmpty
+            else { throw .malformed("locks of write \(id.sequence) of client \(id.client)") }
+            add(transaction)
+        case 2: commits[id] = (try TransactionHeader(from: &reader), try Decision(from: &reader))
+        case let kind: throw .unknownKind(field: "transaction", value: UInt64(kind))
+        }
+        try reader.finish()
+        stored.insert(id)
+        changed.remove(id)
+    }
+}

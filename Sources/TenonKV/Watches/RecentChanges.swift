@@ -1,0 +1,84 @@
+package import TenonCore
+
+/// The latest changes of a tablet, in memory. Watches read here unless they are far behind.
+///
+/// - Invariant: The list has every applied change above ``start``, in the order of versions.
+package struct RecentChanges {
+    /// The size of a batch at which no further version is added, in bytes.
+    private static let batchBytesMax = 256 << 10
+    /// The number of changes that one search visits, unless a version has more (Rule S9).
+    private static let visitsMax = 16_384
+
+    /// The version up to which changes may be missing.
+    package private(set) var start: Timestamp
+    /// The changes. Those before `head` are removed.
+    private var changes: [VersionedChange] = []
+    private var head = 0
+    private var bytes = 0
+
+    /// Starts an empty list for a tablet whose last version is `version`.
+    package init(after version: Timestamp) { start = version }
+
+    /// Adds the changes of an applied entry. Removes the oldest changes above `bytesMax`.
+    package mutating func append(_ applied: [VersionedChange], bytesMax: Int) {
+        for change in applied where change.version > start {
+            // Only the commit of a transaction over tablets is older than the last change.
+            let isNewest = changes.last.map { $0.version <= change.version } ?? true
+            changes.insert(change, at: isNewest ? changes.count : place(after: change.version))
+            bytes += change.byteCount
+        }
+        while head < changes.count, bytes > bytesMax || changes[head].version <= start {
+            start = changes[head].version
+            bytes -= changes[head].byteCount
+            head += 1
+        }
+        precondition(head < changes.count || bytes == 0, "no recent change, but \(bytes) B")
+        guard head * 4 > changes.count else { return }
+        changes.removeFirst(head)
+        head = 0
+    }
+
+    /// Returns the first changes in `interval` above `version`, at most up to `through`. Returns
+    /// nil if the list does not reach back so far.
+    package func batch(in interval: KeyInterval, after version: Timestamp, through: Timestamp)
+        -> ChangeBatch?
+    {
+        guard version >= start else { return nil }
+        var batch = ChangeBatch(through: through)
+        var (visits, size, last) = (0, 0, version)
+        for change in changes[place(after: version)..<place(after: through)] {
+            if change.version > last, size >= Self.batchBytesMax || visits >= Self.visitsMax {
+                (batch.through, batch.isCut) = (last, true)
+                break
+            }
+            (visits, last) = (visits + 1, change.version)
+            guard let part = change.clipped(to: interval) else { continue }
+            batch.changes.append(part)
+            size += part.byteCount
+        }
+        return batch
+    }
+
+    /// Returns the index of the first change above `version`.
+    private func place(after version: Timestamp) -> Int {
+        var (low, high) = (head, changes.count)
+        while low < high {
+            let middle = (low + high) / 2
+            if changes[middle].version <= version { low = middle + 1 } else { high = middle }
+        }
+        return low
+    }
+}
+
+extension VersionedChange {
+    /// Returns the part of the change that lies in `interval`; nil if there is none.
+    package func clipped(to interval: KeyInterval) -> VersionedChange? {
+        guard case .deleteRange(let from, let to) = change else {
+            return interval.contains(change.key) ? self : nil
+        }
+        let end = to == KeyInterval.aboveAllKeys ? nil : to
+        let part = KeyInterval(lower: from, upper: end).clipped(to: interval)
+        guard !part.isEmpty else { return nil }
+        return VersionedChange(.deleteRange(from: part.lower, to: part.upper), at: version)
+    }
+}

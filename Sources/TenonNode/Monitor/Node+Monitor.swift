@@ -1,0 +1,213 @@
+package import TenonCore
+import TenonLog
+import TenonRaft
+package import TenonWire
+
+/// The state with which a node observes itself.
+struct NodeMonitor {
+    var counters = NodeStatus.Counters()
+    /// The figures that ``requests`` does not keep.
+    var metrics = NodeMetrics()
+    let requests: RequestMeter
+    /// The number of replicas that the node had at its start.
+    let replicasAtStart: Int
+    var census = ReplicaCensus()
+    var contact = QuorumContact()
+    var forecast = FailureForecast()
+}
+
+/// Metrics, readiness, and the prediction of this node's failure.
+extension Node {
+    /// The largest write that shows the speed of the disk, in bytes. A larger write is slow because
+    /// of its size, and a backlog alone must not move a leader.
+    private static let forecastBytesMax = 256 << 10
+
+    /// Counters that the node and the server share.
+    package var counters: NodeStatus.Counters {
+        get { monitor.counters }
+        set { monitor.counters = newValue }
+    }
+
+    /// Returns the state of this node, without a visit to any tablet. The figures of a replica can
+    /// be a second old.
+    ///
+    /// - Complexity: O(keyspaces + nodes).
+    package func reading(now: Instant) -> NodeReading {
+        var metrics = monitor.metrics
+        metrics.keyspaces = monitor.requests.keyspaces.filter { !$0.name.isEmpty }
+        metrics.applies = monitor.requests.applies
+        metrics.requestsWaiting = clients.memory.requestCount
+        metrics.requestBytes = clients.memory.requestBytes
+        metrics.requestMemoryBytesMax = configuration.requestBytesMax + configuration.answerBytesMax
+        return NodeReading(
+            summary: summary(now: now), replicas: monitor.census.figures, metrics: metrics,
+            directory: cluster.directory)
+    }
+
+    /// Returns the reasons why a load balancer should not use this node; empty if it is ready.
+    ///
+    /// No reason depends on the directory's leader or on the agreed clock. Such a reason would hold
+    /// for all nodes at once, although most tablets serve.
+    package func unreadyReasons(now: Instant) -> [String] {
+        guard isFormed else { return ["the cluster is not formed: all founders must run once"] }
+        var reasons: [String] = []
+        if stopping.isUnderWay { reasons.append("the node is stopping") }
+        if let state = cluster.directory.node(id)?.state, state != .serving {
+            reasons.append("the node is \(state.name)")
+        }
+        if !monitor.contact.isRecent(now: now) {
+            reasons.append("the node has reached no majority for 3 s")
+        } else if !hasHeardLeaders(now: now) || monitor.census.catchingUpCount > 0 {
+            reasons.append("the node's replicas are catching up after its start")
+        }
+        return reasons
+    }
+
+    /// Whether the leaders have had the time to tell this node's replicas how far they are behind.
+    private func hasHeardLeaders(now: Instant) -> Bool {
+        let queueing = Node.electionSpread(of: monitor.replicasAtStart)
+        return monitor.contact.began(
+            atLeast: max(configuration.timers.electionMin, queueing), before: now)
+    }
+
+    // MARK: Events
+
+    /// Notes the end of a tablet's turn.
+    func observe(_ tablet: Tablet) {
+        monitor.census.enqueue(tablet)
+        let isHandingOver = tablet.raft.transferTarget != nil
+        guard isHandingOver != tablet.tally.isHandingOver else { return }
+        tablet.tally.isHandingOver = isHandingOver
+        if isHandingOver { monitor.metrics.transfers[transferReason(of: tablet), default: 0] += 1 }
+    }
+
+    private func transferReason(of tablet: Tablet) -> NodeMetrics.TransferReason {
+        if stopping.isUnderWay { return .stop }
+        if leaderPriority == .last { return .clock }
+        if leaderPriority == .drained { return .drain }
+        if tablet.raft.isStalled || tablet.raft.isLogFull { return .disk }
+        return monitor.forecast.symptom == nil ? .placement : .predictedFailure
+    }
+
+    /// Notes the end of a write of the log, before ``log`` takes its result.
+    func observe(_ result: LogResult, now: Instant) {
+        guard let start = log.busySince, result.failure == nil else { return }
+        monitor.metrics.logSyncs.record(now.since(start))
+        if result.status.bytesWritten - log.status.bytesWritten <= Node.forecastBytesMax {
+            monitor.forecast.note(sync: now.since(start), now: now)
+        }
+    }
+
+    func observe(roundTrip span: TimeSpan, to node: NodeID, now: Instant) {
+        monitor.metrics.roundTrips[node, default: DurationHistogram()].record(span)
+        monitor.forecast.note(roundTrip: span, to: node, now: now)
+    }
+
+    /// Notes a turn of the event loop, which only the server can measure.
+    package func observe(turn span: TimeSpan, cpuMicroseconds: UInt64, bytesSent: Int) {
+        monitor.metrics.loopTurns.record(span)
+        monitor.counters.networkBytesSent += UInt64(bytesSent)
+        monitor.counters.longestTurnMicroseconds = max(
+            monitor.counters.longestTurnMicroseconds, span.nanoseconds / 1_000)
+        monitor.counters.longestTurnCPUMicroseconds = max(
+            monitor.counters.longestTurnCPUMicroseconds, cpuMicroseconds)
+    }
+
+    /// Writes an operator's command to the log. The details of access rules are only for auditors.
+    func noteCommand(_ body: RequestBody, by caller: Caller) {
+        // Operators must not learn that an auditor searches the audit log.
+        if case .security(.digest) = body { return }
+        var (verb, detail) = body.auditText
+        if case .direct(.access) = body { detail = "" }
+        if !detail.isEmpty { verb += " \(detail)" }
+        notice(.info, .command, "\(caller.principal.name) orders: \(verb)")
+    }
+
+    /// Forgets a replica that leaves this node. Its counts stay, so that no counter falls.
+    func retire(_ tablet: Tablet) {
+        monitor.counters.addCounts(of: tablet.figures)
+        monitor.census.remove(tablet.id)
+    }
+
+    // MARK: Upkeep
+
+    /// Updates the census, the contact with a majority and the forecast. Runs at each upkeep.
+    func runMonitorRound(now: Instant) {
+        for id in monitor.census.takeRound() {
+            if let tablet = tablets.peek(id) { count(tablet, now: now) }
+        }
+        noteContact(now: now)
+        updateForecast(now: now)
+        effects.slowOperations = monitor.requests.takeSlow(at: clock.eventTime, salt: keySalt)
+    }
+
+    /// The secret that hides the keys of slow operations. With TLS, all nodes use the same secret.
+    private var keySalt: Secret {
+        guard accessRules.auditSecret == .empty else { return accessRules.auditSecret }
+        var writer = ByteWriter()
+        writer.identifier(identity.folder)
+        return Secret(Bytes(writer.take()))
+    }
+
+    private func count(_ tablet: Tablet, now: Instant) {
+        tablet.tally.isQueued = false
+        tablet.tally.updateRate(now: now)
+        if tablet.tally.hasRequests { monitor.census.enqueue(tablet) }
+        if tablet.hasCaughtUp { tablet.tally.isBehindSinceStart = false }
+        var figures = tablet.figures
+        // A content digest could reveal the values of a small tablet.
+        (figures.status.contentDigest, figures.status.contentDigestVersion) = (0, .zero)
+        figures.lags = tablet.lags(
+            after: monitor.census.figures(of: tablet.id)?.lags ?? [], at: clock.eventTime)
+        let isInGroup = tablet.raft.membership.incoming.count > 1
+        if isInGroup { monitor.contact.note(tablet.raft.quorumHeardAt) }
+        monitor.census.count(
+            figures,
+            isCatchingUp: tablet.tally.isBehindSinceStart && tablet.raft.leader != nil
+                && tablet.problem == nil,
+            isRestingInGroup: isInGroup && tablet.raft.isResting)
+    }
+
+    private func noteContact(now: Instant) {
+        let answers = heartbeats.peers.compactMap { $0.via == nil ? $0.pulse.answeredAt : now }
+        let newestFirst = [now] + answers.sorted(by: >)
+        let majority = (heartbeats.peers.count + 1) / 2 + 1
+        if newestFirst.count >= majority { monitor.contact.note(newestFirst[majority - 1]) }
+        if monitor.census.restingInGroupCount > 0 { monitor.contact.note(answers.max()) }
+    }
+
+    private func updateForecast(now: Instant) {
+        let answering = heartbeats.fresh(now: now, bound: QuorumContact.ageMax)
+        if monitor.forecast.update(peers: answering) {
+            if let warning = forecastWarning {
+                notice(.warning, .failurePredicted, warning)
+            } else {
+                notice(.info, .failureUnlikely, "the delays of this node are as usual again")
+            }
+        }
+        guard monitor.forecast.symptom != nil, answering.contains(where: { !isAiling($0) }),
+            monitor.forecast.beginHandOver(now: now)
+        else { return }
+        for tablet in tablets.all where tablet.raft.role == .leader {
+            wake(tablet, now: now)
+            tablet.handOver(now: now) {
+                !self.isAiling($0) && self.cluster.directory.node($0)?.state == .serving
+            }
+        }
+        wantTurn()
+    }
+
+    /// The text of a predicted failure; nil if the node is not ailing.
+    var forecastWarning: String? {
+        monitor.forecast.symptom.map {
+            "predicted failure: on \(configuration.name), the \($0) take ten times as long as "
+                + "usual: check its hardware"
+        }
+    }
+
+    /// Whether a node has predicted its own failure.
+    func isAiling(_ node: NodeID) -> Bool {
+        guard node != id else { return monitor.forecast.symptom != nil }
+        return heartbeats.index(of: node).map { heartbeats.peers[$0].pulse.isAiling } ?? false
+    }
+}

@@ -1,0 +1,93 @@
+import TenonCore
+import TenonKV
+import TenonRaft
+import TenonWire
+
+/// The way of messages between the leaders of a transaction's participants (Rule S10).
+extension Node {
+    /// Sends a message of a tablet that this node leads.
+    ///
+    /// The first message goes to the last known leader. Repetitions go to each voter in turn, and
+    /// a voter forwards the message to its leader.
+    func send(_ message: TransactionMessage, now: Instant) {
+        var message = message
+        message.origin = id
+        if deliver(message, now: now) { return }
+        let own = tablets.peek(message.to)?.leaderNode
+        let known = own == NodeID(0) || own == id ? nil : own
+        if message.repetition == 0, let leader = known ?? cluster.places.leader(of: message.to) {
+            return peers.send(.transaction(message), to: leader)
+        }
+        let voters = (cluster.descriptor(of: message.to)?.voters ?? []).map(\.node)
+        let receivers = voters.filter { $0 != id } + (known.map { [$0] } ?? [])
+        // Without a known leader, the first message goes to all voters.
+        let turn = Int(message.repetition) % max(1, receivers.count)
+        for node in message.repetition == 0 ? receivers[...] : receivers.dropFirst(turn).prefix(1) {
+            peers.send(.transaction(message), to: node)
+        }
+    }
+
+    /// Handles a message from another node.
+    func received(_ message: TransactionMessage, from node: NodeID, now: Instant) {
+        guard isFormed else { return }
+        cluster.places.note(leader: message.origin, of: message.from)
+        guard !deliver(message, now: now), message.origin == node,
+            let leader = tablets.peek(message.to)?.leaderNode, leader != node
+        else { return }
+        peers.send(.transaction(message), to: leader)
+    }
+
+    /// Passes a message to its tablet. Returns false unless this node leads the tablet.
+    private func deliver(_ message: TransactionMessage, now: Instant) -> Bool {
+        guard tablets.peek(message.to)?.servesAsLeader == true,
+            let tablet = scheduleTablet(message.to)
+        else { return false }
+        tablet.receive(message, now: now)
+        wantTurn()
+        return true
+    }
+
+    /// Returns a refusal if a prepare names a tablet that could never vote; nil otherwise. Such a
+    /// transaction would keep its locks forever.
+    func participantRefusal(of participants: [Participant], on tablet: Tablet) -> Refusal? {
+        guard participants.contains(Participant(tablet: tablet.id, generation: tablet.generation))
+        else { return Refusal(.invalid, "the transaction does not name tablet \(tablet.id)") }
+        for other in participants.map(\.tablet) {
+            guard let keyspace = cluster.descriptor(of: other)?.keyspace else {
+                return Refusal(
+                    .unavailable, "this node does not know tablet \(other) yet",
+                    retryAfterMilliseconds: 50)
+            }
+            guard keyspace == tablet.record.keyspace, !keyspace.isSystem else {
+                return Refusal(.invalid, "all keys of a transaction must be in one keyspace")
+            }
+        }
+        return nil
+    }
+}
+
+/// Finds the records and the probable leaders of tablets.
+struct TabletPlaces {
+    /// The index of each tablet in the directory; empty until the first question.
+    private var indexes: [TabletID: Int] = [:]
+    /// The node from which each tablet has last sent a message.
+    private var leaders: [TabletID: NodeID] = [:]
+
+    mutating func directoryChanged() { indexes = [:] }
+
+    /// Returns the index of a tablet in `directory`, the newest copy.
+    mutating func index(of tablet: TabletID, in directory: Directory) -> Int? {
+        if indexes.isEmpty {
+            for (index, record) in directory.tablets.enumerated() { indexes[record.id] = index }
+            leaders = leaders.filter { indexes[$0.key] != nil }
+        }
+        return indexes[tablet]
+    }
+
+    func leader(of tablet: TabletID) -> NodeID? { leaders[tablet] }
+
+    mutating func note(leader: NodeID, of tablet: TabletID) {
+        if leaders.count >= Directory.tabletsMax { leaders = [:] }
+        leaders[tablet] = leader
+    }
+}

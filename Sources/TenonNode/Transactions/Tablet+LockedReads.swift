@@ -1,0 +1,62 @@
+import TenonCore
+import TenonKV
+import TenonRaft
+import TenonWire
+
+/// The progress of a read of the newest values that has met a lock.
+struct LockWait {
+    /// The tablet's last version when the read first met a lock.
+    let metAt: Timestamp
+    /// The replica had every write that was acknowledged before this time, or its yes vote.
+    let closedSince: Instant?
+    /// The version at which the read is answered; nil until the first locks are released.
+    var version: Timestamp?
+}
+
+/// Reads that meet the lock of an open transaction (Rule S10).
+///
+/// A read at a version waits for the transactions whose vote is not above this version. A read of
+/// the newest values has up to two waits, so it ends although transactions never stop:
+///
+/// 1. The read waits for the transactions that were open when it first met a lock. Their clients
+///    may have been told of a commit.
+/// 2. If new transactions lock its keys now, the read continues at the tablet's present version.
+extension Tablet {
+    /// Whether no open transaction stands in the way of a read. May choose the read's version.
+    func isClearOfLocks(_ read: inout PendingRead) -> Bool {
+        guard machine.hasOpenTransactions || read.lockWait != nil, !isPlanted(.readPassesLock)
+        else { return true }
+        let lowest = lowestVote(against: read.question)
+        if let version = read.fixedVersion { return lowest.map { $0 > version } ?? true }
+        guard let lowest else {
+            read.lockWait = nil
+            return true
+        }
+        if read.staleness == .any, lowest.previous >= machine.readFloor {
+            read.lockWait = LockWait(metAt: lowest, closedSince: nil, version: lowest.previous)
+            return true
+        }
+        var wait =
+            read.lockWait
+            ?? LockWait(
+                metAt: machine.lastVersion,
+                closedSince: raft.closedSince(applied: machine.appliedIndex))
+        if lowest > wait.metAt, wait.version.map({ $0 < machine.readFloor }) ?? true {
+            wait.version = machine.lastVersion
+        }
+        read.lockWait = wait
+        return wait.version.map { lowest > $0 } ?? false
+    }
+
+    private func lowestVote(against question: PendingRead.Question) -> Timestamp? {
+        switch question {
+        case .get(let key, _): machine.lowestVote(writing: [key])
+        case .getMany(let keys, _): machine.lowestVote(writing: keys)
+        case .scan(let scan):
+            machine.lowestVote(writingIn: KeyInterval(lower: scan.from, upper: scan.to))
+        // A watch reports only closed versions, so it waits only if it must reach a version.
+        case .watch(let watch):
+            watch.reaching == nil ? nil : machine.lowestVote(writingIn: watch.interval)
+        }
+    }
+}

@@ -1,0 +1,104 @@
+import TenonCore
+import TenonKV
+import TenonRaft
+import TenonWire
+
+/// Writes that meet the lock of an open transaction (Rule S10).
+///
+/// A write waits for the lock. If the write waits for a younger transaction, the leader demands the
+/// missing votes of that transaction. So a deadlock ends after one message, and the older wins.
+extension Tablet {
+    /// Accepts a checked write of a client, or keeps the write until its keys are free.
+    func admit(_ write: ArrivingWrite, into output: inout TabletOutput) {
+        let mayWait =
+            machine.hasOpenTransactions || !transactions.queue.isEmpty
+            || transactions.splitPause.until != nil
+        guard mayWait, servesAsLeader else { return accept(write, into: &output) }
+        let locked = LockedWrite(write)
+        if let silent = silentParticipant(of: locked) {
+            let text = "tablet \(silent) does not answer, and the transaction needs its vote"
+            let refusal = Refusal(.locked, text, retryAfterMilliseconds: 200)
+            return answer(write.waiter, .refusal(refusal), into: &output)
+        }
+        guard
+            isPaused(locked) || !holders(against: locked).isEmpty
+                || transactions.queue.isClaimed(locked.request)
+        else { return accept(write, into: &output) }
+        wait(locked, into: &output)
+    }
+
+    /// Keeps a write that has met a lock when its entry was applied.
+    func retry(_ command: Bytes, for waiter: RequestWaiter, into output: inout TabletOutput) {
+        let command = command.compacted()
+        let write = ArrivingWrite(
+            command: command, keys: StateMachine.keysRead(by: command), waiter: waiter,
+            deadline: waiter.arrivedAt + LockQueue.waitMax)
+        wait(LockedWrite(write), into: &output)
+    }
+
+    private func wait(_ locked: LockedWrite, into output: inout TabletOutput) {
+        // An early refusal tells the client that the write has not run.
+        guard locked.write.waiter.arrivedAt + TurnSchedule.upkeepInterval < locked.write.deadline
+        else { return answer(locked.write.waiter, .refusal(Tablet.locked), into: &output) }
+        guard !transactions.queue.add(locked) else { return }
+        answer(locked.write.waiter, .refusal(Tablet.overloaded), into: &output)
+    }
+
+    private func silentParticipant(of locked: LockedWrite) -> TabletID? {
+        guard let header = locked.header, let silent = transactions.lead?.votes.silent,
+            !machine.isPastVoting(for: header)
+        else { return nil }
+        return header.participants.first { silent.contains($0.tablet) }?.tablet
+    }
+
+    /// Whether a prepare must wait, although its keys may be free.
+    private func isPaused(_ locked: LockedWrite) -> Bool {
+        locked.header != nil
+            && (transactions.splitPause.until != nil || !machine.hasSpaceForTransaction)
+    }
+
+    /// Returns the transactions that will still lock keys of a write at the end of the log. A
+    /// repeated prepare needs no lock, because it only fetches its vote.
+    private func holders(against locked: LockedWrite) -> [TransactionID] {
+        if let header = locked.header, machine.isPastVoting(for: header) { return [] }
+        return machine.locks.holders(against: locked.request)
+            .filter { !transactions.ending.contains($0) }
+    }
+
+    /// Lets the waiting writes continue whose keys are free now.
+    func releaseLockedWrites(into output: inout TabletOutput) {
+        guard transactions.queue.needsCheck else { return }
+        var younger: Set<TransactionID> = []
+        var queue = exchange(&transactions.queue, with: LockQueue())
+        let released = queue.release { locked in
+            let holders = holders(against: locked)
+            for id in holders {
+                let seniority = machine.age(of: id).map { Seniority(time: $0, id: id) }
+                if let seniority, locked.seniority < seniority { younger.insert(id) }
+            }
+            return holders.isEmpty && !isPaused(locked)
+        }
+        transactions.queue = queue
+        for id in younger.sorted() { transactions.lead?.votes.demandVotes(for: id) }
+        for write in released { accept(write, into: &output) }
+    }
+
+    /// Lets the waiting prepares of transactions continue for which the tablet has voted no. Their
+    /// clients then learn the vote.
+    func releasePrepares(of declined: Set<TransactionID>, into output: inout TabletOutput) {
+        let writes = transactions.queue.remove { declined.contains($0.seniority.id) }
+        for write in writes { accept(write, into: &output) }
+    }
+
+    /// Refuses the writes that have waited too long, or whose deadline is near. None of them has
+    /// run.
+    func refuseLockedWrites(now: Instant, into output: inout TabletOutput) {
+        let late = transactions.queue.remove {
+            now >= $0.write.waiter.arrivedAt + LockQueue.waitMax
+                || now + TurnSchedule.upkeepInterval >= $0.write.deadline
+        }
+        for write in late { answer(write.waiter, .refusal(Tablet.locked), into: &output) }
+    }
+
+    static let locked = Refusal(.locked, "an open transaction locks a key of the write")
+}

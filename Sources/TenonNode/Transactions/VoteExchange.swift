@@ -1,0 +1,267 @@
+import TenonCore
+import TenonKV
+
+/// The work of a tablet's leader that ends transactions over tablets (Rule S10).
+///
+/// The exchange takes the events of the tablet's log and the messages of other leaders. It returns
+/// messages, and steps for the log:
+///
+///     voted ──▶ asks for the other votes ──all yes──▶ step commit ──▶ committed
+///                      │ a no                                            │ all have it
+///                      ▼                                                 ▼
+///                 step abort                                        step forget
+///
+/// All state can be rebuilt from the log, so a new leader starts with a new exchange.
+///
+/// - Invariant: The exchange decides each open transaction at most once.
+struct VoteExchange {
+    /// The time between two checks for unanswered messages, and before the first repetition.
+    static let roundInterval = TimeSpan.milliseconds(100)
+    /// The time after which a missing vote is demanded. The client may have died.
+    static let patience = TimeSpan.seconds(1)
+    /// The number of fast repetitions. Later repetitions come every ``patience``.
+    private static let fastRepetitions: UInt8 = 20
+    /// The number of messages of one round, above which further repetitions wait (Rule S9).
+    private static let messagesPerRoundMax = 4_096
+
+    /// An open transaction, or a remembered commit.
+    private struct Entry {
+        let header: TransactionHeader
+        /// The tablet's own vote, or the commit.
+        var own: Decision
+        var isCommitted = false
+        /// All votes so far.
+        var votes: Decision
+        /// The participants whose vote is missing. After the commit: that may lack the commit.
+        var missing: [TabletID]
+        /// The participants that are known to have the commit.
+        var confirmed: [TabletID] = []
+        var since: Instant
+        var sentAt: Instant
+        var repetition: UInt8 = 0
+        var isDemanded = false
+        /// Whether the step that ends the present stage is on its way to the log.
+        var isDecided = false
+
+        var standing: TransactionMessage.Standing { isCommitted ? .committed(own) : .yes(own) }
+    }
+
+    private let tablet: TabletID
+    private var entries: [TransactionID: Entry] = [:]
+    private var messages: [TransactionMessage] = []
+    private var steps: [CommitStep] = []
+    /// Transactions whose `refuse` is on its way to the log.
+    private var refusing: Set<TransactionID> = []
+    private var lastRound = Instant.zero
+    private var nextForgetting = Instant.zero
+    /// Participants that do not answer. New transactions with them would only lock further keys.
+    private(set) var silent: Set<TabletID> = []
+
+    init(tablet: TabletID) { self.tablet = tablet }
+
+    var hasMessages: Bool { !messages.isEmpty }
+
+    /// The time of the next call of ``runRound(now:)``; nil without work.
+    var nextRound: Instant? {
+        entries.isEmpty && steps.isEmpty ? nil : lastRound + VoteExchange.roundInterval
+    }
+
+    // MARK: The own log
+
+    /// Takes an event of an applied entry.
+    mutating func note(_ event: TransactionEvent, now: Instant) {
+        switch event {
+        case .voted(let header, let vote):
+            refusing.remove(header.id)
+            let entry = makeEntry(header, vote, now: now)
+            entries[header.id] = entry
+            send(entry.standing, header, to: entry.missing, demand: .answer)
+        case .committed(let header, let decision):
+            var entry = makeEntry(header, decision, now: now)
+            entry.isCommitted = true
+            send(entry.standing, header, to: entry.missing, demand: .none)
+            let confirmed = entries[header.id]?.confirmed ?? []
+            entry.missing.removeAll(where: confirmed.contains)
+            entries[header.id] = entry
+            if isPlanted(.commitForgottenEarly) { forget(header.id) }
+        case .declined(let header), .aborted(let header):
+            refusing.remove(header.id)
+            entries[header.id] = nil
+            send(.no, header, to: others(in: header), demand: .none)
+        }
+        if entries.isEmpty { silent = [] }
+    }
+
+    private func makeEntry(_ header: TransactionHeader, _ own: Decision, now: Instant) -> Entry {
+        Entry(
+            header: header, own: own, votes: own, missing: others(in: header), since: now,
+            sentAt: now)
+    }
+
+    private func others(in header: TransactionHeader) -> [TabletID] {
+        header.participants.map(\.tablet).filter { $0 != tablet }
+    }
+
+    // MARK: Other participants
+
+    /// Takes a message of another participant.
+    ///
+    /// - Parameters:
+    ///   - lastVersion: the version of the last applied command.
+    ///   - isPastVoting: whether the applied entries prove that the tablet casts no further vote.
+    mutating func receive(
+        _ message: TransactionMessage, lastVersion: Timestamp, isPastVoting: @autoclosure () -> Bool
+    ) {
+        precondition(message.to == tablet, "a message for tablet \(message.to) reaches \(tablet)")
+        silent.remove(message.from)
+        let known = entries[message.header.id]
+        if var entry = known, entry.header.participants == message.header.participants {
+            take(message, &entry)
+            entries[message.header.id] = entry
+            // A sender that has the commit does not need this tablet's vote.
+            if case .committed = message.standing, !entry.isCommitted { return }
+            return answer(message, entry.standing)
+        }
+        switch message.standing {
+        case .yes where known != nil || isPastVoting(): answer(message, .no)
+        case .yes where message.demand == .vote: refuse(message)
+        // The tablet's own vote is not above the commit's version. So the tablet has applied its
+        // vote, and has ended the transaction.
+        case .committed(let decision) where lastVersion >= decision.version:
+            reached(.commitReportedGone)
+            answer(message, .gone)
+        case .yes, .committed, .no, .gone: break
+        }
+    }
+
+    private mutating func take(_ message: TransactionMessage, _ entry: inout Entry) {
+        switch (message.standing, entry.isCommitted) {
+        case (.committed, true), (.gone, true): entry.missing.removeAll { $0 == message.from }
+        case (.committed(let decision), false):
+            if !entry.confirmed.contains(message.from) { entry.confirmed.append(message.from) }
+            decide(.commit(entry.header.id, decision.joined(with: entry.own)), &entry)
+        case (.yes(let vote), false):
+            entry.votes = entry.votes.joined(with: vote)
+            entry.missing.removeAll { $0 == message.from }
+            if entry.missing.isEmpty { decide(.commit(entry.header.id, entry.votes), &entry) }
+        case (.no, false): decide(.abort(entry.header.id), &entry)
+        case (.yes, true), (.no, true), (.gone, false): break
+        }
+    }
+
+    private mutating func decide(_ step: CommitStep, _ entry: inout Entry) {
+        guard !entry.isDecided else { return }
+        entry.isDecided = true
+        steps.append(step)
+    }
+
+    private mutating func refuse(_ message: TransactionMessage) {
+        if isPlanted(.refusedInMemory) { return answer(message, .no) }
+        if refusing.insert(message.header.id).inserted { steps.append(.refuse(message.header)) }
+    }
+
+    /// Demands the missing votes of an open transaction at once, because an older transaction waits
+    /// for its locks. If the two wait for each other, this transaction gets a no vote.
+    mutating func demandVotes(for id: TransactionID) {
+        guard var entry = entries[id], !entry.isCommitted, !entry.isDecided, !entry.isDemanded
+        else { return }
+        reached(.voteDemanded)
+        entry.isDemanded = true
+        entries[id] = entry
+        send(entry.standing, entry.header, to: entry.missing, demand: .vote)
+    }
+
+    private mutating func answer(_ question: TransactionMessage, _ own: TransactionMessage.Standing)
+    {
+        guard question.demand != .none else { return }
+        send(
+            own, question.header, to: [question.from], demand: .none,
+            repetition: question.repetition)
+    }
+
+    private mutating func send(
+        _ standing: TransactionMessage.Standing, _ header: TransactionHeader,
+        to receivers: [TabletID], demand: TransactionMessage.Demand, repetition: UInt8 = 0
+    ) {
+        for receiver in receivers {
+            messages.append(
+                TransactionMessage(
+                    header: header, from: tablet, to: receiver, standing: standing, demand: demand,
+                    repetition: repetition))
+        }
+    }
+
+    // MARK: Time
+
+    /// Repeats unanswered messages, and forgets commits once per second. Does nothing before
+    /// ``nextRound``.
+    ///
+    /// - Complexity: O(entries).
+    mutating func runRound(now: Instant) {
+        guard let nextRound, now >= nextRound else { return }
+        lastRound = now
+        silent = []
+        var due: [(sentAt: Instant, id: TransactionID)] = []
+        // Tidy: `due` is sorted below, and `silent` is a set.
+        for (id, entry) in entries where !entry.isDecided && !entry.missing.isEmpty {
+            let isFast = entry.repetition < VoteExchange.fastRepetitions
+            let interval = isFast ? VoteExchange.roundInterval : VoteExchange.patience
+            if now.since(entry.sentAt) >= interval { due.append((entry.sentAt, id)) }
+            if !isFast, !entry.isCommitted { silent.formUnion(entry.missing) }
+        }
+        for (_, id) in due.sorted(by: <) where messages.count < VoteExchange.messagesPerRoundMax {
+            repeatMessage(of: id, now: now)
+        }
+        guard now >= nextForgetting else { return }
+        nextForgetting = now + VoteExchange.patience
+        // A `refuse` has no event if the session's time is still ahead. The next demand repeats it.
+        refusing = []
+        for id in entries.filter({ $1.isCommitted && $1.missing.isEmpty }).keys.sorted() {
+            forget(id)
+        }
+    }
+
+    private mutating func repeatMessage(of id: TransactionID, now: Instant) {
+        guard var entry = entries[id] else { return }
+        if now.since(entry.since) >= VoteExchange.patience { entry.isDemanded = true }
+        entry.sentAt = now
+        entry.repetition = entry.repetition == .max ? Self.fastRepetitions : entry.repetition + 1
+        entries[id] = entry
+        send(
+            entry.standing, entry.header, to: entry.missing,
+            demand: entry.isDemanded ? .vote : .answer, repetition: entry.repetition)
+    }
+
+    private mutating func forget(_ id: TransactionID) {
+        entries[id] = nil
+        steps.append(.forget(id))
+    }
+
+    // MARK: Results
+
+    mutating func takeMessages() -> [TransactionMessage] { exchange(&messages, with: []) }
+
+    /// Removes and returns the next steps for the log, at most `countMax`.
+    ///
+    /// - Parameter latest: the highest version at which the tablet may commit now (Rule S2). Later
+    ///   commits wait.
+    mutating func takeSteps(notAfter latest: Timestamp, countMax: Int) -> [CommitStep] {
+        var (taken, left): ([CommitStep], [CommitStep]) = ([], [])
+        for step in steps {
+            let isEarly = step.version.map { $0 > latest } ?? false
+            if isEarly || taken.count == countMax { left.append(step) } else { taken.append(step) }
+        }
+        steps = left
+        return taken
+    }
+
+    /// Takes back steps that could not be proposed.
+    mutating func putBack(_ unproposed: [CommitStep]) { steps = unproposed + steps }
+}
+
+extension CommitStep {
+    /// The version of a commit; nil for all other steps.
+    var version: Timestamp? {
+        if case .commit(_, let decision) = self { decision.version } else { nil }
+    }
+}

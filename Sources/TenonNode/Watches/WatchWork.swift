@@ -1,0 +1,44 @@
+import TenonCore
+import TenonKV
+import TenonStore
+
+/// The watches that a replica serves (Rule S11).
+struct WatchWork {
+    /// The scan of the store for a watch that is behind the recent changes.
+    struct CatchUp {
+        var read: PendingRead
+        var scan: ChangeScan
+        var blocks = PinnedBlocks()
+        var isLoading = false
+    }
+
+    /// The time without a request after which the replica drops its recent changes.
+    private static let idleMax = TimeSpan.seconds(30)
+    /// The largest size of the recent changes of a tablet, and of all tablets of a node, in bytes.
+    static let tabletBytesMax = 16 << 20
+    static let nodeBytesMax = 256 << 20
+
+    var waiting = WaitingWatches()
+    /// The latest changes; nil while no client watches this replica.
+    var recent: RecentChanges?
+    var recentBytesMax = WatchWork.tabletBytesMax
+    /// The scan under way. A tablet runs one scan at a time, because each scan takes megabytes.
+    var catchUp: CatchUp?
+    /// Requests that wait for their scan.
+    var behind = FIFO<PendingRead>()
+    private var lastRequest = Instant.zero
+
+    /// Notes a request, and begins to keep the changes after `version`.
+    mutating func requested(at now: Instant, lastVersion version: Timestamp) {
+        lastRequest = now
+        if recent == nil { recent = RecentChanges(after: version) }
+    }
+
+    /// The time at which the recent changes are dropped; nil if there are none.
+    var idleDeadline: Instant? { recent == nil ? nil : lastRequest + WatchWork.idleMax }
+
+    /// Removes and returns the requests that read the store, or wait to do so.
+    mutating func removeLagging() -> [PendingRead] {
+        (exchange(&catchUp, with: nil).map { [$0.read] } ?? []) + behind.removeAll()
+    }
+}

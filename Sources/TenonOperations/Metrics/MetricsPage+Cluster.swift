@@ -1,0 +1,171 @@
+import TenonCore
+import TenonWire
+
+/// The metrics about replicas, other nodes, survival and upkeep.
+extension MetricsPage {
+    /// Groups `parts` by the label of their keyspace.
+    private func byLabel<Part>(_ parts: [Part], _ keyspace: (Part) -> KeyspaceID)
+        -> [(name: String, parts: [Part])]
+    {
+        let named = Set(metrics.keyspaces.compactMap(\.id))
+        let groups = Dictionary(grouping: parts) {
+            named.contains(keyspace($0)) ? keyspace($0) : nil
+        }
+        return metrics.keyspaces.map { ($0.name, groups[$0.id] ?? []) }
+    }
+
+    mutating func addReplicas() {
+        let keyspaces = byLabel(reading.replicas, \.status.keyspace)
+        page.begin(.gauge, "replicas", "Replicas on this node.")
+        for (name, replicas) in keyspaces {
+            let leaders = replicas.count { $0.status.leader == status.node }
+            let witnesses = replicas.count { $0.status.role == "witness" }
+            page.add(leaders, ["keyspace": name, "role": "leader"])
+            page.add(replicas.count - leaders - witnesses, ["keyspace": name, "role": "follower"])
+            page.add(witnesses, ["keyspace": name, "role": "witness"])
+        }
+        page.begin(.gauge, "tablets_leaderless", "Replicas on this node that know no leader.")
+        for (name, replicas) in keyspaces {
+            let count = replicas.count { $0.status.leader == NodeID(0) }
+            page.add(count, ["keyspace": name])
+        }
+        page.begin(.gauge, "store_bytes", "Size of the tables on this node.")
+        for (name, replicas) in keyspaces {
+            page.add(replicas.reduce(0) { $0 + $1.status.bytesOnDisk }, ["keyspace": name])
+        }
+        page.counter("elections_total", "Elections that replicas have begun.", counters.elections)
+        page.begin(.counter, "leadership_transfers_total", "Hand-overs that leaders have begun.")
+        for reason in NodeMetrics.TransferReason.allCases {
+            page.add(metrics.transfers[reason] ?? 0, ["reason": reason.rawValue])
+        }
+        page.begin(.counter, "snapshots_total", "Snapshots that have ended.")
+        page.add(counters.snapshotsSent, ["direction": "sent", "result": "done"])
+        page.add(count(.snapshotSendFailed), ["direction": "sent", "result": "failed"])
+        page.add(counters.snapshotsInstalled, ["direction": "received", "result": "done"])
+        page.add(count(.snapshotReceiveFailed), ["direction": "received", "result": "failed"])
+    }
+
+    mutating func addPeers() {
+        let peers = status.peers.map { ($0, reading.directory.node($0.node)?.name ?? "\($0.node)") }
+        let lags = Dictionary(grouping: reading.replicas.flatMap(\.lags), by: \.node)
+        page.begin(.gauge, "peer_connected", "1 if the other node answers this node's heartbeats.")
+        for (peer, name) in peers { page.add(peer.isAnswering ? 1 : 0, ["peer": name]) }
+        page.begin(.histogram, "peer_round_trip_seconds", "Round trips of heartbeats.")
+        for (peer, name) in peers {
+            page.add(metrics.roundTrips[peer.node] ?? DurationHistogram(), ["peer": name])
+        }
+        page.begin(
+            .gauge, "replication_lag_entries",
+            "Committed entries that the other node lacks, in the tablets that this node leads.")
+        for (peer, name) in peers {
+            page.add(lags[peer.node]?.reduce(0) { $0 + $1.entries } ?? 0, ["peer": name])
+        }
+        page.begin(.gauge, "replication_lag_seconds", "Age of the oldest of these entries.")
+        for (peer, name) in peers {
+            let now = status.clock.time
+            let since = min(now, lags[peer.node]?.map(\.since).min() ?? now)
+            page.add(Double(now.milliseconds - since.milliseconds) / 1e3, ["peer": name])
+        }
+        page.counter(
+            "messages_relayed_total", "Messages that this node has forwarded between other nodes.",
+            counters.messagesRelayed)
+        page.gauge(
+            "clock_error_seconds", "Distance of this node's clock from the cluster's time.",
+            Double(status.clock.errorMilliseconds) / 1e3)
+        page.gauge(
+            "clock_stopped", "1 if the cluster's time stands still after a step of the clocks.",
+            status.clock.stepMilliseconds == 0 ? 0 : 1)
+    }
+
+    mutating func addSurvival() {
+        let labels = byLabel(check.keyspaces, \.id).filter { !$1.isEmpty }
+        page.begin(
+            .gauge, "spare_failures",
+            "Further nodes, datacenters or cities that may fail; -1 if a tablet does not serve.")
+        for (name, keyspaces) in labels {
+            for level in FailureLevel.allCases {
+                let counts = keyspaces.compactMap { check.spareFailures(of: $0, at: level) }
+                if let least = counts.min() {
+                    page.add(least, ["keyspace": name, "level": level.name])
+                }
+            }
+        }
+        page.begin(
+            .gauge, "keyspace_at_risk", "1 if the keyspace would not survive a loss in its policy.")
+        for (name, keyspaces) in labels {
+            page.add(keyspaces.contains { !$0.risks.isEmpty } ? 1 : 0, ["keyspace": name])
+        }
+        page.begin(.gauge, "mode", "1 for the largest loss under which the cluster works now.")
+        let current = ClusterMode(check)
+        for mode in ClusterMode.allCases {
+            page.add(mode == current ? 1 : 0, ["mode": mode.rawValue])
+        }
+        page.gauge(
+            "predicted_failure", "1 if the node's disk or network is ten times slower than usual.",
+            counters.predictedFailure)
+    }
+
+    mutating func addDamage() {
+        page.gauge(
+            "replicas_quarantined", "Replicas that serve no request because of damage.",
+            reading.summary.tablets.count + reading.replicas.count(where: \.isQuarantined))
+        page.counter(
+            "digest_mismatches_total", "Comparisons in which replicas have differed.",
+            count(.digestsDiffer))
+        page.begin(.counter, "damage_found_total", "Findings of damaged data.")
+        page.add(count(.logDamaged), ["where": "log"])
+        page.add(count(.storeDamaged), ["where": "store"])
+        page.add(count(.fileDamaged), ["where": "file"])
+        page.begin(.counter, "damage_repaired_total", "Replicas that other nodes have repaired.")
+        page.add(counters.tabletsRepaired, ["where": "log"])
+        page.add(counters.storesRebuilt, ["where": "store"])
+        page.counter(
+            "scrubbed_bytes_total", "Bytes of tables that the scrubber has checked.",
+            counters.scrubbedBytes)
+    }
+
+    mutating func addStorage() {
+        page.histogram(
+            "log_sync_duration_seconds", "Time to write and sync a batch of the log.",
+            metrics.logSyncs)
+        page.counter(
+            "log_written_bytes_total", "Bytes written to the log.", counters.logBytesWritten)
+        page.counter(
+            "store_written_bytes_total", "Bytes written to tables.", counters.storeBytesWritten)
+        page.counter(
+            "user_written_bytes_total", "Bytes of keys and values that the stores have accepted.",
+            counters.storeBytesTaken)
+        page.gauge(
+            "compaction_backlog_bytes", "Bytes of tables that wait for a merge.",
+            reading.replicas.reduce(0) { $0 + $1.compactionBytes })
+        page.begin(.counter, "block_cache_lookups_total", "Reads of blocks.")
+        page.add(counters.cacheHits, ["result": "hit"])
+        page.add(counters.cacheMisses, ["result": "miss"])
+    }
+
+    mutating func addUpkeep() {
+        page.gauge("ready", "1 if /health/ready succeeds.", status.unreadyReasons.isEmpty ? 1 : 0)
+        page.begin(.gauge, "build_info", "Always 1. The labels name the node and its release.")
+        page.add(1, ["node": status.name, "version": status.release])
+        page.begin(.gauge, "feature_level", "The logic version in force, and the newest known one.")
+        page.add(LogicVersion.inForce.rawValue, ["kind": "cluster"])
+        page.add(LogicVersion.newest.rawValue, ["kind": "program"])
+        page.gauge(
+            "fault_injection_enabled", "1 if operators can make this node fail.",
+            min(counters.faultInjection, 1))
+        page.begin(
+            .gauge, "certificate_expiry_timestamp_seconds",
+            "End of the certificate of the node, of its CA, and of the first client to expire.")
+        for (role, end) in server.certificates {
+            page.add(end.milliseconds / 1_000, ["role": role])
+        }
+        page.begin(
+            .gauge, "drill_passed_timestamp_seconds",
+            "End of the last run of a drill that has passed on this cluster; 0 if none has.")
+        for drill in reading.directory.drills {
+            page.add(
+                drill.passedAt.milliseconds / 1_000,
+                ["drill": drill.name, "level": drill.level.name])
+        }
+    }
+}

@@ -1,0 +1,193 @@
+package import TenonClient
+package import TenonCore
+package import TenonText
+package import TenonWire
+internal import Synchronization
+
+/// The observations of one node, for HTTP and for requests of clients. Any thread may use it.
+///
+/// The node's event loop only adds notices and a pulse, and takes a reading on request. All sums
+/// and all text are computed by the task that asks.
+package final class NodeObserver: Sendable {
+    /// The running node.
+    package struct Source: Sendable {
+        /// Takes a reading on the node's event loop.
+        var read: @Sendable () async -> NodeReading
+        /// Returns the figures that only the server knows.
+        var figures: @Sendable () -> ServerFigures
+        /// Asks the nodes of the cluster, in the name of this node.
+        var surveyor: ClusterSurveyor
+
+        package init(
+            read: @escaping @Sendable () async -> NodeReading,
+            figures: @escaping @Sendable () -> ServerFigures, client: TenonClient
+        ) {
+            self.read = read
+            self.figures = figures
+            surveyor = ClusterSurveyor(client)
+        }
+    }
+
+    private struct State {
+        var journal = Journal()
+        var source: Source?
+        var pulse: (at: ContinuousClock.Instant, unreadyReasons: [String])?
+        /// The time of the cluster at the last pulse.
+        var time: (at: WallTime, noted: ContinuousClock.Instant)
+        var mode = ModeWatch()
+        var check: (version: Timestamp, check: TopologyCheck)?
+    }
+
+    /// The time without a pulse after which the node is not ready, and after which it is not live.
+    private static let readySilenceMax = Duration.seconds(3)
+    private static let liveSilenceMax = Duration.seconds(10)
+    /// The number of events in a report.
+    private static let reportedEventsMax = 100
+
+    package let name: String
+    private let state: Mutex<State>
+
+    package init(name: String, at time: WallTime) {
+        self.name = name
+        state = Mutex(State(time: (time, .now)))
+    }
+
+    // MARK: Called by the server
+
+    /// Connects the observer to the node, which has read its data folder.
+    package func attach(_ source: Source) {
+        state.withLock {
+            $0.source = source
+            $0.pulse = $0.pulse ?? (.now, ["the node is starting"])
+        }
+    }
+
+    /// Notes that the node's event loop runs.
+    package func pulse(unreadyReasons: [String], at time: WallTime) {
+        state.withLock { ($0.pulse, $0.time) = ((.now, unreadyReasons), (time, .now)) }
+    }
+
+    package func add(_ notice: Notice, at time: WallTime) {
+        state.withLock { $0.journal.add(notice, at: time) }
+    }
+
+    package func add(_ operations: [SlowOperation]) {
+        state.withLock { state in for operation in operations { state.journal.add(operation) } }
+    }
+
+    /// Adds a point to the history. Must be called once per second.
+    ///
+    /// - Returns: a notice if the mode of the cluster has changed.
+    package func tick() async -> Notice? {
+        guard let reading = await reading() else { return nil }
+        let (totals, down, time) = (Totals(reading), reading.silentNodes, time)
+        let mode = down.isEmpty ? .normal : ClusterMode(check(of: reading))
+        return state.withLock {
+            $0.journal.add(totals, at: time)
+            return $0.mode.note(mode, silent: down.compactMap { reading.directory.node($0)?.name })
+        }
+    }
+
+    // MARK: Health
+
+    /// The time of the cluster, or of this machine while the cluster's time is unknown.
+    package var time: WallTime {
+        state.withLock { $0.time.at.later(by: TimeSpan(.now - $0.time.noted)) }
+    }
+
+    /// Whether a restart is pointless: the event loop runs, or the node still reads its folder.
+    package var isLive: Bool {
+        state.withLock { $0.pulse.map { .now - $0.at < Self.liveSilenceMax } ?? true }
+    }
+
+    /// The reasons why a load balancer should not use the node; empty if the node is ready.
+    package var unreadyReasons: [String] {
+        guard let pulse = state.withLock({ $0.pulse }) else {
+            return ["the node is reading its data folder"]
+        }
+        return .now - pulse.at < Self.readySilenceMax
+            ? pulse.unreadyReasons : ["the node's event loop does not run"]
+    }
+
+    // MARK: Observations
+
+    package var events: [NodeEvent] { state.withLock { $0.journal.events }.elements }
+    package var history: [HistoryPoint] { state.withLock { $0.journal.history }.elements }
+    package var slowOperations: [SlowOperation] {
+        state.withLock { $0.journal.slowOperations }.elements
+    }
+
+    // The following methods return nil while the node reads its data folder.
+
+    /// Returns the metrics as text for Prometheus.
+    package func metrics() async -> [UInt8]? {
+        guard let source, let reading = await reading() else { return nil }
+        let counts = state.withLock { $0.journal.counts }
+        return MetricsPage(reading, check(of: reading), source.figures(), events: counts).bytes
+    }
+
+    /// Returns the report for the consoles of all nodes.
+    package func report() async -> NodeReport? {
+        await reading().map {
+            NodeReport(
+                status: $0.status, events: events.suffix(Self.reportedEventsMax), history: history)
+        }
+    }
+
+    /// Returns the status of this node as JSON.
+    package func status() async -> JSON? {
+        guard let reading = await reading(), let own = reading.directory.node(reading.summary.node)
+        else { return nil }
+        let node = StatusReport.Node(node: own, status: reading.status, problem: "")
+        return StatusReport([node]).json(node)
+    }
+
+    /// Returns the state of all nodes, which is at most a second older than the call.
+    package func survey() async -> ClusterSurvey? {
+        guard let source else { return nil }
+        return await source.surveyor.survey(reading: source.read, at: time)
+    }
+
+    private var source: Source? { state.withLock { $0.source } }
+
+    private func reading() async -> NodeReading? { await source?.read() }
+
+    /// Returns the losses that the keyspaces survive, as far as this node reaches the other nodes.
+    private func check(of reading: NodeReading) -> TopologyCheck {
+        let (version, down) = (reading.directory.version, Set(reading.silentNodes))
+        if let last = state.withLock({ $0.check }), last.version == version, last.check.down == down
+        {
+            return last.check
+        }
+        let check = TopologyCheck(reading.directory, down: down)
+        state.withLock { $0.check = (version, check) }
+        return check
+    }
+}
+
+/// Reports a new mode of the cluster when it has lasted, so that a start causes no report.
+struct ModeWatch {
+    private static let secondsMin = 3
+
+    private var reported = ClusterMode.normal
+    private var candidate = (mode: ClusterMode.normal, seconds: 0)
+
+    /// Takes the mode of one second. `silent` are the names of the nodes that do not answer.
+    mutating func note(_ mode: ClusterMode, silent: [String]) -> Notice? {
+        candidate = (mode, mode == candidate.mode ? candidate.seconds + 1 : 1)
+        guard mode != reported, candidate.seconds >= ModeWatch.secondsMin else { return nil }
+        defer { reported = mode }
+        let change = "the mode has changed from \(reported.rawValue) to \(mode.rawValue)"
+        guard mode != .normal else { return Notice(.info, .modeChanged, change) }
+        return Notice(
+            mode == .majorityLost ? .error : .warning, .modeChanged,
+            "\(change): no answer from \(silent.prefix(16).joined(separator: ", "))")
+    }
+}
+
+extension NodeReading {
+    /// The nodes that this node reaches neither directly nor through another node.
+    fileprivate var silentNodes: [NodeID] {
+        summary.peers.filter { !$0.isAnswering && $0.relay == NodeID(0) }.map(\.node)
+    }
+}

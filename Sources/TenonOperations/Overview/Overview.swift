@@ -1,0 +1,147 @@
+import TenonCore
+import TenonPlacement
+package import TenonText
+package import TenonWire
+internal import Synchronization
+
+/// The data of the console. Its size does not depend on the number of tablets.
+struct Overview: Sendable {
+    /// The largest numbers of keyspaces and events.
+    static let keyspacesMax = 200
+    private static let eventsMax = 200
+
+    fileprivate let members: [JSON.Member]
+    fileprivate let tablets: [TabletRow]
+
+    fileprivate init(_ survey: ClusterSurvey) {
+        let rows = TabletRow.all(in: survey)
+        let byKeyspace = Dictionary(grouping: rows, by: \.tablet.keyspace)
+        let keyspaces = survey.check.keyspaces
+        let ordered = keyspaces.filter { !$0.id.isSystem } + keyspaces.filter(\.id.isSystem)
+        tablets = TabletRow.mostNotable(of: rows)
+        members = [
+            .init("timeMs", .integer(survey.time.milliseconds)),
+            .init("servedBy", .string(survey.own.name)),
+            .init("unreadyReasons", .strings(survey.own.unreadyReasons)),
+            .init("cluster", .string("\(survey.own.cluster)")),
+            .init("security", .string(survey.own.security)),
+            .init("mode", .string(ClusterMode(survey.check).rawValue)),
+            .init("tabletCount", .integer(rows.count)),
+            .init("keyspaceCount", .integer(keyspaces.count)),
+            .init("nodes", .array(survey.status.nodes.map(survey.json))),
+            .init(
+                "keyspaces",
+                .array(
+                    ordered.prefix(Self.keyspacesMax).map {
+                        survey.json($0, byKeyspace[$0.id] ?? [])
+                    })),
+            .init("drills", .array(survey.directory.drills.map(\.json))),
+            .init("events", .array(Self.events(of: survey))),
+            .init("history", survey.history.json),
+        ]
+    }
+
+    /// Returns the newest events of all nodes, newest first.
+    private static func events(of survey: ClusterSurvey) -> [JSON] {
+        let all = survey.directory.nodes.flatMap { node in
+            (survey.sightings[node.id]?.report.events ?? []).map { (node: node.name, event: $0) }
+        }
+        return all.reversed().sorted { $0.event.time > $1.event.time }.prefix(eventsMax).map {
+            $0.event.json(on: $0.node)
+        }
+    }
+}
+
+extension ClusterSurvey {
+    /// Returns the data of the console for a principal with `rights`.
+    package func overview(for rights: Rights) -> JSON {
+        let overview = cache.withLock { cache in
+            let overview = cache.overview ?? Overview(self)
+            cache.overview = overview
+            return overview
+        }
+        let tablets = overview.tablets.map { $0.json(in: self, for: rights) }
+        return .object(overview.members + [.init("tablets", .array(tablets))])
+    }
+
+    /// Returns a node. If the node does not answer, its figures are the last known ones.
+    fileprivate func json(_ member: StatusReport.Node) -> JSON {
+        let (node, locality) = (member.node, check.topology.node(member.node.id)?.locality)
+        let members: [JSON.Member] = [
+            .init("name", .string(node.name)), .init("address", .string(node.address)),
+            .init("city", locality?.name(at: "city").map(JSON.string) ?? .null),
+            .init("dc", locality?.name(at: "dc").map(JSON.string) ?? .null),
+            .init("witness", .bool(node.isWitness)), .init("state", .string(node.state.name)),
+            .init("reachable", .bool(member.status != nil)),
+            .init("problem", .string(member.problem)),
+            .init("leads", .integer(directory.tablets.count { $0.leader == node.id })),
+        ]
+        guard let sighting = sightings[node.id] else { return .object(members) }
+        let (last, counters) = (sighting.report.status, sighting.report.status.counters)
+        let figures: [JSON.Member] = [
+            .init("seenAtMs", .integer(sighting.time.milliseconds)),
+            .init("release", .string(last.release)), .init("http", .string(last.httpOrigin)),
+            .init("unreadyReasons", .strings(last.unreadyReasons)),
+            .init("warnings", .strings(last.warnings)), .init("clock", .string(last.clock.state)),
+            .init("faultInjection", .bool(counters.faultInjection > 0)),
+            .init("uptimeMs", .integer(last.uptimeMilliseconds)),
+            .init("replicas", .integer(last.tablets.count)),
+            .init("diskFreeBytes", .integer(counters.diskFreeBytes)),
+            .init("diskSizeBytes", .integer(counters.diskSizeBytes)),
+            .init("storeBytes", .integer(counters.tabletBytesOnDisk)),
+            .init("memoryBytes", .integer(counters.memoryResidentBytes)),
+            .init("cpuMicros", .integer(sighting.report.history.last?[.cpuMicros] ?? 0)),
+            .init("peers", .array(last.peers.map(json))),
+        ]
+        return .object(members + figures)
+    }
+
+    private func json(_ peer: NodeStatus.Peer) -> JSON {
+        [
+            "node": name(of: peer.node), "answering": .bool(peer.isAnswering),
+            "relay": name(of: peer.relay), "problem": .string(peer.problem),
+            "roundTripMicros": .integer(peer.roundTripMicroseconds),
+        ]
+    }
+
+    /// The history of the whole cluster: the sums of all counts, and the worst of all percentiles.
+    /// It ends with the last second that all answering nodes have reported.
+    var history: [HistoryPoint] {
+        func second(of point: HistoryPoint) -> UInt64 { (point.time.milliseconds + 500) / 1_000 }
+        let answering = status.nodes.filter { $0.status != nil }.map(\.node.id)
+        let end = answering.compactMap { sightings[$0]?.report.history.last.map(second) }.min() ?? 0
+        var sums: [UInt64: HistoryPoint] = [:]
+        for sighting in sightings.values {
+            let points = sighting.report.history.map { (second(of: $0), $0) }
+            for (second, point) in Dictionary(points, uniquingKeysWith: { $1 })
+            where second <= end && end - second < HistoryPoint.keptMax {
+                sums[second, default: HistoryPoint(at: WallTime(milliseconds: second * 1_000))]
+                    .add(point)
+            }
+        }
+        return sums.values.sorted { $0.time < $1.time }
+    }
+}
+
+extension HistoryPoint {
+    fileprivate mutating func add(_ other: HistoryPoint) {
+        for series in Series.allCases {
+            switch series {
+            case .writeP99Micros, .readP99Micros, .logSyncP99Micros, .loopTurnP99Micros:
+                self[series] = max(self[series], other[series])
+            default: self[series] += other[series]
+            }
+        }
+    }
+}
+
+extension DrillRecord {
+    fileprivate var json: JSON {
+        [
+            "name": .string(name), "level": .string(level.name), "passed": .bool(hasPassed),
+            "gapMs": .integer(gap.wholeMilliseconds), "lost": .integer(lost),
+            "ranAtMs": .integer(ranAt.milliseconds),
+            "passedAtMs": passedAt.milliseconds == 0 ? .null : .integer(passedAt.milliseconds),
+        ]
+    }
+}

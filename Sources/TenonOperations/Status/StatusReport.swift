@@ -1,0 +1,61 @@
+package import TenonClient
+import TenonCore
+package import TenonWire
+
+/// The status reports of all nodes in a cluster.
+package struct StatusReport: Sendable {
+    /// A node of the directory, with its status.
+    package struct Node: Sendable {
+        package let node: Directory.Node
+        /// The node's answer; nil if the node did not answer.
+        package let status: NodeStatus?
+        /// The reason why there is no status; otherwise empty.
+        package let problem: String
+
+        package init(
+            node: Directory.Node, status: NodeStatus?, problem: String
+        ) {
+            self.node = node
+            self.status = status
+            self.problem = problem
+        }
+    }
+
+    package let nodes: [Node]
+    /// The mode of the cluster, if the nodes that do not answer are lost; nil if unknown.
+    let mode: ClusterMode?
+    /// The highest applied index of each tablet. The lag of a replica is the distance to this
+    /// index.
+    private let appliedMax: [TabletID: UInt64]
+
+    /// Requests the status of every node in the directory, all at the same time.
+    package init(asking client: TenonClient) async throws(TenonError) {
+        let directory = try await client.describe()
+        let answers = await client.askEach(directory.nodes) { node throws(TenonError) in
+            try await client.status(of: node.id)
+        }
+        try answers.requireAnyRight()
+        let nodes = zip(directory.nodes, answers).map { node, answer in
+            switch answer {
+            case .success(let status): Node(node: node, status: status, problem: "")
+            case .failure(let error): Node(node: node, status: nil, problem: error.message)
+            }
+        }
+        self.init(nodes, in: directory)
+    }
+
+    package init(_ nodes: [Node], in directory: Directory? = nil) {
+        self.nodes = nodes
+        let down = Set(nodes.filter { $0.status == nil }.map(\.node.id))
+        mode = directory.map { down.isEmpty ? .normal : ClusterMode(TopologyCheck($0, down: down)) }
+        var appliedMax: [TabletID: UInt64] = [:]
+        for tablet in nodes.flatMap({ $0.status?.tablets ?? [] }) {
+            appliedMax[tablet.tablet] = max(appliedMax[tablet.tablet] ?? 0, tablet.applied)
+        }
+        self.appliedMax = appliedMax
+    }
+
+    func lag(_ tablet: NodeStatus.Tablet) -> UInt64 {
+        (appliedMax[tablet.tablet] ?? 0) - tablet.applied
+    }
+}

@@ -1,0 +1,92 @@
+package import TenonClient
+package import TenonCore
+package import TenonPlacement
+package import TenonWire
+
+extension Directory {
+    /// Returns this directory with the leaders that the nodes themselves report.
+    ///
+    /// Most nodes know only the leaders of the tablets that they have replicas of. So a directory
+    /// from such a node can lack the leader of a tablet that serves clients.
+    package func led(as statuses: [NodeStatus?]) -> Directory {
+        let leaders = NodeStatus.leaders(in: statuses.compactMap { $0 })
+        var directory = self
+        for place in tablets.indices {
+            if let leader = leaders[tablets[place].id] { directory.tablets[place].leader = leader }
+        }
+        return directory
+    }
+}
+
+extension NodeStatus {
+    /// Returns the leader of each tablet. A deposed leader can still report that it leads, so the
+    /// report with the highest term counts.
+    package static func leaders(in statuses: [NodeStatus]) -> [TabletID: NodeID] {
+        var claims: [TabletID: (term: UInt64, node: NodeID)] = [:]
+        for status in statuses {
+            for tablet in status.tablets
+            where tablet.role == "leader" && tablet.term >= claims[tablet.tablet]?.term ?? 0 {
+                claims[tablet.tablet] = (tablet.term, status.node)
+            }
+        }
+        return claims.mapValues(\.node)
+    }
+}
+
+extension TenonClient {
+    /// Returns the directory with the leaders that the nodes themselves report. Asks every node.
+    package func describeWithLeaders() async throws(TenonError) -> Directory {
+        let directory = try await describe()
+        return directory.led(as: try await StatusReport(asking: self).nodes.map(\.status))
+    }
+}
+
+extension Topology {
+    /// Creates the topology of the directory's nodes. If a locality cannot be read, the locality is
+    /// unknown, and `problems` gets a message.
+    package init(_ directory: Directory, problems: inout [String]) {
+        self.init(
+            directory.nodes.map { node in
+                var locality = Locality.unknown
+                do throws(LocalityError) {
+                    locality = try Locality(parsing: node.locality)
+                } catch {
+                    problems.append(
+                        "the locality of \(node.name) cannot be read: \(error.problem)")
+                }
+                return Topology.Node(id: node.id, name: node.name, locality: locality)
+            })
+    }
+}
+
+extension Directory {
+    /// Returns the number of voters that a tablet should have: `replicas`, or fewer if too few
+    /// nodes stay in the cluster.
+    package func votersWanted(_ replicas: Int) -> Int {
+        Placement.votersWanted(
+            replicas,
+            nodes: Placement.usable(nodes.filter { $0.state != .leaving }.map(\.isWitness)))
+    }
+
+    /// Returns the loss that tablet 1, the directory, must survive. This is the largest loss that
+    /// its voters can survive on these nodes.
+    package func ownGoal(in topology: Topology) -> FailureLevel {
+        let layout = VoterLayout(
+            topology.nodes.map { place in
+                Placement.Node(
+                    id: place.id, locality: place.locality,
+                    isWitness: node(place.id)?.isWitness ?? false)
+            })
+        return layout.highestLevel(votersWanted(Directory.ownVoters)) { place in
+            self.node(layout.nodes[place].id)?.state != .leaving
+        }
+    }
+
+    /// The number of voters of tablet 1 in a cluster with enough nodes.
+    package static let ownVoters = 5
+}
+
+extension TabletDescriptor {
+    /// The nodes of the voters without data (Rule C7).
+    package var witnesses: [NodeID] { voters.filter(\.isWitness).map(\.node) }
+}

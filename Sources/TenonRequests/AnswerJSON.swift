@@ -1,0 +1,178 @@
+package import TenonClient
+package import TenonCore
+package import TenonText
+
+/// The JSON answers of `tenon pipe`, of HTTP and of the option `--json`. `Docs/Reference/JSON.md` describes
+/// them.
+package enum AnswerJSON {
+    /// The answer to a put.
+    package static func written(_ written: Response<Version>) -> JSON {
+        ok([.init("version", version(written.value))], at: written.at)
+    }
+
+    /// The answer to an add.
+    package static func added(_ sum: Response<StoredValue>) -> JSON {
+        ok(members(of: sum.value), at: sum.at)
+    }
+
+    /// An event of a watch.
+    package static func event(_ event: WatchEvent) -> JSON {
+        let changes = event.changes.map { change -> JSON in
+            switch change {
+            case .put(let key, let value):
+                .object([
+                    .init("op", "put"), .init("key", bytes: key), .init("value", bytes: value),
+                ])
+            case .delete(let key): .object([.init("op", "delete"), .init("key", bytes: key)])
+            case .deleteRange(let from, let to):
+                .object(
+                    [.init("op", "deleteRange"), .init("from", bytes: from)]
+                        + (to.map { [.init("to", bytes: $0)] } ?? []))
+            }
+        }
+        return [
+            "version": version(event.version), "changes": .array(changes),
+            "position": .string(Base64.encode(event.position.bytes)),
+        ]
+    }
+
+    /// The history of a key.
+    package static func history(_ values: [PastValue]) -> JSON {
+        let items = values.map { past in
+            JSON.object(
+                [.init("version", version(past.version)), .init("found", .bool(past.bytes != nil))]
+                    + (past.bytes.map { [.init("value", bytes: $0)] } ?? []))
+        }
+        return ok([.init("items", .array(items))], at: nil)
+    }
+
+    /// The answer to a get.
+    package static func got(_ read: Response<StoredValue?>) -> JSON {
+        ok(members(of: read.value), at: read.at, read.age)
+    }
+
+    /// The answer to a getMany. If the keys are in several tablets, each item has its own `at`, and
+    /// the answer has the `at` of the first item.
+    package static func gotMany(_ reads: [Response<StoredValue?>]) -> JSON {
+        let isOfOneTablet = Set(reads.map(\.at)).count <= 1
+        let items = reads.map { read in
+            JSON.object(
+                members(of: read.value) + (isOfOneTablet ? [] : [.init("at", point(read.at))]))
+        }
+        guard let first = reads.first else { return ok([.init("items", .array([]))], at: nil) }
+        return ok(
+            [.init("items", .array(items))], at: first.at, ReadAge.oldest(reads.map(\.age)))
+    }
+
+    /// The answer to a delete.
+    package static func deleted(_ deleted: DeleteResult) -> JSON {
+        ok(
+            [.init("version", version(deleted.version)), .init("found", .bool(deleted.found))],
+            at: deleted.at)
+    }
+
+    /// The answer to a deleteRange. If the range touched several tablets, `points` lists the point
+    /// of each tablet.
+    package static func deletedRange(_ deleted: RangeDeletion) -> JSON {
+        var members = [JSON.Member("version", version(deleted.version))]
+        if deleted.points.count > 1 {
+            members.append(.init("points", .array(deleted.points.map(point))))
+        }
+        return ok(members, at: deleted.at)
+    }
+
+    /// The answer to a scan.
+    package static func page(_ page: ScanPage) -> JSON {
+        let items = page.items.map { item in
+            JSON.object(
+                [.init("key", bytes: item.key), .init("value", bytes: item.value.bytes)]
+                    + [.init("version", version(item.value.version))])
+        }
+        var members = [JSON.Member("items", .array(items))]
+        if let next = page.next {
+            members.append(.init("page", .string(Base64.encode(next.bytes))))
+        }
+        return ok(members, at: page.at, page.age)
+    }
+
+    /// The answer to a transaction.
+    package static func transacted(_ transaction: TransactionResult) -> JSON {
+        ok(
+            [
+                .init("succeeded", .bool(transaction.succeeded)),
+                .init("results", .array(transaction.results.map(result))),
+                .init("version", version(transaction.version)),
+            ], at: transaction.at)
+    }
+
+    /// The answer for an error.
+    package static func failure(_ error: TenonError) -> JSON {
+        var members: [JSON.Member] = [
+            .init("ok", false), .init("error", .string(error.kind.description)),
+            .init("outcome", .string(error.outcome.rawValue)),
+            .init("message", .string(error.message)),
+        ]
+        if let retryAfter = error.retryAfter {
+            let (seconds, atto) = retryAfter.components
+            members.append(
+                .init("retryAfterMs", .integer(seconds * 1_000 + atto / 1_000_000_000_000_000)))
+        }
+        if error.kind == .conditionFailed { members += self.members(of: error.current) }
+        if let at = error.at { members.append(.init("at", point(at))) }
+        return .object(members)
+    }
+
+    /// Parses the page token of an earlier answer.
+    package static func token(_ text: String) throws(TenonError) -> ScanToken {
+        guard let bytes = Base64.decode(text) else {
+            throw TenonError(
+                .invalid, .notApplied, "the page token is not base64: pass `page` unchanged")
+        }
+        return try ScanToken(parsing: bytes)
+    }
+
+    private static func ok(
+        _ members: [JSON.Member], at point: Point?, _ age: ReadAge = .newest
+    ) -> JSON {
+        .object(
+            [.init("ok", true)] + members + (point.map { [.init("at", self.point($0))] } ?? [])
+                + stale(age))
+    }
+
+    /// The largest possible age of the data. The JSON contains null if the age is unknown, and no
+    /// member for the newest data.
+    private static func stale(_ age: ReadAge) -> [JSON.Member] {
+        switch age {
+        case .newest: []
+        case .within(let milliseconds):
+            [.init("stale", ["withinMs": .integer(UInt64(milliseconds))])]
+        case .unknown: [.init("stale", ["withinMs": .null])]
+        }
+    }
+
+    private static func members(of value: StoredValue?) -> [JSON.Member] {
+        guard let value else { return [.init("found", false)] }
+        return [
+            .init("found", true), .init("value", bytes: value.bytes),
+            .init("version", version(value.version)),
+        ]
+    }
+
+    private static func result(_ result: OperationResult) -> JSON {
+        switch result {
+        case .written: ["ok": true]
+        case .deleted(let found): ["ok": true, "found": .bool(found)]
+        case .value(let value): .object([.init("ok", true)] + members(of: value))
+        case .conditionFailed(let current):
+            .object(
+                [.init("ok", false), .init("error", "conditionFailed")] + members(of: current))
+        }
+    }
+
+    private static func point(_ point: Point) -> JSON {
+        ["tablet": .integer(point.tablet.rawValue), "version": version(point.version)]
+    }
+
+    /// The version as a string. Most JSON readers would round a 64-bit number.
+    private static func version(_ version: Version) -> JSON { .string(String(version.rawValue)) }
+}

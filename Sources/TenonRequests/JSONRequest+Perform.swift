@@ -1,0 +1,56 @@
+package import TenonClient
+import TenonCore
+package import TenonText
+
+extension JSONRequest {
+    /// Executes the request, and returns its answer without the `id`.
+    package func answer(_ client: TenonClient) async -> JSON {
+        do throws(TenonError) {
+            return try await perform(on: client.keyspace(keyspace))
+        } catch {
+            return AnswerJSON.failure(error)
+        }
+    }
+
+    /// Executes the request on its keyspace, and returns the answer without the `id`.
+    package func perform(on keys: Keyspace) async throws(TenonError) -> JSON {
+        switch work {
+        case .put(let key, let value, let condition):
+            AnswerJSON.written(
+                try await keys.write(key, value, if: condition, timeout: timeout))
+        case .putExpiring(let key, let value, let lifetime, let condition):
+            AnswerJSON.written(
+                try await keys.write(
+                    key, value, lifetime: lifetime, if: condition, timeout: timeout))
+        case .add(let addition): AnswerJSON.added(try await keys.add(addition, timeout: timeout))
+        case .get(let key, let at, let staleness):
+            AnswerJSON.got(
+                try await keys.read(key, at: at, staleness: staleness, timeout: timeout))
+        case .getMany(let list, let at, let staleness):
+            AnswerJSON.gotMany(
+                try await keys.readMany(list, at: at, staleness: staleness, timeout: timeout))
+        case .delete(let key, let condition):
+            AnswerJSON.deleted(try await keys.delete(key, if: condition, timeout: timeout))
+        case .deleteRange(let from, let to):
+            AnswerJSON.deletedRange(
+                try await keys.deleteRange(from: from, to: to, timeout: timeout))
+        case .scan(let range, let limit, let at, let page, let staleness):
+            AnswerJSON.page(
+                try await keys.readPage(
+                    range, limit: limit, at: at, staleness: staleness, page: page,
+                    timeout: timeout))
+        case .transaction(let conditions, let then, let otherwise):
+            AnswerJSON.transacted(
+                try await keys.transaction(
+                    if: conditions, then: then, else: otherwise, timeout: timeout))
+        }
+    }
+
+    /// Returns `answer` with the `id` of a request as its first member.
+    package static func echoing(_ id: JSON?, in answer: JSON) -> JSON {
+        guard case .object(let members) = answer else {
+            preconditionFailure("an answer is an object, not \(answer)")
+        }
+        return .object((id.map { [JSON.Member("id", $0)] } ?? []) + members)
+    }
+}

@@ -1,0 +1,256 @@
+package import TenonChecker
+package import TenonCore
+internal import TenonWire
+
+extension Check {
+    /// Transactions over tablets are strictly serializable (Rule S10).
+    package static let noCycles = Check("no cycles among transactions")
+    /// A watch reports each change once and in order, at every replica (Rule S11).
+    package static let watchesComplete = Check("watches are complete")
+    /// A value stays until it is replaced, or until its own lifetime has ended (Rule S12).
+    package static let valuesStay = Check("values stay for their lifetime")
+}
+
+/// One bank with accounts in all tablets (Rules S10 to S12).
+///
+/// Tellers move money between tablets. An auditor sums all accounts at one version. A watcher
+/// follows the changes, and a porter writes values that expire.
+package final class LedgerWorkload: Workload {
+    package static let name = "ledger"
+    static let accountsPerRoom = 5
+    private static let openingBalance = 100
+    private static let tellers = 5
+    private static let (auditor, watcher, porter) = (tellers, tellers + 1, tellers + 2)
+
+    package let clientCount = LedgerWorkload.porter + 1
+    /// The checks of other histories know only single tablets, so this history stays private.
+    package let history: [HistoryOperation] = []
+
+    private let parameters: WorkloadParameters
+    private let rooms: [KeyRoom]
+    private let accounts: [Bytes]
+    private var generator: SeededGenerator
+    private var operations: [HistoryOperation] = []
+    private var found: [CheckFailure] = []
+    /// The transaction under way of each client.
+    private var running: [Int: ScriptedTransaction] = [:]
+    /// The number of transactions so far, which makes values and sessions unique.
+    private var count: UInt64 = 0
+    private var newestVersion = Timestamp.zero
+    /// The last value that any client saw of each account.
+    private var balances: [Bytes: Bytes] = [:]
+    /// The value that the writer of each value expected.
+    private var replaced: [Bytes: Bytes?] = [:]
+    /// The version of the audit under way, and its values so far.
+    private var audit: (version: Timestamp, values: [StoredValue?])?
+    private var watchers: [LedgerWatcher]
+    /// The porter's last write of each key, if it was acknowledged, and the end of its lifetime.
+    private var passes: [Bytes: (value: Bytes, due: Timestamp)] = [:]
+    /// The number of accounts that were read after the load, and the clients that still work.
+    private var closedAccounts = 0
+    private var working: Set<Int>
+
+    package init(_ parameters: WorkloadParameters) {
+        self.parameters = parameters
+        rooms = KeyRoom.rooms(of: LedgerWorkload.name, in: parameters)
+        accounts = rooms.flatMap { (0..<LedgerWorkload.accountsPerRoom).map($0.key) }
+        generator = SeededGenerator(seed: parameters.seed)
+        watchers = rooms.map(LedgerWatcher.init)
+        working = Set(0...LedgerWorkload.porter)
+    }
+
+    // MARK: Calls
+
+    package func next(for client: SimulatedClient, at place: Int, _ moment: WorkloadMoment)
+        -> WorkloadCall?
+    {
+        if running[place] == nil {
+            guard !moment.isClosing else { return closingCall(at: place) }
+            if let read = read(at: place) { return read }
+            count += 1
+            let session = Session(
+                client: ClientID(high: parameters.seed, low: UInt64(place)),
+                sequence: SequenceNumber(count),
+                firstIssue: max(Timestamp(moment.wallTime), newestVersion),
+                lowWaterMark: SequenceNumber(count))
+            running[place] = ScriptedTransaction(
+                place == LedgerWorkload.porter ? pass() : transfer(), session, worker: place,
+                now: moment.now)
+        }
+        return running[place]?.nextCall(of: client, parameters, moment, &generator)
+    }
+
+    /// Returns a read for a client; nil if the client begins a transaction instead.
+    private func read(at place: Int) -> WorkloadCall? {
+        switch place {
+        case LedgerWorkload.watcher: return watch(generator.pick(watchers), isClosing: false)
+        case LedgerWorkload.auditor:
+            let room = rooms[(audit?.values.count ?? 0) / LedgerWorkload.accountsPerRoom]
+            let keys = (0..<LedgerWorkload.accountsPerRoom).map(room.key)
+            let staleness: Staleness = generator.happens(percent: 30) ? .any : .none
+            return WorkloadCall(
+                .getMany(keys: keys, at: audit?.version, staleness: staleness), tablet: room.tablet,
+                timeout: .seconds(1), rank: staleness == .any ? Int(generator.below(8)) : nil)
+        case LedgerWorkload.porter:
+            return generator.happens(percent: 60) ? get(passKey()) : nil
+        default: return generator.happens(percent: 30) ? get(generator.pick(accounts)) : nil
+        }
+    }
+
+    private func get(_ key: Bytes, timeout: TimeSpan = .seconds(2)) -> WorkloadCall {
+        WorkloadCall(
+            .get(key: key, at: nil), tablet: parameters.tablet(holding: key), timeout: timeout)
+    }
+
+    private func watch(_ watcher: LedgerWatcher, isClosing: Bool) -> WorkloadCall {
+        WorkloadCall(
+            .watch(watcher.request(isClosing: isClosing, &generator)), tablet: watcher.room.tablet,
+            timeout: isClosing ? Simulation.livenessBound : .milliseconds(400),
+            rank: Int(generator.below(8)))
+    }
+
+    /// After the load, the last client reads all accounts, and brings all watches to their end.
+    private func closingCall(at place: Int) -> WorkloadCall? {
+        guard working == [place] else {
+            working.remove(place)
+            return nil
+        }
+        if closedAccounts < accounts.count {
+            closedAccounts += 1
+            return get(accounts[closedAccounts - 1], timeout: Simulation.livenessBound)
+        }
+        return watchers.first { !$0.isAtEnd }.map { watch($0, isClosing: true) }
+    }
+
+    /// Returns a transfer. Some transfers also depend on an account that they do not write.
+    private func transfer() -> Transaction {
+        let keys = Array(accounts.shuffled(using: &generator).prefix(2 + Int(generator.below(2))))
+        let values = keys.compactMap { balances[$0] }
+        guard values.count == keys.count, !generator.happens(percent: 3) else {
+            return Transaction(
+                conditions: accounts.map { KeyCondition(key: $0, condition: .absent) },
+                then: accounts.map { put($0, LedgerWorkload.openingBalance, replacing: nil) },
+                else: accounts.map { .get(key: $0) })
+        }
+        let amount = 1 + Int(generator.below(20))
+        return Transaction(
+            conditions: zip(keys, values).map { KeyCondition(key: $0, condition: .value($1)) },
+            then: [
+                put(keys[0], LedgerWorkload.balance(values[0]) - amount, replacing: values[0]),
+                put(keys[1], LedgerWorkload.balance(values[1]) + amount, replacing: values[1]),
+            ], else: keys.map { .get(key: $0) })
+    }
+
+    private func put(_ account: Bytes, _ balance: Int, replacing previous: Bytes?) -> Operation {
+        let value = Bytes("\(balance) by \(replaced.count)")
+        replaced[value] = .some(previous)
+        return .put(key: account, value: value, condition: .none)
+    }
+
+    private static func balance(_ value: Bytes) -> Int {
+        value.text?.split(separator: " ").first.flatMap { Int($0) } ?? 0
+    }
+
+    private func passKey() -> Bytes { generator.pick(rooms).key(20) }
+
+    /// Returns a write of the porter. Its get often makes it a transaction over two tablets.
+    private func pass() -> Transaction {
+        let (key, value) = (passKey(), Bytes("pass \(count)"))
+        passes[key] = nil
+        let lifetime = TimeSpan.milliseconds(50 + Int(generator.below(600)))
+        let write: Operation =
+            generator.happens(percent: 60)
+            ? .putExpiring(key: key, value: value, lifetime: lifetime)
+            : .put(key: key, value: value, condition: .none)
+        return Transaction(conditions: [], then: [write, .get(key: passKey())])
+    }
+
+    // MARK: Results
+
+    package func ended(
+        _ call: WorkloadCall, at place: Int, sentAt: Instant, _ result: CallResult,
+        _ moment: WorkloadMoment
+    ) {
+        switch (call.body, result) {
+        case (.write, _):
+            guard running[place]?.ended(result, now: moment.now, &generator) == true,
+                let operation = running.removeValue(forKey: place)?.operation
+            else { return }
+            newestVersion = max(newestVersion, operation.version ?? .zero)
+            place == LedgerWorkload.porter ? notePass(operation) : noteTransfer(operation)
+        case (.watch(let request), _):
+            guard let index = watchers.firstIndex(where: { $0.room.prefix == request.from }),
+                let text = watchers[index].ended(request, result, isClosing: !request.mayWait)
+            else { return }
+            found.append(CheckFailure(.watchesComplete, text))
+        case (.getMany, _): continueAudit(result)
+        case (.get(let key, _, _), .answer(.value(let value, let point)))
+        where !accounts.contains(key):
+            checkPass(key, value, at: point.version)
+        case (.get(let key, _, _), .answer(.value(let value, _))):
+            var operation = HistoryOperation(
+                worker: place, sentAt: sentAt, answeredAt: nil, action: .get(key: key), result: .ok)
+            operation.note(result, now: moment.now)
+            operations.append(operation)
+            balances[key] = value?.bytes
+        case (.get(let key, _, _), _) where call.timeout == Simulation.livenessBound:
+            found.append(CheckFailure(.liveness, "\(key) cannot be read at the end: \(result)"))
+        default: break
+        }
+    }
+
+    private func noteTransfer(_ operation: HistoryOperation) {
+        operations.append(operation)
+        guard case .transaction(let transaction) = operation.action,
+            let succeeded = operation.succeeded
+        else { return }
+        for (step, result) in zip(
+            succeeded ? transaction.then : transaction.else, operation.results)
+        {
+            switch step {
+            case .put(let key, let value, _): balances[key] = value
+            case .get(let key): balances[key] = result.storedValue?.bytes
+            default: break
+            }
+        }
+    }
+
+    private func continueAudit(_ result: CallResult) {
+        guard case .answer(.values(let values, let point)) = result,
+            values.count == LedgerWorkload.accountsPerRoom
+        else { return audit = nil }
+        let all = (audit?.values ?? []) + values
+        audit = all.count < accounts.count ? (point.version, all) : nil
+        let amounts = all.compactMap { $0.map { LedgerWorkload.balance($0.bytes) } }
+        guard audit == nil, !amounts.isEmpty,
+            amounts.reduce(0, +) != accounts.count * LedgerWorkload.openingBalance
+        else { return }
+        found.append(CheckFailure(.bankTotal, "at \(point.version), the accounts hold \(amounts)"))
+    }
+
+    private func notePass(_ operation: HistoryOperation) {
+        guard case .transaction(let transaction) = operation.action, let version = operation.version
+        else { return }
+        switch transaction.then.first {
+        case .put(let key, let value, _): passes[key] = (value, .newest)
+        case .putExpiring(let key, let value, let lifetime):
+            passes[key] = (value, Timestamp(version.wallTime.later(by: lifetime)))
+        default: break
+        }
+    }
+
+    private func checkPass(_ key: Bytes, _ value: StoredValue?, at version: Timestamp) {
+        guard let pass = passes[key], value?.bytes != pass.value, value != nil || version < pass.due
+        else { return }
+        found.append(
+            CheckFailure(
+                .valuesStay, "at \(version), \(key) has \(value?.bytes ?? "no value"), not \(pass)")
+        )
+    }
+
+    package func failures() -> [CheckFailure] {
+        let cycle = TransactionCheck.violation(in: operations).map { CheckFailure(.noCycles, $0) }
+        let gaps = watchers.compactMap { $0.violation(replaced: replaced, balances: balances) }
+        return (cycle.map { [$0] } ?? []) + found + gaps.map { CheckFailure(.watchesComplete, $0) }
+    }
+}

@@ -1,0 +1,117 @@
+package import TenonCore
+
+/// The place of a walk through all versions of a range of user keys.
+package struct VersionWalk: Sendable {
+    /// The prefixed key and the highest version of the next entry.
+    fileprivate var key: [UInt8]
+    fileprivate var version = Timestamp.newest
+    fileprivate let upper: [UInt8]
+    package fileprivate(set) var isFinished = false
+
+    /// Starts a walk from `lower` up to `upper`, which is not included. Nil means the end.
+    package init(from lower: Bytes, to upper: Bytes?) {
+        (key, self.upper) =
+            StoreRange(from: .user(lower), to: upper.map { .user($0) }).prefixedBounds
+    }
+}
+
+extension Store {
+    /// The size at which a step of a walk ends, in bytes.
+    private static let walkBytesMax = 1 << 20
+    /// The number of unwanted versions of a key after which a seek skips the rest.
+    private static let stepsBeforeSeek = 8
+
+    /// Returns the next puts and deletes with a version in `versions`, in the order of keys.
+    ///
+    /// The caller ensures that `versions` lie above ``historyFloor``. A step can end without a
+    /// change, so that no step takes long (Rule S9).
+    package func changes(
+        _ walk: inout VersionWalk, in versions: ClosedRange<Timestamp>, blocks: PinnedBlocks
+    ) -> StoreRead<[VersionedChange]> {
+        checkReadTime(versions.lowerBound)
+        let supply = MemorySupply(store: number, pinned: blocks, cache: cache, readahead: .forward)
+        var merge = MergeCursor(cursors(of: walk, notBefore: versions.lowerBound, supply))
+        merge.seek(to: walk.key, walk.version)
+        var found: [VersionedChange] = []
+        var (steps, bytes, passed) = (0, 0, 0)
+        while let cursor = merge.current, compareKeys(cursor.key, walk.upper) < 0 {
+            guard steps < configuration.scanStepsMax, bytes < Store.walkBytesMax else {
+                return .ready(found)
+            }
+            steps += 1
+            let isSameKey = cursor.key == walk.key
+            // Of several entries with the same key and version, only the first counts.
+            if versions.contains(cursor.version), !isSameKey || cursor.version <= walk.version {
+                found.append(cursor.change)
+                bytes += cursor.key.count + cursor.valueCount
+            }
+            passed = isSameKey && !versions.contains(cursor.version) ? passed + 1 : 0
+            (walk.key, walk.version) = (cursor.key, cursor.version.previous)
+            if passed < Store.stepsBeforeSeek {
+                merge.advance()
+            } else {
+                let isTooNew = cursor.version > versions.upperBound
+                walk.version = isTooNew ? versions.upperBound : .zero
+                merge.seek(to: walk.key, walk.version)
+            }
+        }
+        if merge.isBlocked, steps == 0 { return .needs(supply.missing) }
+        walk.isFinished = !merge.isBlocked
+        return .ready(found)
+    }
+
+    /// Returns a cursor for each source that may contain entries from `version` on, newest first.
+    private func cursors(
+        of walk: VersionWalk, notBefore version: Timestamp, _ supply: MemorySupply
+    ) -> [EntryCursor] {
+        let runs = levels.runs(walk.key, walk.upper).map { run in
+            run.filter { $0.properties.newestVersion >= version }
+        }
+        return memtables.map { MemtableCursor($0) }
+            + runs.filter { !$0.isEmpty }.map { RunCursor($0, supply) }
+    }
+
+    /// Returns the deletions of ranges that lie in the rest of `walk`, with a version in `versions`.
+    /// A deletion may come in several parts.
+    package func rangeDeletions(
+        in walk: VersionWalk, _ versions: ClosedRange<Timestamp>
+    ) -> [VersionedChange] {
+        let sources = memtables.map(\.tombstones) + levels.tablesWithTombstones.map(\.tombstones)
+        return sources.filter { $0.newestVersion >= versions.lowerBound }
+            .flatMap { $0.clipped(from: walk.key, to: walk.upper).deletions(in: versions) }
+    }
+}
+
+extension RangeTombstones {
+    /// Returns the deletions with a version in `versions`. Adjacent fragments of a deletion are
+    /// joined again, because n deletions that overlap can have n² fragments.
+    fileprivate func deletions(in versions: ClosedRange<Timestamp>) -> [VersionedChange] {
+        var spans: [(version: Timestamp, first: Int, last: Int)] = []
+        var newestSpan: [Timestamp: Int] = [:]
+        for (place, fragment) in fragments.enumerated() {
+            let isAdjacent = place > 0 && fragments[place - 1].upper == fragment.lower
+            for version in fragment.versions where versions.contains(version) {
+                if isAdjacent, let span = newestSpan[version], spans[span].last == place - 1 {
+                    spans[span].last = place
+                } else {
+                    newestSpan[version] = spans.count
+                    spans.append((version, place, place))
+                }
+            }
+        }
+        return spans.map { version, first, last in
+            let from = StoreKey(prefixed: fragments[first].lower).bytes
+            let to = StoreKey(prefixed: fragments[last].upper).bytes
+            return VersionedChange(.deleteRange(from: from, to: to), at: version)
+        }
+    }
+}
+
+extension EntryCursor {
+    /// A copy of the current entry, which keeps no block in memory.
+    fileprivate var change: VersionedChange {
+        let key = Bytes(Array(key.dropFirst()))
+        return VersionedChange(
+            isTombstone ? .delete(key: key) : .put(key: key, value: value.compacted()), at: version)
+    }
+}

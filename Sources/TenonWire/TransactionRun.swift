@@ -1,0 +1,109 @@
+package import TenonCore
+
+/// The client's part in one attempt of a transaction over tablets (Rule S10).
+///
+/// The client sends each of ``prepares`` to its tablet, all with the same session, and reports the
+/// outcomes. Votes never change, so the client may repeat a prepare any number of times.
+package struct TransactionRun: Sendable {
+    /// The end of an attempt.
+    package enum Ending: Hashable, Sendable {
+        /// The transaction has run. The outcome is that of a transaction on one tablet.
+        case committed(Outcome)
+        /// The attempt has not run, and never will. The client may try again with a new session.
+        case lost
+        /// The attempt has not run, and another attempt would fail for the same reason.
+        case refused(reason: String)
+        /// A tablet no longer knows its vote, or has not voted.
+        case unknown
+    }
+
+    /// The reason why a transaction cannot run over its tablets.
+    package enum Obstacle: Error, Hashable, Sendable {
+        case tooManyTablets(Int)
+        case deletesRange
+        /// The caller knows no tablet for a key, or only one tablet for all keys.
+        case noTablet
+    }
+
+    /// The part of each participant, in the order of the participants.
+    package private(set) var prepares: [(participant: Participant, prepare: Prepare)] = []
+    private let stepCounts: (then: Int, otherwise: Int)
+    private var votes: [Vote] = []
+    private var unanswered: Set<TabletID>
+
+    /// Divides a transaction whose keys lie in at least two tablets.
+    ///
+    /// - Parameter age: the time of the first attempt.
+    package init(
+        _ transaction: Transaction, age: Timestamp, holder: (Bytes) -> Participant?
+    ) throws(Obstacle) {
+        var parts: [Participant: Prepare] = [:]
+        let empty = Prepare(
+            age: age, participants: [], part: Transaction(conditions: [], then: []), places: [])
+        for condition in transaction.conditions {
+            guard let participant = holder(condition.key) else { throw .noTablet }
+            parts[participant, default: empty].part.conditions.append(condition)
+        }
+        for (place, step) in (transaction.then + transaction.else).enumerated() {
+            guard let key = step.key else { throw .deletesRange }
+            let list = place < transaction.then.count ? \Prepare.part.then : \Prepare.part.else
+            guard let participant = holder(key) else { throw .noTablet }
+            parts[participant, default: empty][keyPath: list].append(step)
+            parts[participant, default: empty].places.append(UInt16(place))
+        }
+        guard parts.count <= Limits.transactionTabletsMax else {
+            throw .tooManyTablets(parts.count)
+        }
+        guard parts.count >= 2 else { throw .noTablet }
+        prepares = parts.sorted { $0.key.tablet < $1.key.tablet }.map { ($0.key, $0.value) }
+        let participants = prepares.map(\.participant)
+        for place in prepares.indices { prepares[place].prepare.participants = participants }
+        stepCounts = (transaction.then.count, transaction.else.count)
+        unanswered = Set(participants.map(\.tablet))
+    }
+
+    /// Takes the outcome of the prepare for `tablet`.
+    ///
+    /// - Returns: the end of the attempt; nil while it depends on other tablets.
+    package mutating func take(_ outcome: Outcome, from tablet: TabletID) -> Ending? {
+        guard unanswered.remove(tablet) != nil else { return nil }
+        switch outcome {
+        case .declined: return .lost
+        case .refused(let reason): return .refused(reason: reason)
+        // The same session has run on a single tablet, which was split since.
+        case .transaction: return .committed(outcome)
+        case .voted(let vote):
+            // A tablet votes once. So after a split, neither list of participants gets all votes.
+            if votes.contains(where: { $0.participantsDigest != vote.participantsDigest }) {
+                return .lost
+            }
+            if !votes.contains(where: { $0.tablet == vote.tablet }) { votes.append(vote) }
+            if votes.count == vote.participantCount { return commit(beginningWith: vote.decision) }
+        default: break
+        }
+        return unanswered.isEmpty ? .unknown : nil
+    }
+
+    private func commit(beginningWith first: Decision) -> Ending {
+        let decision = votes.reduce(first) { $0.joined(with: $1.decision) }
+        let places =
+            decision.succeeded
+            ? 0..<stepCounts.then : stepCounts.then..<stepCounts.then + stepCounts.otherwise
+        var results: [Int: OperationResult] = [:]
+        for vote in votes {
+            for item in vote.results {
+                // The transaction's own writes get their final version only now.
+                results[Int(item.place)] = item.result.mapValue {
+                    $0.version == vote.decision.version
+                        ? StoredValue(bytes: $0.bytes, version: decision.version) : $0
+                }
+            }
+        }
+        let ordered = places.compactMap { results[$0] }
+        // Results are missing only if the session belongs to another transaction.
+        guard ordered.count == places.count else { return .unknown }
+        return .committed(
+            .transaction(version: decision.version, succeeded: decision.succeeded, results: ordered)
+        )
+    }
+}

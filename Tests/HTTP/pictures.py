@@ -1,0 +1,61 @@
+"""Takes the pictures of the console in Docs/Images, during `tenon drill run city-loss`."""
+
+import base64
+import os
+import pathlib
+
+from browser import LOOKS, SCREENS, Browser
+from cluster import ROOT, Cluster
+
+# With ALL_LOOKS=FOLDER, all screens in all looks go to that folder as well, for a review.
+REVIEW = os.environ.get("ALL_LOOKS")
+
+
+def take(browser, path):
+    size = browser.execute_cdp_cmd("Page.getLayoutMetrics", {})["cssContentSize"]
+    clip = size | {"height": min(size["height"], 1300), "scale": 1}
+    picture = browser.execute_cdp_cmd("Page.captureScreenshot", {"clip": clip, "captureBeyondViewport": True})
+    path.parent.mkdir(exist_ok=True)
+    path.write_bytes(base64.b64decode(picture["data"]))
+
+
+def take_all(browser):
+    for look in LOOKS:
+        browser.look(look)
+        for screen in SCREENS:
+            browser.show(screen)
+            if look == "light" or screen == "overview":
+                take(browser, ROOT / f"Docs/Images/console-{screen}{'' if look == 'light' else '-' + look}.png")
+            if REVIEW:
+                take(browser, pathlib.Path(REVIEW) / f"{screen}-{look}.png")
+
+
+def main(cluster, browser):
+    cluster.tenon("keyspace", "create", "accounts", "--survive", "city")
+    for border in "2", "4", "6", "8":
+        cluster.tenon("tablet", "split", "accounts", "--at", border)
+    for prefix, count in zip("13579", (40, 90, 60, 120, 70)):
+        cluster.tenon("bench", "--keyspace", "accounts", "--key-prefix", prefix, "--workload", "get",
+                      "--keys", count * 10, "--value-size", 20000, "--clients", 16, "--seconds", 1)
+    cluster.tenon("drill", "run", "leader-kill", "--dir", cluster.folder, "--rounds", 1, "--injection", "kill")
+    drill = ["drill", "run", "city-loss", "--dir", cluster.folder, "--rounds", 1]
+    cluster.tenon(*drill)
+    running = cluster.background(*drill, "--seconds", 40, "--injection", "kill")
+    try:
+        browser.open(cluster.tenon("console", "--node", "n5"), "nodes up")
+        browser.expect("silent for 8", 120)
+        browser.show("keyspaces")
+        browser.press("n5")
+        browser.expect("would stop")
+        take_all(browser)
+    finally:
+        assert running.wait() == 0, "the drill has failed"
+
+
+cluster = Cluster("--topology", ROOT / "deploy/topologies/2-2-1.json", "--enable-fault-injection",
+                  "--serve-option", "memtable-bytes=4194304")
+try:
+    with Browser() as browser:
+        main(cluster, browser)
+finally:
+    cluster.stop()

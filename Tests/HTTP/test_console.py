@@ -1,0 +1,113 @@
+"""The console in a real browser."""
+
+import time
+
+from browser import LOOKS, SCREENS, Browser
+from cluster import ROOT, ClusterTest
+
+
+class ConsoleTest(ClusterTest):
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.browser = Browser()
+        cls.addClassCleanup(cls.browser.quit)
+
+    def link(self, node="n1"):
+        return f"{self.cluster.origins[node]}/console#token={self.cluster.monitor}"
+
+
+class ThreeNodes(ConsoleTest):
+    def test_a_killed_leader_is_visible_within_3_seconds_in_an_open_tab(self):
+        leader = self.cluster.leader()
+        self.browser.open(self.link(self.cluster.other_than(leader)), "3 of 3 nodes up")
+        begin = time.monotonic()
+        self.cluster.control("kill", leader)
+        self.browser.expect(f"{leader} does not answer")
+        seconds = time.monotonic() - begin
+        print(f"{seconds:.1f} s ", end="", flush=True)
+        self.browser.expect("All data is served")
+        self.cluster.restart(leader)
+        self.browser.expect("3 of 3 nodes up")
+        self.assertLess(seconds, 3)
+
+    def test_a_tab_whose_node_is_lost_shows_its_age_and_the_other_consoles(self):
+        self.browser.open(self.link(), "3 of 3 nodes up")
+        self.cluster.control("kill", "n1")
+        self.addCleanup(self.cluster.restart, "n1")
+        self.browser.expect("n1 does not answer. The figures are")
+        self.assertEqual(self.browser.violations(), [])
+        self.browser.find_element("link text", "n2").click()
+        self.browser.expect("from n2")
+
+    def test_a_node_that_is_cut_off_says_so(self):
+        self.browser.open(self.link(), "3 of 3 nodes up")
+        self.addCleanup(self.cluster.heal)
+        self.cluster.cut_off("n1")
+        self.browser.expect("n1 is not ready: the node has reached no majority")
+        self.browser.show("network")
+        self.browser.expect("do not hear n1")
+        self.assertEqual(self.browser.violations(), [])
+
+    def test_the_token_leaves_the_address_and_a_wrong_token_gets_a_form(self):
+        self.browser.open(self.link() + "wrong", "the token is unknown")
+        self.assertNotIn("token", self.browser.current_url)
+        self.assertEqual(self.browser.violations(), [])
+        self.browser.find_element("id", "token").send_keys(self.cluster.tenon("console") + "\n")
+        self.browser.expect("3 of 3 nodes up")
+
+    def test_a_key_is_shown_as_text_and_only_to_its_readers(self):
+        key = "<img src=x>"
+        self.cluster.tenon("tablet", "split", "default", "--at", key)
+        self.browser.open(self.link().replace(self.cluster.monitor, self.cluster.admin), "up")
+        self.browser.show("tablets")
+        self.browser.expect(key)
+        self.browser.open(self.link(), "up")
+        self.browser.show("tablets")
+        self.assertNotIn(key, self.browser.text)
+
+    def test_a_link_leads_to_its_runbook(self):
+        self.browser.open(self.cluster.origins["n1"] + "/console/runbooks#a-disk-is-slow", "A disk is slow")
+        top = self.browser.execute_script("return document.getElementById('a-disk-is-slow').getBoundingClientRect().top")
+        self.assertTrue(0 <= top < 200, top)
+        self.assertEqual(self.browser.violations(), [])
+
+
+class ThreeCities(ConsoleTest):
+    options = ["--topology", ROOT / "deploy/topologies/2-2-1.json"]
+
+    def test_all_screens_are_accessible_and_fetch_nothing_from_elsewhere(self):
+        self.cluster.tenon("keyspace", "create", "accounts", "--survive", "city")
+        self.cluster.control("kill", "n5")
+        self.browser.open(self.link(), "4 of 5 nodes up")
+        self.browser.show("keyspaces")
+        self.browser.press("n1")
+        self.browser.expect("Would keep serving")
+        self.browser.press("n3")
+        self.browser.expect("would stop")
+        for look in LOOKS:
+            self.browser.look(look)
+            for screen in SCREENS:
+                with self.subTest(look=look, screen=screen):
+                    self.browser.show(screen)
+                    self.assertEqual(self.browser.violations(), [])
+        urls = [url for url in self.browser.requests() if not url.startswith("data:")]
+        self.assertGreater(len(urls), 5)
+        self.assertEqual([url for url in urls if not url.startswith(self.cluster.origins["n1"] + "/")], [])
+        self.assertEqual(self.browser.get_log("browser"), [])
+
+
+class ManyTablets(ConsoleTest):
+    options = ["--tablets", "10000"]
+
+    def test_the_page_opens_within_a_second(self):
+        self.browser.open(self.link(), "All data is served")
+        seconds = []
+        for _ in range(3):
+            self.browser.get("about:blank")
+            time.sleep(1.1)  # The node must not have an answer in its cache.
+            begin = time.monotonic()
+            self.browser.open(self.link(), "10,002 tablets")
+            seconds.append(round(time.monotonic() - begin, 2))
+        print(f"{seconds} s ", end="", flush=True)
+        self.assertLess(min(seconds), 1)

@@ -1,0 +1,111 @@
+import NIOCore
+import NIOPosix
+import TenonClient
+import TenonCore
+import TenonOperations
+import TenonWire
+import Testing
+
+@testable import TenonHTTP
+
+/// Clients that misbehave, against a server with short deadlines and without a node.
+@Suite(.timeLimit(.minutes(2))) struct ConnectionTests {
+    private typealias Socket = NIOAsyncChannel<ByteBuffer, ByteBuffer>
+
+    private static let lastRequest = "GET /health/live HTTP/1.1\r\nConnection: close\r\n\r\n"
+    private let observer = NodeObserver(name: "n1", at: WallTime(milliseconds: 1))
+
+    private func withServer(
+        deadline: TimeAmount = .seconds(600), _ body: (HTTPServer, _ port: Int) async throws -> Void
+    ) async throws {
+        var deadlines = HTTPServer.Deadlines()
+        (deadlines.firstHead, deadlines.nextHead, deadlines.transfer) = (
+            deadline, deadline, deadline
+        )
+        let server = HTTPServer(
+            observer, Gatekeeper(credentials: nil, hosts: [], acceptsTokenAlone: false),
+            node: (try Endpoint("127.0.0.1:1"), TenonClient.Configuration()), connectionsMax: 100,
+            deadlines: deadlines)
+        try await body(server, try await server.bind(host: "127.0.0.1", port: 0))
+        await server.shutdown()
+    }
+
+    /// Sends `text`, and returns all bytes until the server closes the connection.
+    private func exchange(_ text: String, at port: Int) async throws -> String {
+        let socket = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
+            .connect(host: "127.0.0.1", port: port) { channel in
+                channel.eventLoop.makeCompletedFuture {
+                    try Socket(wrappingChannelSynchronously: channel)
+                }
+            }
+        return try await socket.executeThenClose { input, output in
+            try await output.write(ByteBuffer(string: text))
+            return try await input.reduce("") { $0 + String(buffer: $1) }
+        }
+    }
+
+    private func codes(in answers: String) -> [Substring] {
+        answers.matches(of: /HTTP\/1\.1 (\d+)/).map(\.1)
+    }
+
+    @Test(arguments: [
+        "", "GET /health/live HTTP/1.1\r\nA: ", "GET /health/live HTTP/1.1\r\n\r\n",
+        "PUT /v1/kv/k/a HTTP/1.1\r\nContent-Length: 100\r\n\r\nabc",
+        "PUT /v1/kv/k/a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1\r\na\r\n",
+    ])
+    func `a connection that stalls is closed, and its memory is freed`(text: String) async throws {
+        try await withServer(deadline: .milliseconds(200)) { server, port in
+            _ = try await exchange(text, at: port)
+            _ = try await exchange("", at: port)
+            #expect(
+                try await server.loop.submit { server.bounds.reserve(body: HTTPBounds.bytesMax) }
+                    .get())
+        }
+    }
+
+    @Test func `a body that never ends is refused at the size of the largest value`() async throws {
+        let chunk = "10000\r\n" + String(repeating: "a", count: 1 << 16) + "\r\n"
+        let head = "PUT /v1/kv/k/a HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n"
+        let text = head + String(repeating: chunk, count: Limits.valueBytesMax >> 16 + 1)
+        try await withServer { _, port in
+            let answers = try await exchange(text, at: port)
+            #expect(codes(in: answers) == ["413"])
+        }
+    }
+
+    @Test(arguments: [
+        ("\u{0}garbage\r\n\r\n", "400"),
+        ("GET /metrics HTTP/1.1\r\nContent-Length: 1\r\n\r\n", "400"),
+        ("PUT /v1/kv/k/a HTTP/1.1\r\nContent-Length: 999999999999\r\n\r\n", "413"),
+        ("POST /v1/op HTTP/1.1\r\nContent-Type: text/plain\r\nContent-Length: 9\r\n\r\n", "415"),
+    ])
+    func `a wrong head is refused without its body`(text: String, code: String) async throws {
+        try await withServer { _, port in
+            let answer = try await exchange(text, at: port)
+            #expect(codes(in: answer) == [code[...]] && answer.contains(#""outcome":"notApplied""#))
+        }
+    }
+
+    @Test func `pipelined requests are answered in their order`() async throws {
+        let paths = ["/v1/events", "/health/ready", "/nothing", "/metrics", "/console", "/v1/slow"]
+        let text = paths.map { "GET \($0) HTTP/1.1\r\n\r\n" }.joined() + Self.lastRequest
+        try await withServer { _, port in
+            let answers = try await exchange(text, at: port)
+            #expect(codes(in: answers) == ["200", "503", "404", "503", "200", "200", "200"])
+        }
+    }
+
+    @Test func `while 64 observations run, only further observations are refused`() async throws {
+        try await withServer { server, port in
+            try await server.loop.submit {
+                for _ in 0..<64 { _ = server.bounds.begin(.observation) }
+            }.get()
+            let text = "GET /v1/events HTTP/1.1\r\n\r\n" + Self.lastRequest
+            #expect(codes(in: try await exchange(text, at: port)) == ["503", "200"])
+            try await server.loop.submit { server.bounds.end(.observation) }.get()
+            for _ in 0..<2 {
+                #expect(codes(in: try await exchange(text, at: port)) == ["200", "200"])
+            }
+        }
+    }
+}

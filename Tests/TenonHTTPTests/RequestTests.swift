@@ -1,0 +1,89 @@
+import NIOHTTP1
+import TenonCore
+import TenonWire
+import Testing
+
+@testable import TenonHTTP
+
+/// The checks of a request that need no node. `Tests/HTTP` tests real clusters.
+@Suite struct RequestTests {
+    private let time = WallTime(milliseconds: 0x0190_0000_0000)
+
+    private func status(_ work: () throws -> Void) -> UInt {
+        do { try work() } catch { return (error as? Response)?.status.code ?? 0 }
+        return 200
+    }
+
+    @Test func `a key is the rest of the path, byte for byte`() throws {
+        #expect(
+            try Resource(.PUT, path: "/v1/kv/k/a//../%FF%2f+")
+                == .key(keyspace: "k", Bytes(Array("a//../".utf8) + [0xFF, 0x2F, 0x2B])))
+        #expect(try Resource(.GET, path: "/v1/kv/k") == .scan(keyspace: "k"))
+    }
+
+    @Test(
+        arguments: [
+            ("GET", "/nothing", 404), ("GET", "/console/../v1/status", 404), ("GET", "", 404),
+            ("GET", "/console/nothing.js", 404), ("POST", "/metrics", 405),
+            ("PUT", "/console", 405),
+            ("DELETE", "/v1/kv/k", 405), ("DELETE", "/v1/kv/k/", 400), ("GET", "/v1/kv/k/%f", 400),
+        ] as [(String, String, UInt)])
+    func `a wrong path or method is refused`(method: String, path: String, code: UInt) {
+        #expect(status { _ = try Resource(HTTPMethod(rawValue: method), path: path[...]) } == code)
+    }
+
+    @Test(arguments: ["?prefx=a", "?at=1&at=2", "?at=%"])
+    func `no parameter is ignored`(query: String) {
+        #expect(status { _ = try RequestTarget(query).parameters(allowing: ["at"]) } == 400)
+    }
+
+    @Test(
+        arguments: [
+            ([:], 200), (["Host": "localhost:7601", "Origin": "http://localhost:7601"], 200),
+            (["Host": "[::1]:7601"], 200), (["Host": "Proxy.example"], 200),
+            (["Host": "127.0.0.1:7601", "Origin": "https://proxy.example"], 200),
+            (["Host": "evil.example:7601"], 403), (["Host": "127.0.0.1.evil.example"], 403),
+            (["Host": "127.0.0.1:7601", "Origin": "http://127.0.0.1:8000"], 403),
+            (["Origin": "null"], 403), (["Sec-Fetch-Site": "cross-site"], 403),
+        ] as [([String: String], UInt)])
+    func `a page of another site gets no answer`(headers: [String: String], code: UInt) {
+        let keeper = Gatekeeper(
+            credentials: nil, hosts: ["proxy.example"], acceptsTokenAlone: false)
+        let (all, local) = (HTTPHeaders(Array(headers)), Transport(address: "", isLoopback: true))
+        #expect(status { _ = try keeper.admit(all, needing: .token, on: local, at: time) } == code)
+    }
+
+    @Test func `an idempotency key names one session for each principal`() throws {
+        func session(_ key: String, of principal: String = "a") throws -> Session {
+            try IdempotencyKey(key).session(of: principal, at: time)
+        }
+        let key = "01900000-0000-7abc-8000-000000000001"
+        #expect(try session(key) == session("\"\(key.uppercased())\""))
+        #expect(try session(key) == session(key.filter { $0 != "-" }))
+        #expect(try session(key).firstIssue.wallTime == time)
+        #expect(try session(key).client != session(key, of: "b").client)
+        #expect(try session(key).client != session(key.dropLast() + "2").client)
+        #expect(status { _ = try session("01900000-0000-4abc-8000-000000000001") } == 400)
+        #expect(status { _ = try session("01900000-03e8-7abc-8000-000000000001") } == 200)
+        #expect(status { _ = try session("01900000-03e9-7abc-8000-000000000001") } == 422)
+        #expect(status { _ = try session("ffffffff-ffff-7fff-ffff-ffffffffffff") } == 422)
+    }
+
+    @Test func `a new connection displaces the idlest, and never a running request`() {
+        var bounds = HTTPBounds(connectionsMax: 2)
+        #expect([bounds.opened(1), bounds.opened(2)] == [nil, nil])
+        bounds.note(1, isBusy: true)
+        #expect(bounds.opened(3) == 2)
+        bounds.note(3, isBusy: true)
+        #expect(bounds.opened(4) == 4)
+    }
+
+    @Test func `unread answers use up the memory for bodies, but not for small answers`() {
+        var bounds = HTTPBounds(connectionsMax: 2)
+        let verdicts = [
+            bounds.reserve(answer: HTTPBounds.bytesMax), bounds.reserve(body: 1),
+            bounds.reserve(answer: 1 << 20), bounds.reserve(answer: 100),
+        ]
+        #expect(verdicts == [true, false, false, true])
+    }
+}

@@ -1,0 +1,82 @@
+import Foundation
+import TenonCore
+import TenonWire
+import Testing
+
+@testable import TenonOperations
+
+@Suite struct MetricsTests {
+    private static let root = URL(filePath: #filePath).deletingLastPathComponent()
+        .deletingLastPathComponent().deletingLastPathComponent()
+
+    /// Returns the lines of a node that has a series of each metric.
+    private func page(tablets: UInt64 = 1, keyspace name: String = "k") -> [Substring] {
+        var directory = Sample.directory(tablets: tablets)
+        directory.drills = [
+            DrillRecord(name: "d", level: .city, hasPassed: true, gap: .zero, lost: 0)
+        ]
+        var summary = Sample.status(of: directory.nodes[0], in: directory)
+        let replicas = exchange(&summary.tablets, with: []).map(ReplicaFigures.init)
+        summary.peers = [
+            NodeStatus.Peer(
+                node: NodeID(2), isConnected: true, roundTripMicroseconds: 1, problem: "")
+        ]
+        var metrics = NodeMetrics()
+        metrics.keyspaces = [KeyspaceMetrics(Sample.keyspace, name: name)]
+        for span in [100, 3_000] { metrics.logSyncs.record(.milliseconds(span)) }
+        var server = ServerFigures(startedAt: Sample.time)
+        (server.probes, server.http.answers) = (ServerFigures.Probes(), [200: 1])
+        server.certificates = [("node", Sample.time)]
+        let reading = NodeReading(
+            summary: summary, replicas: replicas, metrics: metrics, directory: directory)
+        let page = MetricsPage(reading, TopologyCheck(directory, down: []), server, events: [:])
+        return String(decoding: page.bytes, as: UTF8.self).split(separator: "\n")
+    }
+
+    @Test func `the buckets of a histogram count all shorter durations too`() {
+        let expected: [Substring] = [
+            #"bucket{le="0.0625"} 0"#, #"bucket{le="0.125"} 1"#, #"bucket{le="4.0"} 2"#,
+            #"bucket{le="+Inf"} 2"#, "sum 3.1", "count 2",
+        ]
+        let lines = page()
+        for line in expected { #expect(lines.contains("tenon_log_sync_duration_seconds_" + line)) }
+    }
+
+    @Test func `the number of series does not depend on the number of tablets`() {
+        let many = page(tablets: 10_000)
+        #expect(many.count == page().count)
+        #expect(many.contains(#"tenon_replicas{keyspace="k",role="leader"} 10000"#))
+    }
+
+    @Test func `a name cannot end its label`() {
+        #expect(page(keyspace: "a\"\n\\").contains(#"tenon_store_bytes{keyspace="a\"\n\\"} 0"#))
+    }
+
+    @Test func `each event with a runbook names a section that exists`() throws {
+        let text = try String(
+            contentsOf: Self.root.appending(path: "Docs/Guides/Runbooks.md"), encoding: .utf8)
+        let sections = text.matches(of: /\n## (.*)/).map {
+            $0.1.lowercased().replacing(" ", with: "-")
+        }
+        #expect(Set(Notice.Event.allCases.compactMap(\.runbook)).isSubset(of: sections))
+    }
+
+    @Test func `the reference lists each metric`() throws {
+        let file = Self.root.appending(path: "Docs/Reference/Metrics.md")
+        let old = try String(contentsOf: file, encoding: .utf8)
+        let head = "| Metric | Type | Labels | Meaning |\n|---|---|---|---|\n"
+        let lines = page()
+        let rows = lines.indices.filter { lines[$0].hasPrefix("# HELP") }.map { place in
+            let words = lines[place].split(separator: " ", maxSplits: 3)
+            let type = lines[place + 1].split(separator: " ")[3]
+            let labels = lines[place + 2].matches(of: /(\w+)="/).map(\.1).filter { $0 != "le" }
+            #expect(lines[place + 2].hasPrefix(words[2]), "the sample lacks \(words[2])")
+            return "| `\(words[2])` | \(type) | \(labels.joined(separator: ", ")) | \(words[3]) |\n"
+        }
+        let new = old.components(separatedBy: head)[0] + head + rows.joined()
+        if ProcessInfo.processInfo.environment["TENON_WRITE"] != nil {
+            return try new.write(to: file, atomically: true, encoding: .utf8)
+        }
+        #expect(old == new, "write it again: TENON_WRITE=1 swift test --filter MetricsTests")
+    }
+}

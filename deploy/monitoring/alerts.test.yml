@@ -1,0 +1,356 @@
+# A firing and a quiet case for each alert: promtool test rules deploy/monitoring/alerts.test.yml
+rule_files: [alerts.yml]
+evaluation_interval: 1m
+tests:
+  - name: TenonNodeDown fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tenon",instance="n1"}', values: '1 0x5'}
+    alert_rule_test:
+      - alertname: TenonNodeDown
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon, instance: n1}
+            exp_annotations: {summary: 'n1 does not answer', runbook_url: 'Runbooks.md#a-node-is-down'}
+  - name: TenonNodeDown is quiet
+    interval: 1m
+    input_series:
+      - {series: 'up{job="tenon",instance="n1"}', values: '1 0 1x4'}
+    alert_rule_test: [{alertname: TenonNodeDown, eval_time: 1m, exp_alerts: []}]
+
+  - name: TenonNodeNotReady fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_ready{job="tenon",instance="n1"}', values: '1 0x5'}
+    alert_rule_test:
+      - alertname: TenonNodeNotReady
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon, instance: n1}
+            exp_annotations: {summary: 'n1 runs, but is not ready', runbook_url: 'Runbooks.md#a-node-is-not-ready'}
+  - name: TenonNodeNotReady is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_ready{job="tenon",instance="n1"}', values: '1 0 1x4'}
+    alert_rule_test: [{alertname: TenonNodeNotReady, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonTabletWithoutLeader fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_tablets_leaderless{job="tenon",instance="n1",keyspace="accounts"}', values: '0 2x5'}
+    alert_rule_test:
+      - alertname: TenonTabletWithoutLeader
+        eval_time: 2m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon, keyspace: accounts}
+            exp_annotations: {summary: 'A tablet of accounts has no leader', runbook_url: 'Runbooks.md#a-tablet-has-no-leader'}
+  - name: TenonTabletWithoutLeader is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_tablets_leaderless{job="tenon",instance="n1",keyspace="accounts"}', values: '0 2 0x4'}
+    alert_rule_test: [{alertname: TenonTabletWithoutLeader, eval_time: 1m, exp_alerts: []}]
+
+  - name: TenonNoSpareFailure fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_spare_failures{job="tenon",instance="n1",keyspace="accounts",level="node"}', values: '1 0x5'}
+    alert_rule_test:
+      - alertname: TenonNoSpareFailure
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon, keyspace: accounts}
+            exp_annotations: {summary: 'accounts survives no further failure', runbook_url: 'Runbooks.md#a-keyspace-has-no-spare'}
+  - name: TenonNoSpareFailure is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_spare_failures{job="tenon",instance="n1",keyspace="accounts",level="node"}', values: '-1x5'}
+      - {series: 'tenon_spare_failures{job="tenon",instance="n2",keyspace="accounts",level="node"}', values: '1x5'}
+    alert_rule_test: [{alertname: TenonNoSpareFailure, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonDataDamaged fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_damage_found_total{job="tenon",instance="n1",where="log"}', values: '0 0 1x3'}
+    alert_rule_test:
+      - alertname: TenonDataDamaged
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon, instance: n1}
+            exp_annotations: {summary: 'n1 has found damaged or unequal data', runbook_url: 'Runbooks.md#data-is-damaged'}
+  - name: TenonDataDamaged is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_damage_found_total{job="tenon",instance="n1",where="log"}', values: '1x5'}
+      - {series: 'tenon_replicas_quarantined{job="tenon",instance="n1"}', values: '0x5'}
+    alert_rule_test: [{alertname: TenonDataDamaged, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonDiskFullWithinHours fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_disk_free_bytes{job="tenon",instance="n1"}', values: '200-1x60'}
+    alert_rule_test:
+      - alertname: TenonDiskFullWithinHours
+        eval_time: 30m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon, instance: n1}
+            exp_annotations: {summary: 'The disk of n1 will be full within 4 hours', runbook_url: 'Runbooks.md#a-disk-fills-up'}
+  - name: TenonDiskFullWithinHours is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_disk_free_bytes{job="tenon",instance="n1"}', values: '1000-1x60'}
+    alert_rule_test: [{alertname: TenonDiskFullWithinHours, eval_time: 30m, exp_alerts: []}]
+
+  - name: TenonDiskFullWithinADay fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_disk_free_bytes{job="tenon",instance="n1"}', values: '1000-1x90'}
+    alert_rule_test:
+      - alertname: TenonDiskFullWithinADay
+        eval_time: 90m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, instance: n1}
+            exp_annotations: {summary: 'The disk of n1 will be full within 24 hours', runbook_url: 'Runbooks.md#a-disk-fills-up'}
+  - name: TenonDiskFullWithinADay is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_disk_free_bytes{job="tenon",instance="n1"}', values: '2000-1x90'}
+    alert_rule_test: [{alertname: TenonDiskFullWithinADay, eval_time: 90m, exp_alerts: []}]
+
+  - name: TenonKeyspaceAtRisk fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_keyspace_at_risk{job="tenon",instance="n1",keyspace="accounts"}', values: '1x20'}
+    alert_rule_test:
+      - alertname: TenonKeyspaceAtRisk
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, keyspace: accounts}
+            exp_annotations: {summary: 'accounts would not survive a loss that its policy names', runbook_url: 'Runbooks.md#a-keyspace-has-no-spare'}
+  - name: TenonKeyspaceAtRisk is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_keyspace_at_risk{job="tenon",instance="n1",keyspace="accounts"}', values: '1x20'}
+      - {series: 'tenon_keyspace_at_risk{job="tenon",instance="n2",keyspace="accounts"}', values: '0x20'}
+    alert_rule_test: [{alertname: TenonKeyspaceAtRisk, eval_time: 20m, exp_alerts: []}]
+
+  - name: TenonSlowPuts fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_request_duration_seconds_bucket{job="tenon",instance="n1",op="put",keyspace="accounts",le="0.125"}', values: '0+90x20'}
+      - {series: 'tenon_request_duration_seconds_bucket{job="tenon",instance="n1",op="put",keyspace="accounts",le="0.25"}', values: '0+100x20'}
+      - {series: 'tenon_request_duration_seconds_bucket{job="tenon",instance="n1",op="put",keyspace="accounts",le="+Inf"}', values: '0+100x20'}
+    alert_rule_test:
+      - alertname: TenonSlowPuts
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, keyspace: accounts}
+            exp_annotations: {summary: 'The p99 of puts to accounts is over its budget', runbook_url: 'Runbooks.md#requests-are-slow'}
+  - name: TenonSlowPuts is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_request_duration_seconds_bucket{job="tenon",instance="n1",op="put",keyspace="accounts",le="0.125"}', values: '0+999x20'}
+      - {series: 'tenon_request_duration_seconds_bucket{job="tenon",instance="n1",op="put",keyspace="accounts",le="0.25"}', values: '0+1000x20'}
+      - {series: 'tenon_request_duration_seconds_bucket{job="tenon",instance="n1",op="put",keyspace="accounts",le="+Inf"}', values: '0+1000x20'}
+    alert_rule_test: [{alertname: TenonSlowPuts, eval_time: 20m, exp_alerts: []}]
+
+  - name: TenonUnknownOutcomes fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_unknown_outcomes_total{job="tenon",instance="n1",keyspace="accounts"}', values: '0+1x10'}
+    alert_rule_test:
+      - alertname: TenonUnknownOutcomes
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, keyspace: accounts}
+            exp_annotations: {summary: 'Writes to accounts keep ending with an unknown outcome', runbook_url: 'Runbooks.md#outcomes-are-unknown'}
+  - name: TenonUnknownOutcomes is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_unknown_outcomes_total{job="tenon",instance="n1",keyspace="accounts"}', values: '0 0 50x8'}
+    alert_rule_test: [{alertname: TenonUnknownOutcomes, eval_time: 8m, exp_alerts: []}]
+
+  - name: TenonOverloaded fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_refusals_total{job="tenon",instance="n1",reason="overloaded"}', values: '0+9x10'}
+    alert_rule_test:
+      - alertname: TenonOverloaded
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, instance: n1}
+            exp_annotations: {summary: 'n1 refuses requests as overloaded', runbook_url: 'Runbooks.md#requests-are-slow'}
+  - name: TenonOverloaded is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_refusals_total{job="tenon",instance="n1",reason="notLeader"}', values: '0+9x10'}
+    alert_rule_test: [{alertname: TenonOverloaded, eval_time: 10m, exp_alerts: []}]
+
+  - name: TenonSlowLogSyncs fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_log_sync_duration_seconds_bucket{job="tenon",instance="n1",le="0.03125"}', values: '0+10x20'}
+      - {series: 'tenon_log_sync_duration_seconds_bucket{job="tenon",instance="n1",le="0.125"}', values: '0+100x20'}
+      - {series: 'tenon_log_sync_duration_seconds_bucket{job="tenon",instance="n1",le="+Inf"}', values: '0+100x20'}
+    alert_rule_test:
+      - alertname: TenonSlowLogSyncs
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, instance: n1}
+            exp_annotations: {summary: 'The log syncs of n1 take over 50 ms', runbook_url: 'Runbooks.md#a-disk-is-slow'}
+  - name: TenonSlowLogSyncs is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_log_sync_duration_seconds_bucket{job="tenon",instance="n1",le="0.03125"}', values: '0+95x20'}
+      - {series: 'tenon_log_sync_duration_seconds_bucket{job="tenon",instance="n1",le="0.125"}', values: '0+100x20'}
+      - {series: 'tenon_log_sync_duration_seconds_bucket{job="tenon",instance="n1",le="+Inf"}', values: '0+100x20'}
+    alert_rule_test: [{alertname: TenonSlowLogSyncs, eval_time: 20m, exp_alerts: []}]
+
+  - name: TenonFailurePredicted fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_predicted_failure{job="tenon",instance="n1"}', values: '0 1x5'}
+    alert_rule_test:
+      - alertname: TenonFailurePredicted
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, instance: n1}
+            exp_annotations: {summary: 'n1 is ten times slower than usual, and may fail', runbook_url: 'Runbooks.md#a-disk-is-slow'}
+  - name: TenonFailurePredicted is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_predicted_failure{job="tenon",instance="n1"}', values: '0x5'}
+    alert_rule_test: [{alertname: TenonFailurePredicted, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonReplicaLags fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_replication_lag_seconds{job="tenon",instance="n1",peer="n3"}', values: '0+60x10'}
+    alert_rule_test:
+      - alertname: TenonReplicaLags
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, peer: n3}
+            exp_annotations: {summary: 'n3 is more than a minute behind', runbook_url: 'Runbooks.md#a-replica-lags'}
+  - name: TenonReplicaLags is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_replication_lag_seconds{job="tenon",instance="n1",peer="n3"}', values: '2x10'}
+    alert_rule_test: [{alertname: TenonReplicaLags, eval_time: 10m, exp_alerts: []}]
+
+  - name: TenonClockOff fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_clock_error_seconds{job="tenon",instance="n1"}', values: '-0.3x5'}
+    alert_rule_test:
+      - alertname: TenonClockOff
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, instance: n1}
+            exp_annotations: {summary: 'The clock of n1 is wrong', runbook_url: 'Runbooks.md#a-clock-is-wrong'}
+  - name: TenonClockOff is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_clock_error_seconds{job="tenon",instance="n1"}', values: '-0.1x5'}
+      - {series: 'tenon_clock_stopped{job="tenon",instance="n1"}', values: '0x5'}
+    alert_rule_test: [{alertname: TenonClockOff, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonFrequentElections fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_elections_total{job="tenon",instance="n1"}', values: '0 1 2 3x5'}
+    alert_rule_test:
+      - alertname: TenonFrequentElections
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, instance: n1}
+            exp_annotations: {summary: 'n1 has begun elections three times in 10 minutes', runbook_url: 'Runbooks.md#leaders-change-often'}
+  - name: TenonFrequentElections is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_elections_total{job="tenon",instance="n1"}', values: '0 500x7'}
+    alert_rule_test: [{alertname: TenonFrequentElections, eval_time: 6m, exp_alerts: []}]
+
+  - name: TenonCertificateExpires fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_certificate_expiry_timestamp_seconds{job="tenon",instance="n1",role="ca"}', values: '2500000x5'}
+    alert_rule_test:
+      - alertname: TenonCertificateExpires
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, instance: n1, role: ca}
+            exp_annotations: {summary: 'A ca certificate at n1 expires within 30 days', runbook_url: 'Runbooks.md#a-certificate-expires'}
+  - name: TenonCertificateExpires is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_certificate_expiry_timestamp_seconds{job="tenon",instance="n1",role="ca"}', values: '2700000x5'}
+    alert_rule_test: [{alertname: TenonCertificateExpires, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonAuditEventsLost fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_audit_events_lost_total{job="tenon",instance="n1"}', values: '0 0 7x3'}
+    alert_rule_test:
+      - alertname: TenonAuditEventsLost
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, instance: n1}
+            exp_annotations: {summary: 'n1 has lost events of the audit log', runbook_url: 'Runbooks.md#audit-events-are-lost'}
+  - name: TenonAuditEventsLost is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_audit_events_lost_total{job="tenon",instance="n1"}', values: '7x5'}
+    alert_rule_test: [{alertname: TenonAuditEventsLost, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonCityDrillOverdue fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_drill_passed_timestamp_seconds{job="tenon",instance="n1",drill="city-loss",level="city"}', values: '-7800000x5'}
+    alert_rule_test:
+      - alertname: TenonCityDrillOverdue
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon}
+            exp_annotations: {summary: 'No city drill has passed for 90 days', runbook_url: 'Runbooks.md#a-drill-is-overdue'}
+  - name: TenonCityDrillOverdue is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_drill_passed_timestamp_seconds{job="tenon",instance="n1",drill="city-loss",level="city"}', values: '-7800000x5'}
+      - {series: 'tenon_drill_passed_timestamp_seconds{job="tenon",instance="n1",drill="home-return",level="city"}', values: '0x5'}
+    alert_rule_test: [{alertname: TenonCityDrillOverdue, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonFaultInjectionEnabled fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_fault_injection_enabled{job="tenon",instance="n1"}', values: '1x70'}
+    alert_rule_test:
+      - alertname: TenonFaultInjectionEnabled
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, instance: n1}
+            exp_annotations: {summary: 'n1 accepts injected faults', runbook_url: 'Runbooks.md#fault-injection-is-enabled'}
+  - name: TenonFaultInjectionEnabled is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_fault_injection_enabled{job="tenon",instance="n1"}', values: '1x30 0x40'}
+    alert_rule_test: [{alertname: TenonFaultInjectionEnabled, eval_time: 70m, exp_alerts: []}]

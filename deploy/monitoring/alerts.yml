@@ -1,0 +1,172 @@
+# Alerts for Prometheus. Docs/Guides/Monitor.md explains the setup.
+#
+# A `page` needs a person now, and a `ticket` needs one within a day. Each alert links to a section
+# of Docs/Guides/Runbooks.md. The external label `tenon_runbooks` is the URL of that document.
+groups:
+  - name: tenon
+    rules:
+      - alert: TenonNodeDown
+        expr: up{job="tenon"} == 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $labels.instance }} does not answer'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-node-is-down'
+
+      - alert: TenonNodeNotReady
+        expr: tenon_ready == 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $labels.instance }} runs, but is not ready'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-node-is-not-ready'
+
+      - alert: TenonTabletWithoutLeader
+        expr: max by (job, keyspace) (tenon_tablets_leaderless) > 0
+        for: 10s
+        labels: {severity: page}
+        annotations:
+          summary: 'A tablet of {{ $labels.keyspace }} has no leader'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-tablet-has-no-leader'
+
+      # A node that is cut off counts all others as lost, so the best view of all nodes counts.
+      - alert: TenonNoSpareFailure
+        expr: max by (job, keyspace) (tenon_spare_failures{level="node"}) < 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $labels.keyspace }} survives no further failure'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-keyspace-has-no-spare'
+
+      - alert: TenonDataDamaged
+        expr: |
+          sum by (job, instance) (increase(tenon_damage_found_total[1h])) > 0
+            or sum by (job, instance) (increase(tenon_digest_mismatches_total[1h])) > 0
+            or sum by (job, instance) (tenon_replicas_quarantined) > 0
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $labels.instance }} has found damaged or unequal data'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#data-is-damaged'
+
+      - alert: TenonDiskFullWithinHours
+        expr: predict_linear(tenon_disk_free_bytes[1h], 4 * 3600) <= 0
+        for: 15m
+        labels: {severity: page}
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} will be full within 4 hours'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-disk-fills-up'
+
+      - alert: TenonDiskFullWithinADay
+        expr: predict_linear(tenon_disk_free_bytes[6h], 24 * 3600) <= 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} will be full within 24 hours'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-disk-fills-up'
+
+      - alert: TenonKeyspaceAtRisk
+        expr: min by (job, keyspace) (tenon_keyspace_at_risk) == 1
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.keyspace }} would not survive a loss that its policy names'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-keyspace-has-no-spare'
+
+      # Set your own budget here. A commit between cities takes at least their round trip.
+      - alert: TenonSlowPuts
+        expr: |
+          histogram_quantile(0.99, sum by (job, keyspace, le) (
+            rate(tenon_request_duration_seconds_bucket{op="put"}[5m]))) > 0.125
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The p99 of puts to {{ $labels.keyspace }} is over its budget'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#requests-are-slow'
+
+      # One failover causes some unknown outcomes, which clients resolve by their retries.
+      - alert: TenonUnknownOutcomes
+        expr: sum by (job, keyspace) (rate(tenon_unknown_outcomes_total[2m])) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Writes to {{ $labels.keyspace }} keep ending with an unknown outcome'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#outcomes-are-unknown'
+
+      - alert: TenonOverloaded
+        expr: sum by (job, instance) (rate(tenon_refusals_total{reason="overloaded"}[2m])) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }} refuses requests as overloaded'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#requests-are-slow'
+
+      - alert: TenonSlowLogSyncs
+        expr: histogram_quantile(0.9, rate(tenon_log_sync_duration_seconds_bucket[5m])) > 0.05
+        for: 10m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The log syncs of {{ $labels.instance }} take over 50 ms'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-disk-is-slow'
+
+      - alert: TenonFailurePredicted
+        expr: tenon_predicted_failure == 1
+        for: 1m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }} is ten times slower than usual, and may fail'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-disk-is-slow'
+
+      - alert: TenonReplicaLags
+        expr: max by (job, peer) (tenon_replication_lag_seconds) > 60
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.peer }} is more than a minute behind'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-replica-lags'
+
+      - alert: TenonClockOff
+        expr: abs(tenon_clock_error_seconds) > 0.2 or tenon_clock_stopped == 1
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The clock of {{ $labels.instance }} is wrong'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-clock-is-wrong'
+
+      # One failover causes an election for each tablet, so the rule counts the scrapes with elections.
+      - alert: TenonFrequentElections
+        expr: changes(tenon_elections_total[10m]) >= 3
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }} has begun elections three times in 10 minutes'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#leaders-change-often'
+
+      - alert: TenonCertificateExpires
+        expr: tenon_certificate_expiry_timestamp_seconds - time() < 30 * 86400
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A {{ $labels.role }} certificate at {{ $labels.instance }} expires within 30 days'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-certificate-expires'
+
+      - alert: TenonAuditEventsLost
+        expr: increase(tenon_audit_events_lost_total[1h]) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }} has lost events of the audit log'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#audit-events-are-lost'
+
+      # The rule is quiet until the first city drill has run on the cluster.
+      - alert: TenonCityDrillOverdue
+        expr: time() - max by (job) (tenon_drill_passed_timestamp_seconds{level="city"}) > 90 * 86400
+        labels: {severity: ticket}
+        annotations:
+          summary: 'No city drill has passed for 90 days'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-drill-is-overdue'
+
+      - alert: TenonFaultInjectionEnabled
+        expr: tenon_fault_injection_enabled == 1
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.instance }} accepts injected faults'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#fault-injection-is-enabled'
