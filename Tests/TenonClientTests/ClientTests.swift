@@ -289,6 +289,16 @@ import Testing
         }
     }
 
+    @Test func `A read of many keys asks all tablets before the first has answered`() async throws {
+        try await withCluster(border: "m") { cluster, tenon in
+            cluster.state.withLock { $0.faultOf = { _ in .swallowAnswer } }
+            await #expect(throws: TenonError.self) {
+                try await tenon.keyspace("default").getMany(["a", "z"], timeout: .seconds(2))
+            }
+            #expect(cluster.state.withLock { $0.tabletsAsked.count } == 2)
+        }
+    }
+
     @Test func `Of many records an error after the first request tells that a part is done`()
         async throws
     {

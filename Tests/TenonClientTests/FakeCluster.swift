@@ -35,6 +35,8 @@ final class FakeCluster: Sendable {
         var valuesOfAnswerMax = Int.max
         /// The version that each getMany or scan asked for.
         var versionsAsked: [Timestamp?] = []
+        /// The tablets that have got a getMany.
+        var tabletsAsked: Set<TabletID> = []
         /// The versions of idle tablets. Other tablets answer at ``version``.
         var idleTablets: [TabletID: Timestamp] = [:]
         /// A keyspace that another client has created, with tablet 4.
@@ -166,6 +168,7 @@ extension FakeCluster.State {
         case .get(let key, _, _): return .value(values[key], at: point)
         case .getMany(let keys, let at, _):
             versionsAsked.append(at)
+            tabletsAsked.insert(tablet)
             return .values(keys.prefix(valuesOfAnswerMax).map { values[$0] }, at: point)
         case .scan(let scan):
             versionsAsked.append(scan.at)

@@ -6,7 +6,8 @@ extension Keyspace {
     /// Reads the values of many keys.
     ///
     /// The values of one tablet come from the same version. Different tablets can answer at
-    /// different versions, unless you pass one. All values must fit into memory.
+    /// different versions, unless you pass one. The client asks up to 64 tablets at the same time.
+    /// All values must fit into memory.
     ///
     /// - Returns: One element for each key, in the order of `keys`; nil if a key has no value.
     /// - Throws: The same errors as ``get(_:at:staleness:timeout:)``.
@@ -39,17 +40,59 @@ extension Keyspace {
         var found = [Response<StoredValue?>?](repeating: nil, count: keys.count)
         var left = Array(keys.indices)
         var bytesLeft = context?.readBytesMax ?? .max
+        // With a bound for the bytes, one tablet answers at a time, so that the bound holds.
+        let width = bytesLeft == .max ? Keyspace.tabletsAtOnce : 1
         // If a tablet was split, the next pass reads its remaining keys from the new tablets.
         while !left.isEmpty {
-            for group in try await byTablet(keys, left, deadline) {
-                let part = try await readPart(
-                    group.places.map { keys[$0] }, of: group.tablet, at: version, staleness,
-                    deadline, &bytesLeft)
-                for (place, value) in zip(group.places, part ?? []) { found[place] = value }
+            let groups = try await byTablet(keys, left, deadline)
+            for first in stride(from: 0, to: groups.count, by: width) {
+                let batch = Array(groups[first...].prefix(width))
+                let parts = try await Keyspace.concurrently(batch) {
+                    [bytesLeft] group async throws(TenonError) in
+                    try await readPart(
+                        group.places.map { keys[$0] }, of: group.tablet, at: version, staleness,
+                        deadline, bytesMax: bytesLeft)
+                }
+                for (place, value) in zip(batch, parts).flatMap({ zip($0.places, $1 ?? []) }) {
+                    found[place] = value
+                    if bytesLeft < .max { bytesLeft -= value.value?.bytes.count ?? 0 }
+                }
             }
             left.removeAll { found[$0] != nil }
         }
         return found.compactMap { $0 }
+    }
+
+    /// The number of tablets that a call reads at the same time.
+    private static let tabletsAtOnce = 64
+
+    /// Runs `body` for all inputs at the same time, and returns the results in the order of the
+    /// inputs. The first error cancels the other calls.
+    private static func concurrently<Input: Sendable, Output: Sendable>(
+        _ inputs: [Input], _ body: @escaping @Sendable (Input) async throws(TenonError) -> Output
+    ) async throws(TenonError) -> [Output] {
+        if inputs.count == 1 { return [try await body(inputs[0])] }
+        let result = await withTaskGroup(of: Result<(Int, Output), TenonError>.self) { group in
+            for (place, input) in inputs.enumerated() {
+                group.addTask {
+                    do throws(TenonError) {
+                        return .success((place, try await body(input)))
+                    } catch {
+                        return .failure(error)
+                    }
+                }
+            }
+            defer { group.cancelAll() }
+            var outputs: [(Int, Output)] = []
+            for await result in group {
+                switch result {
+                case .success(let output): outputs.append(output)
+                case .failure(let error): return Result<[Output], TenonError>.failure(error)
+                }
+            }
+            return .success(outputs.sorted { $0.0 < $1.0 }.map(\.1))
+        }
+        return try result.get()
     }
 
     /// Reads keys of one tablet at one version. If the values do not fit into one answer, further
@@ -57,8 +100,9 @@ extension Keyspace {
     /// split before all values were read.
     private func readPart(
         _ keys: [Bytes], of tablet: TabletDescriptor, at version: Version?,
-        _ staleness: Staleness, _ deadline: Instant, _ bytesLeft: inout Int
+        _ staleness: Staleness, _ deadline: Instant, bytesMax: Int
     ) async throws(TenonError) -> [Response<StoredValue?>]? {
+        var bytesLeft = bytesMax
         var found: [Response<StoredValue?>] = []
         while found.count < keys.count {
             let wanted = Keyspace.firstRequest(of: keys[found.count...])
