@@ -36,8 +36,11 @@ extension Planner {
     mutating func balanceLeaders(_ history: inout MoveHistory, now: Instant) {
         guard let fewest = leaderCounts.min() else { return }
         let candidates = tablets.indices.filter { place in
-            !isHandled[place]
-                && index(of: tablets[place].leader).map { leaderCounts[$0] >= fewest + 2 } ?? false
+            guard !isHandled[place], let from = index(of: tablets[place].leader) else {
+                return false
+            }
+            let stays = tablets[place].id == .directory && leaderCounts[from] >= Planner.manyLeaders
+            return !stays && leaderCounts[from] >= fewest + 2
         }.map { (since: history.ledSince(tablets[$0].id), place: $0) }
         var transfers = 0
         for (_, place) in candidates.sorted(by: <) {
@@ -52,6 +55,12 @@ extension Planner {
             transfer(place, to: to)
         }
     }
+
+    /// The number of leaders on a node from which the directory does not move for balance.
+    ///
+    /// A new leader of the directory needs a report of each tablet. Until it has all reports, its
+    /// own node seems to lead too many tablets, so the directory would move again and again.
+    private static let manyLeaders = 64
 
     /// Whether the policy prefers the node `to` at least as much as the node `from`.
     private func isAsNear(_ to: Int, _ from: Int, _ view: PolicyLayout) -> Bool {

@@ -100,6 +100,18 @@ class ThreeCities(ConsoleTest):
 class ManyTablets(ConsoleTest):
     options = ["--tablets", "10000"]
 
+    def test_a_late_node_keeps_its_idle_tablets(self):
+        def elections():
+            return sum(node["counters"]["elections"] for node in self.cluster.status())
+
+        before = elections()
+        self.cluster.control("pause", "n2")
+        time.sleep(0.8)  # More than an election timeout, and less than the patience of the nodes.
+        self.cluster.control("resume", "n2")
+        time.sleep(3)  # The elections of a third of the tablets would begin within this time.
+        # The directory still evens out the leaders, with 16 elections per second.
+        self.assertLess(elections() - before, 500)
+
     def test_the_page_opens_within_a_second(self):
         self.browser.open(self.link(), "All data is served")
         seconds = []

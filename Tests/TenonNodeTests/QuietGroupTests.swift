@@ -53,6 +53,29 @@ import Testing
         #expect(isFormed && (Node.electionsMax..<4 * Node.electionsMax).contains(candidates))
     }
 
+    @Test func `a replica that waits for its election has no timer, and is elected in the end`() {
+        var options = ClusterOptions(seed: 1)
+        options.tabletCount = 3 * Node.electionsMax
+        // The first entry of the directory has a record for each tablet.
+        (options.log.segmentBytes, options.log.batchBytesMax) = (1 << 20, 256 << 10)
+        let cluster = SimulatedCluster(options)
+        cluster.startAll()
+        let isFormed = cluster.run(within: .seconds(1)) { cluster.host(1).node?.isFormed == true }
+        cluster.run(for: .milliseconds(200))
+        // No other vote becomes durable, so no election of the first node ends.
+        for node in [2, 3] { cluster.host(node).diskStallsUntil = cluster.now + .seconds(2) }
+        let isQueued = cluster.run(within: .seconds(2), every: .milliseconds(20)) {
+            tablets(cluster, 1).contains(where: \.awaitsElection)
+        }
+        let timers = tablets(cluster, 1).filter(\.awaitsElection).map(\.nextDeadline)
+        #expect(isFormed && isQueued && timers.allSatisfy { $0 > cluster.now + .seconds(1) })
+        let isOver = cluster.run(within: .seconds(10), every: .milliseconds(50)) {
+            tablets(cluster, 1).count { $0.raft.leader != nil && !$0.quiet.isQueued }
+                == options.tabletCount
+        }
+        #expect(isOver)
+    }
+
     @Test func `groups with nothing to do rest on all nodes, and keep their leaders`() {
         let cluster = formed(1)
         let isQuiet = awaitRest(cluster)

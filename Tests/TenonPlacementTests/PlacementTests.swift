@@ -48,6 +48,12 @@ private func tablet(
         #expect(steps == [.transfer(TabletID(3), to: NodeID(2))])
     }
 
+    @Test func `among many tablets, the directory does not move for balance`() {
+        let moved = steps(nodes(1...3), (1...100).map { tablet($0, on: [1, 2, 3], leader: 1) })
+        let toEach = (2...3).map { Placement.Step.transfer(.directory, to: NodeID($0)) }
+        #expect(!moved.isEmpty && !moved.contains(where: toEach.contains))
+    }
+
     @Test func `one voter becomes three in one change, never two`() {
         #expect(steps(nodes(1...2), [tablet(on: [1])]).isEmpty)
         let step = steps(nodes(1...3), [tablet(on: [1])])

@@ -8,6 +8,8 @@ struct RestChecks {
     private var tablets = FIFO<TabletID>()
     /// Tablets whose election is under way here.
     private(set) var electionCount = 0
+    /// The tablets whose election is due, but must wait until other elections have ended.
+    private var waiting = FIFO<TabletID>()
     /// The elections of the current period that have begun although their voters seemed absent.
     private var doubtful = (count: 0, until: Instant.zero)
 
@@ -17,6 +19,13 @@ struct RestChecks {
     mutating func append(_ tablet: TabletID) { tablets.append(tablet) }
     mutating func append(contentsOf more: [TabletID]) { tablets.append(contentsOf: more) }
     mutating func removeFirst() -> TabletID { tablets.removeFirst() }
+
+    mutating func queueElection(of tablet: TabletID) { waiting.append(tablet) }
+
+    /// Removes and returns the tablet that has waited longest for its election; nil if none waits.
+    mutating func takeWaitingElection() -> TabletID? {
+        waiting.isEmpty ? nil : waiting.removeFirst()
+    }
 
     /// Adds 1 for an election that has begun, and -1 for one that has ended.
     mutating func countElections(_ change: Int) {

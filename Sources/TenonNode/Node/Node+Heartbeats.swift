@@ -4,8 +4,14 @@ import TenonWire
 
 /// Heartbeats between nodes, which also speak for the nodes' idle groups (Rule C9).
 extension Node {
-    /// The age up to which a round trip proves that a node is alive (Rule C1).
-    private var freshness: TimeSpan { configuration.timers.electionMin }
+    /// The age up to which a round trip speaks for idle groups: from one to four election timeouts.
+    ///
+    /// A single late heartbeat wakes all idle groups. With thousands of groups, their elections
+    /// would delay the next heartbeats too. So the node waits as long as these elections would take.
+    private var patience: TimeSpan {
+        let least = configuration.timers.electionMin
+        return min(max(least, Node.electionSpread(of: tablets.count)), least * 4)
+    }
 
     /// Time without work after which a group may become idle. A change to idle and back costs about
     /// two heartbeats of the group.
@@ -16,15 +22,20 @@ extension Node {
     /// Time for which a group stays awake after a follower has refused to be idle.
     private static let declinedDelay = TimeSpan.seconds(2)
 
-    /// Whether a round trip to `node` is recent.
+    /// Whether a recent round trip proves that `node` is alive (Rule C1).
     func isFresh(_ node: NodeID, now: Instant) -> Bool {
-        heartbeats.isFresh(node, now: now, bound: freshness)
+        heartbeats.isFresh(node, now: now, bound: configuration.timers.electionMin)
+    }
+
+    /// Whether the heartbeats between this node and `node` speak for their idle groups.
+    private func isHeard(_ node: NodeID, now: Instant) -> Bool {
+        heartbeats.isFresh(node, now: now, bound: patience)
     }
 
     /// Whether `node` can be reached, directly or through a relay. A member behind a relay keeps
     /// its group awake, because only direct heartbeats speak for idle groups.
     private func isThere(_ node: NodeID, now: Instant) -> Bool {
-        isFresh(node, now: now) || heartbeats.via(node) != nil
+        isHeard(node, now: now) || heartbeats.via(node) != nil
     }
 
     // MARK: In each turn
@@ -49,11 +60,11 @@ extension Node {
     }
 
     private func updateFreshness(of peer: inout NodeHeartbeats.Peer, now: Instant) {
-        if let deadline = peer.following.deadline(after: freshness), now >= deadline {
+        if let deadline = peer.following.deadline(after: patience), now >= deadline {
             reached(.quietGroupsWokenBySilence)
             rests.append(contentsOf: peer.following.giveUp())
         }
-        let isFresh = peer.pulse.isFresh(now: now, bound: freshness)
+        let isFresh = peer.pulse.isFresh(now: now, bound: patience)
         guard isFresh != peer.pulse.wasFresh else { return }
         peer.pulse.wasFresh = isFresh
         if isFresh {
@@ -97,7 +108,7 @@ extension Node {
     private func holds(_ tablet: Tablet, _ node: NodeID, now: Instant) -> Bool {
         guard let place = heartbeats.index(of: node) else { return false }
         let peer = heartbeats.peers[place]
-        return peer.leading.isHeld(tablet.id) && peer.pulse.isFresh(now: now, bound: freshness)
+        return peer.leading.isHeld(tablet.id) && peer.pulse.isFresh(now: now, bound: patience)
     }
 
     private func othersThere(of tablet: Tablet, now: Instant) -> [NodeID] {
@@ -121,7 +132,7 @@ extension Node {
     var heartbeatDeadline: Instant {
         var due = heartbeats.nextHeartbeat
         for peer in heartbeats.peers {
-            if let deadline = peer.following.deadline(after: freshness) { due = min(due, deadline) }
+            if let deadline = peer.following.deadline(after: patience) { due = min(due, deadline) }
         }
         return due
     }
@@ -240,17 +251,45 @@ extension Node {
             }
     }
 
-    /// Whether a replica whose election is due may stand now.
+    /// Whether a replica whose election is due may stand now. Otherwise, the replica waits.
     ///
     /// Overloaded nodes answer late, and seem absent. So the elections that seem hopeless have a
     /// bound of their own. Otherwise, thousands of them would keep the nodes overloaded for good.
     func admitElection(of tablet: Tablet, now: Instant) -> Bool {
         // A candidate that counts may repeat its requests, because links may have been down.
         if tablet.id == .directory || tablet.quiet.isElecting { return true }
-        guard rests.electionCount < Node.electionsMax else { return false }
-        return canBeElected(tablet, now: now)
-            || rests.admitDoubtfulElection(
-                atMost: Node.electionsMax, per: configuration.timers.electionMin, now: now)
+        let period = configuration.timers.electionMin
+        guard !tablet.quiet.isQueued, rests.electionCount < Node.electionsMax else {
+            if !tablet.quiet.isQueued { rests.queueElection(of: tablet.id) }
+            tablet.quiet.isQueued = true
+            // Reads at a follower end only in ticks, so this replica keeps a timer.
+            if tablet.reads.hasWaiting { tablet.raft.deferElection(within: period) }
+            return false
+        }
+        if canBeElected(tablet, now: now)
+            || rests.admitDoubtfulElection(atMost: Node.electionsMax, per: period, now: now)
+        {
+            return true
+        }
+        tablet.raft.deferElection(within: max(period, Node.electionSpread(of: tablets.count)))
+        return false
+    }
+
+    /// Lets the next turn visit as many waiting replicas as elections may begin.
+    ///
+    /// A waiting replica has no timer. With timers, thousands of replicas would ask again in every
+    /// second, and their visits would leave no time for the elections.
+    func callWaitingElections() {
+        var free = Node.electionsMax - rests.electionCount
+        while free > 0, let id = rests.takeWaitingElection() {
+            guard let tablet = tablets.peek(id) else { continue }
+            tablet.quiet.isQueued = false
+            // Most replicas have heard a leader meanwhile.
+            guard tablet.raft.isElectionDue else { continue }
+            tablets.touch(tablet)
+            wantTurn()
+            free -= 1
+        }
     }
 
     /// Updates the number of elections under way, which ``electionsMax`` bounds.
@@ -320,7 +359,7 @@ extension Node {
 
     private func announce(_ tablet: Tablet, at point: Raft.RestPoint, now: Instant) {
         for member in tablet.raft.membership.members
-        where member.node != id && isFresh(member.node, now: now) {
+        where member.node != id && isHeard(member.node, now: now) {
             let group = QuietGroup(tablet: tablet.id, receiver: member.replica, point: point)
             _ = heartbeats.with(member.node) { peer in
                 if let told = peer.leading.point(of: tablet.id) {

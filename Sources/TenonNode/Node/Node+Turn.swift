@@ -28,6 +28,7 @@ extension Node {
         effects.logWork = log.takeWork(now: now)
         if isFormed {
             continueHeartbeats(now: now)
+            callWaitingElections()
             continueRelays(now: now)
         }
         continueAudit(now: now)
@@ -51,14 +52,10 @@ extension Node {
         tablet.times.newestAcceptable = clock.newestAcceptable
         noteRelays(tablet)
         noteLinkSpace(tablet)
-        if tablet.needsTicks, tablet.raft.nextDeadline <= now {
-            if tablet.raft.isElectionDue, !admitElection(of: tablet, now: now) {
-                tablet.raft.deferElection(
-                    within: max(
-                        configuration.timers.electionMin, Node.electionSpread(of: tablets.count)))
-            } else {
-                tablet.raft.tick(now: now, wallTime: wallTime)
-            }
+        if tablet.needsTicks, tablet.raft.nextDeadline <= now,
+            !tablet.raft.isElectionDue || admitElection(of: tablet, now: now)
+        {
+            tablet.raft.tick(now: now, wallTime: wallTime)
         }
         if tablet.upkeepIfDue(now: now, time: time, into: &output) {
             runUpkeep(of: tablet, now: now)

@@ -21,7 +21,11 @@ extension Node {
     /// Asks the directory whether the replica is still a member, if the replica has not heard a
     /// leader for ``MemberWork/patience``.
     func askWhetherMember(_ tablet: Tablet, now: Instant) {
-        guard tablet.raft.leader == nil else { return tablet.contacts.nextQuestion = nil }
+        // A new group that waits for its first election has no reason to doubt its members.
+        let isNew = tablet.awaitsElection && tablet.raft.term == .zero
+        guard tablet.raft.leader == nil, !isNew else {
+            return tablet.contacts.nextQuestion = nil
+        }
         guard let due = tablet.contacts.nextQuestion else {
             return tablet.contacts.nextQuestion = now + MemberWork.patience
         }

@@ -12,6 +12,8 @@ struct QuietState {
     private(set) var notBefore = Instant.zero
     /// Whether this tablet counts as one of the node's current elections.
     private(set) var isElecting = false
+    /// Whether the tablet is in the node's queue of elections that must wait.
+    var isQueued = false
     /// The time since which this replica stands for election and reaches enough voters; nil
     /// otherwise.
     private var candidateSince: Instant?

@@ -48,10 +48,13 @@ extension Tablet {
                 || digests.isComparisonDue(applied: machine.appliedIndex))
     }
 
+    /// Whether the replica's election is due, but waits in the node's queue (Rule C9).
+    var awaitsElection: Bool { quiet.isQueued && raft.isElectionDue }
+
     /// The latest time for the next turn of this tablet, even if no event arrives.
     var nextDeadline: Instant {
         var due = upkeepDeadline
-        if needsTicks { due = min(due, raft.nextDeadline) }
+        if needsTicks, !awaitsElection { due = min(due, raft.nextDeadline) }
         if let round = transactionDeadline { due = min(due, round) }
         if let search = expiryDeadline { due = min(due, search) }
         if let question = contacts.nextQuestion { due = min(due, question) }
