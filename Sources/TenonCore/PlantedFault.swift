@@ -173,6 +173,8 @@ package enum PlantedFault: Sendable {
 
     /// A leader answers no without a log entry, so its tablet can still vote yes (Rule S10).
     case refusedInMemory
+    /// A leader never demands a missing vote, so a dead client keeps its locks (Rule S10).
+    case deadClientAwaited
     /// A tablet forgets a commit before the other participants have the commit (Rule S10).
     case commitForgottenEarly
     /// A tablet does not keep its no vote in the session table (Rule S10).
@@ -228,7 +230,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
                 .stalledLeaderStays, .isolatedLeaderServes, .silentLeaderKept,
                 .exposedLayoutAllowed, .leadersStayAway,
                 .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts, .epochFenceOff,
-                .oldAuthorityTrusted:
+                .oldAuthorityTrusted, .deadClientAwaited:
                 true
             default: false
             }

@@ -15,6 +15,8 @@ package struct DrillPlan: Sendable {
     var gapBoundSeconds = 8.0
     /// The number of nodes, if the drill starts its own cluster.
     package var nodes = 3
+    /// The number of tablets, if the drill starts its own cluster; nil for the default.
+    package var tablets: Int?
     /// The settings of the nodes as KEY=VALUE, if the drill starts its own cluster.
     package var settings: [String] = []
     var valueBytes = 100
@@ -43,9 +45,8 @@ package struct DrillPlan: Sendable {
 
     package static let all = [
         leaderKill, leaderPause, leaderDrain, diskFull, diskStall, bitFlip, partition, oneWay,
-        partialPartition, slowLink, clockJump, nodeReplace, drain, splitBrain, certificates, dcLoss,
-        cityLoss,
-        homeReturn, twoCityLoss, majorityLoss, cityDestroyed,
+        partialPartition, slowLink, clockJump, nodeReplace, drain, splitBrain, certificates,
+        clientKill, dcLoss, cityLoss, homeReturn, twoCityLoss, majorityLoss, cityDestroyed,
     ]
 
     static let leaderKill = DrillPlan(
@@ -134,6 +135,11 @@ package struct DrillPlan: Sendable {
         name: "certificates",
         summary: "replace the CA and all certificates, then revoke the leader's certificate",
         injections: [.rotate, .revoke], gapBoundSeconds: 2, control: "oldAuthorityTrusted")
+
+    static let clientKill = DrillPlan(
+        name: "client-kill",
+        summary: "let clients die in the middle of a transaction over two tablets",
+        injections: [.abandon], gapBoundSeconds: 2, tablets: 3, control: "deadClientAwaited")
 
     static let dcLoss = DrillPlan(
         name: "dc-loss",

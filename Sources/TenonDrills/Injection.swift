@@ -95,6 +95,11 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// The certificate of a running node is revoked. Later the node gets new files.
     case revoke
 
+    // Clients
+
+    /// Clients die after the first prepare of a transaction over two tablets.
+    case abandon
+
     // Permanent losses
 
     /// A majority of the nodes is destroyed with all files. An operator recovers the survivors.
@@ -105,7 +110,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         switch self {
         case .kill, .silence, .pause, .drain, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
-            .loseMajority:
+            .abandon, .loseMajority:
             false
         default: true
         }
@@ -119,7 +124,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     var seconds: Int {
         switch self {
         case .pause, .cut, .stall100, .stall2s, .hang: 10
-        case .clockAhead, .clockBehind, .clockDecade, .clockDrift: 8
+        case .clockAhead, .clockBehind, .clockDecade, .clockDrift, .abandon: 8
         case .deaf, .mute, .flap, .delay, .lossy, .capped: 15
         case .single, .chain, .hub, .constrained: 30
         case .kill, .silence, .drain, .fill, .flipLog, .flipTable, .renew, .destroy, .drainStop,

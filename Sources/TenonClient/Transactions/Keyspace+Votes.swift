@@ -1,4 +1,4 @@
-internal import TenonCore
+package import TenonCore
 internal import TenonWire
 
 /// Transactions over several tablets (Rule S10).
@@ -30,6 +30,33 @@ extension Keyspace {
         throw TenonError(
             .conflict, given == nil ? .notApplied : .unknown,
             "older transactions needed the keys until the deadline")
+    }
+
+    /// Asks only for the vote of the tablet that has `key`, like a client that dies in the middle
+    /// of a transaction. The drill `client-kill` calls this.
+    ///
+    /// - Returns: whether the tablet has voted yes, and so has locked its keys.
+    package func abandon(_ transaction: Transaction, afterVoteFor key: Bytes)
+        async throws(TenonError) -> Bool
+    {
+        let deadline = client.deadline(after: nil)
+        let run = try await divide(transaction, age: try await clusterTime(deadline), deadline)
+        guard let part = run.prepares.first(where: { $1.part.then.contains { $0.key == key } })
+        else { throw TenonError(.invalid, .notApplied, "the transaction does not write the key") }
+        let session = try openSession()
+        defer { client.transactionSessions.close(session) }
+        let attempt = with(.replacingSession(of: context, by: session))
+        let result = await client.loop.perform(attempt.call(part.1, to: part.0, deadline))
+        guard case .outcome(.voted, _) = try result.get() else { return false }
+        return true
+    }
+
+    private func call(_ prepare: Prepare, to participant: Participant, _ deadline: Instant) -> Call
+    {
+        Call(
+            work: .write(.step(.prepare(prepare))),
+            route: .part(participant.tablet, participant.generation), deadline: deadline,
+            context: context)
     }
 
     /// Returns the cluster's time, and waits until a node has stated it.
@@ -120,10 +147,7 @@ extension Keyspace {
     {
         await withTaskGroup(of: (TabletID, CallResult).self) { group in
             for (participant, prepare) in run.prepares {
-                let call = Call(
-                    work: .write(.step(.prepare(prepare))),
-                    route: .part(participant.tablet, participant.generation), deadline: deadline,
-                    context: context)
+                let call = call(prepare, to: participant, deadline)
                 group.addTask { [client] in (participant.tablet, await client.loop.perform(call)) }
             }
             defer { group.cancelAll() }

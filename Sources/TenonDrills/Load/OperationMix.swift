@@ -51,6 +51,9 @@ struct DrillKeys: Sendable {
     /// Returns the key that only the clients of ``ConfinedReader`` use.
     func marker(round: Int) -> Bytes { key(starts.count / 2, "marker-\(round)") }
 
+    /// Returns a key that a dying client writes.
+    func abandoned(_ number: Int, round: Int) -> Bytes { key(number, "dead-\(round)-\(number)") }
+
     /// Returns a key in the tablet that `number` selects.
     ///
     /// The first tablet begins at the empty key, so its keys begin with a hyphen. A hyphen sorts

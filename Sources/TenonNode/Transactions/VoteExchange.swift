@@ -223,7 +223,9 @@ struct VoteExchange {
 
     private mutating func repeatMessage(of id: TransactionID, now: Instant) {
         guard var entry = entries[id] else { return }
-        if now.since(entry.since) >= VoteExchange.patience { entry.isDemanded = true }
+        if now.since(entry.since) >= VoteExchange.patience, !isPlanted(.deadClientAwaited) {
+            entry.isDemanded = true
+        }
         entry.sentAt = now
         entry.repetition = entry.repetition == .max ? Self.fastRepetitions : entry.repetition + 1
         entries[id] = entry

@@ -190,7 +190,7 @@ struct DrillRun: AsyncParsableCommand {
             .appending(path: "tenon-drill-\(ProcessInfo.processInfo.processIdentifier)").path
         let request = LocalCluster.Request(
             nodes: nodes ?? plan.nodes, basePort: nil,
-            tablets: tablets ?? (scenarios.contains(.clearing) ? 3 : nil),
+            tablets: tablets ?? plan.tablets ?? (scenarios.contains(.clearing) ? 3 : nil),
             serveOptions: try ClusterLayout.serveOptions(
                 settings: plan.settings + options.settings)
                 + (plan.needsOrders || options.enableFaultInjection
