@@ -34,9 +34,10 @@ extension RecoveryPlan {
                     + UInt64(RecoveryPlan.clockMargin.wholeMilliseconds)),
             tablets: [], abandoned: [])
         var hopeless: [(tablet: TabletID, reasons: [String])] = []
+        var standing: Set<TabletID> = []
         for id in survey.tablets {
             switch try survey.judge(id) {
-            case .standsByItself: break
+            case .standsByItself: standing.insert(id)
             case .recoverable(let tablet): plan.tablets.append(tablet)
             case .notCreatedYet: plan.newTablets.append(id)
             case .hopeless where abandoned.contains(id): plan.abandoned.append(id)
@@ -48,6 +49,7 @@ extension RecoveryPlan {
             guard plan.newTablets.isEmpty else { throw .notCreatedYet(plan.newTablets) }
             throw .nothingToDo(lost: survey.lost.map(\.name))
         }
+        plan.torn = TornTransaction.all(in: plan, from: reports, standing: standing)
         return plan
     }
 
@@ -164,6 +166,9 @@ private struct SurvivorSurvey {
         let own = Member(replica: chosen.copy.replica, node: chosen.node)
         let members = membership.members
         let voters = usable.filter { $0 == own || members.contains($0) }.inOrder
+        let committed = withData.map { $0.copy.committedVersion }.max() ?? .zero
+        // An open transaction aborts if the other participants have forgotten its commit.
+        let belowOpen = chosen.copy.transactions.lowestVote?.previous ?? committed
         return .recoverable(
             RecoveryPlan.Tablet(
                 tablet: id, chosen: own, last: chosen.copy.last,
@@ -172,7 +177,7 @@ private struct SurvivorSurvey {
                     chosen.copy.last.index, withData.map { $0.copy.commit }.max() ?? .zero),
                 membership: try configuration(
                     of: id, voters, after: withData.compactMap { $0.copy.membership?.number }),
-                lossStart: withData.map { $0.copy.committedVersion }.max() ?? .zero,
+                lossStart: min(committed, belowOpen),
                 lastVersion: chosen.copy.lastVersion, isOutdated: newer != nil,
                 copies: held.map { copy($0.copy, on: $0.node, beside: chosen.copy) }))
     }

@@ -30,6 +30,9 @@ package struct RecoveryPlan: Hashable, Sendable {
     /// The tablets that the survivors create only after their start, because they have not applied
     /// the splits. These tablets will have no majority, and need another recovery.
     package var newTablets: [TabletID] = []
+    /// The transactions that may be left in only some of their tablets, as far as the survivors
+    /// remember them.
+    package var torn: [TornTransaction] = []
 
     package init(
         cluster: ClusterID, epoch: Epoch, newEpoch: Epoch, lost: [Node], survivors: [Node],
@@ -145,10 +148,10 @@ package struct RecoveryPlan: Hashable, Sendable {
 ///
 ///     magic 4 · version 2 · cluster 16 · epoch 8 · new epoch 8 · loss end 8 · lost · survivors ·
 ///     missing · tablet count 4 · tablets · abandoned count 4 · tablet 8… ·
-///     new tablet count 4 · tablet 8… · CRC-32C 4
+///     new tablet count 4 · tablet 8… · torn count 4 · torn transactions · CRC-32C 4
 extension RecoveryPlan {
     private static let magic: UInt32 = 0x5052_4E54  // "TNRP"
-    private static let formatVersion: UInt16 = 3
+    private static let formatVersion: UInt16 = 4
 
     package func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 4_096)
@@ -164,10 +167,10 @@ extension RecoveryPlan {
         }
         writer.uint32(UInt32(tablets.count))
         for tablet in tablets { tablet.encode(to: &writer) }
-        writer.uint32(UInt32(abandoned.count))
-        for tablet in abandoned { writer.identifier(tablet) }
-        writer.uint32(UInt32(newTablets.count))
-        for tablet in newTablets { writer.identifier(tablet) }
+        writer.tablets(abandoned)
+        writer.tablets(newTablets)
+        writer.uint32(UInt32(torn.count))
+        for transaction in torn { transaction.encode(to: &writer) }
         writer.uint32(CRC32C(writer.bytes).rawValue)
         return writer.take()
     }
@@ -186,11 +189,11 @@ extension RecoveryPlan {
         tablets = []
         let count = try reader.count("tablets", itemBytes: 80, atMost: Directory.tabletsMax)
         for _ in 0..<count { tablets.append(try Tablet(from: &reader)) }
-        abandoned = []
-        let left = try reader.count("abandoned", itemBytes: 8, atMost: Directory.tabletsMax)
-        for _ in 0..<left { abandoned.append(try reader.identifier(TabletID.self)) }
-        let new = try reader.count("new tablets", itemBytes: 8, atMost: Directory.tabletsMax)
-        for _ in 0..<new { newTablets.append(try reader.identifier(TabletID.self)) }
+        abandoned = try reader.tablets("abandoned")
+        newTablets = try reader.tablets("new tablets")
+        for _ in 0..<(try reader.count("torn transactions", itemBytes: 16)) {
+            torn.append(try TornTransaction(from: &reader))
+        }
         try reader.finish()
         guard newEpoch > epoch else { throw .malformed("an epoch that does not rise") }
     }

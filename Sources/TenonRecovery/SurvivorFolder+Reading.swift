@@ -159,6 +159,11 @@ extension SurvivorFolder {
             }
         }
         report.splits = unappliedSplits(in: entries, machine)
+        do {
+            report.transactions = try SurvivorTransactions(machine, entries)
+        } catch {
+            report.verdict = .damaged("an entry of its log is unreadable: \(error)")
+        }
         var found = Replica(report: report, logReset: replica.logReset)
         if let last = entries.last, last.kind == .configuration {
             found.lastConfiguration = try? Membership(payload: last.payload)

@@ -8,7 +8,7 @@ import TenonWire
 ///     tablet count 4 · tablets · CRC-32C of all before 4
 extension SurvivorReport {
     private static let magic: UInt32 = 0x5352_4E54  // "TNRS"
-    private static let formatVersion: UInt16 = 2
+    private static let formatVersion: UInt16 = 3
     private static let folderBytesMax = 64 << 10
 
     package func encoded() -> [UInt8] {
@@ -54,7 +54,7 @@ extension SurvivorReport.Tablet {
     ///     tablet 8 · replica 8 · keyspace 4 · verdict 1 · reason · term 8 · commit 8 ·
     ///     committed version 8 · last index 8 · last term 8 · last version 8 · term count 4 ·
     ///     (index 8 · term 8)… · (flag 1, membership) · lower · (flag 1, upper) · birth index 8 ·
-    ///     birth term 8 · split count 4 · splits
+    ///     birth term 8 · split count 4 · splits · transactions
     func encode(to writer: inout ByteWriter) {
         writer.identifier(tablet)
         writer.identifier(replica)
@@ -86,6 +86,7 @@ extension SurvivorReport.Tablet {
         writer.identifier(birth.term)
         writer.uint32(UInt32(splits.count))
         for split in splits { split.encode(to: &writer) }
+        transactions.encode(to: &writer)
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -125,13 +126,31 @@ extension SurvivorReport.Tablet {
         let splitCount = try reader.count(
             "splits", itemBytes: 36, atMost: SurvivorReport.Tablet.splitsMax)
         for _ in 0..<splitCount { splits.append(try TabletSplit(from: &reader)) }
+        transactions = try SurvivorTransactions(from: &reader)
         guard !verdict.isWhole || membership != nil else {
             throw .malformed("a whole replica without a configuration")
         }
     }
 }
 
+extension ByteWriter {
+    /// Layout: count 4 · tablet 8…
+    mutating func tablets(_ ids: [TabletID]) {
+        uint32(UInt32(ids.count))
+        for id in ids { identifier(id) }
+    }
+}
+
 extension ByteReader {
+    /// Layout: count 4 · tablet 8…
+    mutating func tablets(_ field: String) throws(DecodingError) -> [TabletID] {
+        var ids: [TabletID] = []
+        for _ in 0..<(try count(field, itemBytes: 8, atMost: Directory.tabletsMax)) {
+            ids.append(try identifier(TabletID.self))
+        }
+        return ids
+    }
+
     /// Layout: index 8 · term 8.
     mutating func position() throws(DecodingError) -> LogPosition {
         let index = try identifier(LogIndex.self)

@@ -105,6 +105,7 @@ package struct SurvivorReport: Hashable, Sendable {
         /// The splits in the log that the replica has not applied, oldest first. The node creates
         /// its replicas of the new tablets after its next start.
         package var splits: [TabletSplit] = []
+        package var transactions = SurvivorTransactions()
 
         package init(
             tablet: TabletID, replica: ReplicaID, keyspace: KeyspaceID, lower: Bytes,

@@ -20,7 +20,8 @@
 //
 // - `SurvivorReport`: the replicas in a folder, with their logs' terms and their damage.
 // - `RecoveryPlan`: for each tablet, the chosen copy, the new voters, and the time window in which
-//   acknowledged writes may be lost. Also the tablets that need another recovery after the start.
+//   acknowledged writes may be lost. Also the tablets that need another recovery after the start,
+//   and the transactions that may be left in only some of their tablets.
 // - Changed data folders, with which the survivors start in the new epoch.
 // - `RecoveryError`: the reason for a refusal, and the remedy.
 //

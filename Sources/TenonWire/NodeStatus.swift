@@ -113,6 +113,8 @@ package struct NodeStatus: Hashable, Sendable {
         package var cacheMisses: UInt64 = 0
         /// Writes that wait at the moment until the stores have merged more tables.
         package var writesHeld: UInt64 = 0
+        /// Open transactions over tablets, counted in each tablet that this node leads.
+        package var openTransactions: UInt64 = 0
         /// Bytes of all memtables, and of all log entries in memory.
         package var writeMemoryBytes: UInt64 = 0
         /// Connections that were refused because of TLS or a certificate.
@@ -154,7 +156,7 @@ package struct NodeStatus: Hashable, Sendable {
                 \.storeBytesTaken, \.cacheHits, \.cacheMisses, \.writesHeld, \.writeMemoryBytes,
                 \.connectionsRefused, \.requestsDenied, \.certificateSecondsLeft,
                 \.auditBytesWaiting, \.auditEventsLost, \.diskSizeBytes, \.networkBytesSent,
-                \.energyMicrojoules, \.operations, \.predictedFailure,
+                \.energyMicrojoules, \.operations, \.predictedFailure, \.openTransactions,
             ]
         }
     }

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonRecovery
 import TenonSimulator
 import TenonWire
 import Testing
@@ -206,6 +207,52 @@ import Testing
             repeating: Operation.put(key: "!c", value: "1", condition: .none), count: 2)
         #expect(prepare(attempt(2, steps), 0).outcome == nil)
         #expect(cluster.put("!c", "free") != nil)
+        let statuses = cluster.hosts.compactMap { $0.node?.status(now: cluster.now) }
+        #expect(statuses.map(\.counters.openTransactions).sorted() == [0, 0, 1])
+        let warnings = statuses.flatMap(\.warnings)
+        #expect(warnings.count { $0.contains("tablet \(tablets[0]):") } == 1)
+    }
+
+    /// Returns the plan of a recovery from `survivor` alone. All nodes stop.
+    private func recoveryPlan(from survivor: Int) throws -> RecoveryPlan {
+        for node in 1...3 { cluster.cutPower(node) }
+        let report = try SurvivorReport.read(
+            SimulatedHost.directory, fileSystem: cluster.host(survivor).disk,
+            log: cluster.options.log)
+        #expect(try SurvivorReport(decoding: report.encoded()) == report)
+        var generator = SeededGenerator(seed: 1)
+        let plan = try RecoveryPlan.make(
+            from: [report], lost: (1...3).filter { $0 != survivor }.map { "n\($0)" },
+            lostAt: cluster.wallTime, using: &generator)
+        #expect(try RecoveryPlan(decoding: plan.encoded()) == plan)
+        return plan
+    }
+
+    @Test(arguments: [false, true])
+    func `a recovery names the transaction whose commit one tablet loses`(isLost: Bool) throws {
+        let areApart = cluster.run(within: .seconds(30), every: .milliseconds(100)) {
+            Set(tablets.compactMap(cluster.leader)).count == 2
+        }
+        try #require(areApart)
+        let leaders = tablets.compactMap(cluster.leader)
+        let survivor = try #require((1...3).first { !leaders.contains($0) })
+        let attempt = attempt(1)
+        prepare(attempt, 0)
+        if isLost { cluster.cut(from: leaders[0], to: survivor) }
+        prepare(attempt, 1)
+        cluster.run(for: .milliseconds(100))
+        let version = try #require(start(.get(key: keys[1], at: nil), 1).value?.version)
+        let plan = try recoveryPlan(from: survivor)
+        #expect(plan.torn.map(\.version) == (isLost ? [version] : []))
+        #expect(plan.torn.allSatisfy { ($0.losing, $0.keeping) == ([tablets[0]], [tablets[1]]) })
+    }
+
+    @Test func `the window of a recovery begins before an open transaction`() throws {
+        let vote = try #require(prepare(attempt(1), 0).vote)
+        for value in ["1", "2"] as [Bytes] { #expect(cluster.put("!c", value) != nil) }
+        cluster.run(for: .milliseconds(100))
+        let plan = try recoveryPlan(from: 1)
+        #expect(plan.tablets.first { $0.tablet == tablets[0] }?.lossStart == vote.version.previous)
     }
 
     @Test func `a watch at a follower stays below an open transaction`() throws {

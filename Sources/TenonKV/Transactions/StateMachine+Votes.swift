@@ -128,6 +128,9 @@ extension StateMachine {
         (transactions.open.count, transactions.commits.count)
     }
 
+    /// The lowest vote of all open transactions. - Complexity: O(open transactions).
+    package var oldestVote: Timestamp? { transactions.open.values.lazy.map(\.vote.version).min() }
+
     /// The last event of each open or remembered transaction. A new leader continues from there.
     package var standingEvents: [TransactionEvent] {
         transactions.open.sorted { $0.key < $1.key }.map { .voted($1.header, $1.vote) }

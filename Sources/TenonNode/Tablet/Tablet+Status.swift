@@ -15,6 +15,10 @@ extension Tablet {
         figures.memtableBytes = UInt64(stored.memtableBytes)
         figures.compactionBytes = UInt64(stored.compactionBytes)
         figures.writesHeld = UInt64(pending.held.count)
+        if servesAsLeader {
+            figures.openTransactions = UInt64(machine.transactionCounts.open)
+            figures.oldestVote = machine.oldestVote
+        }
         figures.storeBytesWritten = UInt64(stored.counters.bytesWritten)
         figures.storeBytesTaken = UInt64(stored.counters.bytesTaken)
         figures.elections = tally.elections

@@ -45,6 +45,21 @@ extension MetricsPage {
         page.add(count(.snapshotReceiveFailed), ["direction": "received", "result": "failed"])
     }
 
+    mutating func addTransactions() {
+        let keyspaces = byLabel(reading.replicas, \.status.keyspace)
+        page.begin(
+            .gauge, "transactions_open",
+            "Transactions over tablets that hold locks, in the tablets that this node leads.")
+        for (name, replicas) in keyspaces {
+            page.add(replicas.reduce(0) { $0 + $1.openTransactions }, ["keyspace": name])
+        }
+        page.begin(.gauge, "transaction_age_seconds", "Age of the oldest of these transactions.")
+        for (name, replicas) in keyspaces {
+            let age = replicas.map { $0.oldestVoteAge(at: status.clock.time) }.max() ?? .zero
+            page.add(Double(age.wholeMilliseconds) / 1e3, ["keyspace": name])
+        }
+    }
+
     mutating func addPeers() {
         let peers = status.peers.map { ($0, reading.directory.node($0.node)?.name ?? "\($0.node)") }
         let lags = Dictionary(grouping: reading.replicas.flatMap(\.lags), by: \.node)

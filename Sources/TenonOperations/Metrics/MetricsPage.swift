@@ -26,6 +26,7 @@ struct MetricsPage {
         addErrors()
         addSaturation()
         addReplicas()
+        addTransactions()
         addPeers()
         addSurvival()
         addDamage()

@@ -75,6 +75,7 @@ extension StatusReport {
             ("storesRebuilt", counters.storesRebuilt),
             ("storeBytesTaken", counters.storeBytesTaken),
             ("storeBytesWaiting", counters.storeBytesWaiting),
+            ("openTransactions", counters.openTransactions),
             ("writesHeld", counters.writesHeld), ("cacheHits", counters.cacheHits),
             ("cacheMisses", counters.cacheMisses),
             ("writeMemoryBytes", counters.writeMemoryBytes),

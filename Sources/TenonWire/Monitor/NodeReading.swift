@@ -53,6 +53,10 @@ package struct ReplicaFigures: Sendable {
     /// Bytes of tables that compactions still have to merge.
     package var compactionBytes: UInt64 = 0
     package var writesHeld: UInt64 = 0
+    /// The open transactions over tablets; 0 unless this replica leads.
+    package var openTransactions: UInt64 = 0
+    /// The lowest vote of these transactions; nil if there is none.
+    package var oldestVote: Timestamp?
     // Counts since the replica was opened. ``NodeStatus/Counters`` describes them.
     package var storeBytesWritten: UInt64 = 0
     package var storeBytesTaken: UInt64 = 0
@@ -62,6 +66,12 @@ package struct ReplicaFigures: Sendable {
     package var untimelyEntries: UInt64 = 0
 
     package init(_ status: NodeStatus.Tablet) { self.status = status }
+
+    /// Returns the time since ``oldestVote``; zero without an open transaction.
+    package func oldestVoteAge(at time: WallTime) -> TimeSpan {
+        let voted = min(time, oldestVote?.wallTime ?? time)
+        return .milliseconds(Int(time.milliseconds - voted.milliseconds))
+    }
 }
 
 extension NodeStatus {
@@ -74,9 +84,20 @@ extension NodeStatus {
             counters.tabletBytesOnDisk += replica.status.bytesOnDisk
             counters.storeBytesWaiting += replica.memtableBytes + replica.compactionBytes
             counters.writesHeld += replica.writesHeld
+            counters.openTransactions += replica.openTransactions
             if replica.isResting { counters.groupsResting += 1 }
         }
+        let stuck = replicas.filter { $0.oldestVoteAge(at: clock.time) >= NodeStatus.stuckAge }
+        guard let first = stuck.first?.status.tablet else { return }
+        warnings.append(
+            "a transaction has locked keys for over \(NodeStatus.stuckAge) in tablet \(first)"
+                + (stuck.count > 1 ? " and \(stuck.count - 1) more" : "")
+                + ": look for a tablet without a leader")
     }
+
+    /// The age from which an open transaction is a problem. With all leaders present, a transaction
+    /// ends within two seconds.
+    private static let stuckAge = TimeSpan.seconds(5)
 }
 
 extension NodeStatus.Counters {

@@ -113,7 +113,8 @@ struct LossOptions: ParsableArguments {
         let plan = try RecoveryPlan.make(
             from: reports, lost: names, lostAt: try timeOfLoss(), abandoned: try abandoned(),
             using: &generator)
-        if let newest = plan.tablets.map(\.lossStart).max(), let lostAt,
+        let copies = plan.tablets.flatMap { lost in reports.compactMap { $0.tablet(lost.tablet) } }
+        if let newest = copies.filter(\.verdict.isWhole).map(\.committedVersion).max(), let lostAt,
             newest.wallTime.milliseconds > plan.lossEnd.milliseconds
         {
             throw InputError(

@@ -28,6 +28,16 @@ extension SurvivorReport.Tablet {
     }
 }
 
+extension TornTransaction {
+    var json: JSON {
+        [
+            "version": .string("\(version)"),
+            "keeping": .array(keeping.map { JSON.integer($0.rawValue) }),
+            "losing": .array(losing.map { JSON.integer($0.rawValue) }),
+        ]
+    }
+}
+
 extension RecoveryPlan {
     /// The plan as text for the operator.
     var text: String {
@@ -60,6 +70,7 @@ extension RecoveryPlan {
                     + "survivors. When `tenon tablet list` shows the tablet, run the recovery once "
                     + "more.")
         }
+        lines += tornLines
         if let lossStart {
             lines.append(
                 "Acknowledged writes from \(lossStart.windowStart) until \(lossEnd.text) may be "
@@ -70,6 +81,21 @@ extension RecoveryPlan {
             "Your confirmation states that \(names(lost)) are destroyed or disconnected for ever. "
                 + "If they still run somewhere, this command cannot stop them.")
         return lines.joined(separator: "\n")
+    }
+
+    /// The number of torn transactions that the text lists. The plan's file lists all of them.
+    private static let tornLinesMax = 10
+
+    private var tornLines: [String] {
+        guard !torn.isEmpty else { return [] }
+        let numbers = { (tablets: [TabletID]) in tablets.map { "\($0)" }.joined(separator: ", ") }
+        let title =
+            "TORN: transactions may be left in only some of their tablets. Check their keys after "
+            + "the recovery. The plan's file lists all \(torn.count)."
+        return [title]
+            + torn.prefix(RecoveryPlan.tornLinesMax).map {
+                "  version \($0.version): tablet \(numbers($0.losing)) may lose it"
+            }
     }
 
     private var table: String {
@@ -115,7 +141,7 @@ extension RecoveryPlan {
             "tablets": .array(tablets.map { json(of: $0) }),
             "abandoned": .array(abandoned.map { JSON.integer($0.rawValue) }),
             "newTablets": .array(newTablets.map { JSON.integer($0.rawValue) }),
-            "confirmation": .string(confirmation),
+            "torn": .array(torn.map(\.json)), "confirmation": .string(confirmation),
             "record": .string(Base64.encode(Bytes(encoded()))),
         ]
     }

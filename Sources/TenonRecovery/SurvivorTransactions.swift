@@ -1,0 +1,115 @@
+package import TenonCore
+import TenonKV
+import TenonRaft
+
+/// The transactions over tablets that a survivor's replica knows, at the end of its log (Rule S10).
+package struct SurvivorTransactions: Hashable, Sendable {
+    /// A transaction for which all participants have voted yes.
+    package struct Commit: Hashable, Sendable {
+        package var id: TransactionID
+        package var version: Timestamp
+        package var tablets: [TabletID]
+    }
+
+    /// The largest number of commits that a report keeps for a replica.
+    private static let commitsMax = 100_000
+
+    /// The lowest vote of the transactions that may be open; nil if there is none.
+    package private(set) var lowestVote: Timestamp?
+    /// The newest commits that the store remembers or the log contains, oldest first.
+    package private(set) var commits: [Commit] = []
+
+    package init() {}
+
+    /// Reads the transactions from a replica's state, and from all entries of its log.
+    init(_ machine: StateMachine, _ entries: [Entry]) throws(DecodingError) {
+        var walk = LogWalk(machine.standingEvents)
+        for entry in entries where entry.kind == .commands {
+            try walk.take(entry, isApplied: entry.index <= machine.appliedIndex)
+        }
+        lowestVote = walk.votes.values.min()
+        let sorted = walk.committed.values.sorted { ($0.version, $0.id) < ($1.version, $1.id) }
+        commits = sorted.suffix(SurvivorTransactions.commitsMax)
+    }
+
+    /// Layout: lowest vote 8 (0 = none) · count 4 · (id 24 · version 8 · tablets)…
+    func encode(to writer: inout ByteWriter) {
+        writer.identifier(lowestVote ?? .zero)
+        writer.uint32(UInt32(commits.count))
+        for commit in commits {
+            commit.id.encode(to: &writer)
+            writer.identifier(commit.version)
+            writer.tablets(commit.tablets)
+        }
+    }
+
+    init(from reader: inout ByteReader) throws(DecodingError) {
+        let vote = try reader.identifier(Timestamp.self)
+        lowestVote = vote == .zero ? nil : vote
+        let count = try reader.count(
+            "commits", itemBytes: 36, atMost: SurvivorTransactions.commitsMax)
+        for _ in 0..<count {
+            commits.append(
+                Commit(
+                    id: try TransactionID(from: &reader),
+                    version: try reader.identifier(Timestamp.self),
+                    tablets: try reader.tablets("participants")))
+        }
+    }
+}
+
+/// Follows the steps of transactions through a log, without applying the entries.
+///
+/// A prepare counts as a yes vote, although the tablet may have declined it. So ``votes`` can have
+/// too many transactions, but never too few.
+private struct LogWalk {
+    private(set) var votes: [TransactionID: Timestamp] = [:]
+    private(set) var committed: [TransactionID: SurvivorTransactions.Commit] = [:]
+    private var participants: [TransactionID: [TabletID]] = [:]
+
+    init(_ standing: [TransactionEvent]) {
+        for event in standing {
+            switch event {
+            case .voted(let header, let vote): note(header, votedAt: vote.version)
+            case .committed(let header, let decision):
+                note(header, votedAt: nil)
+                commit(header.id, decision)
+            case .declined, .aborted: continue
+            }
+        }
+    }
+
+    /// - Parameter isApplied: whether the replica's state contains the effect of the entry.
+    mutating func take(_ entry: Entry, isApplied: Bool) throws(DecodingError) {
+        let batch = try CommandBatch(payload: entry.payload)
+        var commands = batch.commandReaders()
+        var version = batch.base
+        while let bytes = try commands.next() {
+            defer { version = version.advanced(by: 1) }
+            var reader = ByteReader(bytes)
+            // The state machine refuses an unreadable command too, so that command has no effect.
+            guard let command = try? Command(from: &reader),
+                case .step(let step) = command.operation
+            else { continue }
+            switch (step, command.session) {
+            case (.prepare(let prepare), let session?):
+                note(prepare.header(session), votedAt: isApplied ? nil : version)
+            case (.commit(let id, let decision), _): commit(id, decision)
+            case (.abort(let id), _) where !isApplied: votes[id] = nil
+            default: continue
+            }
+        }
+    }
+
+    private mutating func note(_ header: TransactionHeader, votedAt version: Timestamp?) {
+        participants[header.id] = header.participants.map(\.tablet)
+        if committed[header.id] == nil, votes[header.id] == nil { votes[header.id] = version }
+    }
+
+    private mutating func commit(_ id: TransactionID, _ decision: Decision) {
+        votes[id] = nil
+        guard let tablets = participants[id] else { return }
+        committed[id] = SurvivorTransactions.Commit(
+            id: id, version: decision.version, tablets: tablets)
+    }
+}
