@@ -89,10 +89,12 @@ final class DocumentedHosts {
             nodes[step.host] = try launch("exec \(command)", on: step.host, output: nil)
             return (0, "")
         }
+        // A node that has just been launched may still read the environment, so `mv` replaces it.
         let script = """
             (exit \(lastExitCode))
             \(command)
-            status=$?; export -p > '\(self.folder)/environment'; exit $status
+            status=$?; export -p > '\(self.folder)/next'
+            mv '\(self.folder)/next' '\(self.folder)/environment'; exit $status
             """
         let file = self.folder + "/output"
         let process = try launch(script, on: step.host, output: file)
@@ -103,6 +105,14 @@ final class DocumentedHosts {
         let documented = output.replacing(dataFolder(of: step.host), with: "/var/lib/tenon")
             .replacing(self.folder + "/", with: "/tmp/")
         return (lastExitCode, documented)
+    }
+
+    /// The last output of each node that has ended by itself.
+    var endedNodes: String {
+        nodes.filter { !$1.isRunning }.keys.sorted().map { host in
+            let log = try? String(contentsOfFile: "\(folder)/\(host)/log", encoding: .utf8)
+            return "the node of \(host) has ended: \(log?.suffix(1_000) ?? "")"
+        }.joined(separator: "\n")
     }
 
     /// Waits until every running node has the names of all in its copy of the directory.

@@ -37,6 +37,7 @@ struct DocumentedSessionTests {
                     \(document):\(step.line): \(step.command)
                     exit code \(last.exitCode), output:
                     \(last.output)
+                    \(hosts.endedNodes)
                     """)
             }
         }
