@@ -71,8 +71,10 @@ struct SettingReader {
 
     func required(_ key: String) async throws(SettingError) -> String {
         guard let value = try await text(key), !value.isEmpty else {
+            let variable = "TENON_" + String(key.uppercased().map { $0 == "-" ? "_" : $0 })
             throw SettingError(
-                setting: key, problem: "is missing: give --\(key), or set it in the file")
+                setting: key,
+                problem: "is missing: give --\(key) or \(variable), or set it in the file")
         }
         return value
     }
