@@ -1,0 +1,90 @@
+"""Writes the list of materials (CycloneDX) and the copyright file of a build.
+
+usage: materials.py ROOT CHECKOUTS VERSION FOLDER
+"""
+
+import json
+import pathlib
+import re
+import subprocess
+import sys
+
+# These packages only build the documentation.
+TOOLS = {"swift-docc-plugin", "swift-docc-symbolkit"}
+# The shared libraries, by their Debian packages.
+LIBRARIES = {
+    "libc6": "LGPL-2.1-or-later", "libssl3": "Apache-2.0", "liblz4-1": "BSD-2-Clause",
+    "libstdc++6": "GPL-3.0-or-later WITH GCC-exception-3.1",
+    "libgcc-s1": "GPL-3.0-or-later WITH GCC-exception-3.1",
+}
+SWIFT_LICENCE = "Apache-2.0 WITH Swift-exception"
+
+
+def output(*command):
+    return subprocess.run(command, check=True, capture_output=True, text=True).stdout
+
+
+def component(name, version, licence, purl):
+    return {"type": "library", "name": name, "version": version, "purl": purl,
+            "licenses": [{"expression": licence}]}
+
+
+def licence_of(folder):
+    """Stops at an unknown licence, because a person must judge it."""
+    text = next(folder.glob("LICENSE*")).read_text()
+    if "Apache License" not in text:
+        sys.exit(f"package: {folder.name} has an unknown licence: add it to materials.py")
+    return SWIFT_LICENCE if "Runtime Library Exception" in text else "Apache-2.0"
+
+
+def package(pin, checkouts):
+    state = pin["state"]
+    place = pin["location"].removeprefix("https://").removesuffix(".git")
+    found = component(
+        pin["identity"], state["version"], licence_of(checkouts / pin["identity"]),
+        f"pkg:swift/{place}@{state['version']}")
+    return found | {"properties": [{"name": "commit", "value": state["revision"]}]}
+
+
+def runtime():
+    version = re.search(r"Swift version (\S+)", output("swift", "--version"))[1]
+    # Foundation contains ICU.
+    return component(
+        "swift-runtime", version, f"{SWIFT_LICENCE} AND Unicode-3.0",
+        f"pkg:github/swiftlang/swift@swift-{version}-RELEASE")
+
+
+def library(name):
+    version = output("dpkg-query", "--show", "--showformat=${Version}", name)
+    return component(name, version, LIBRARIES[name], f"pkg:deb/debian/{name}@{version}")
+
+
+def copyright_text(linked, checkouts):
+    lines = [
+        "Copyright 2026 The Tenon authors.",
+        "Tenon has the licence Apache-2.0: see /usr/share/common-licenses/Apache-2.0.", "",
+        "The program contains these libraries:", ""]
+    lines += [f"  {item['name']}: {item['licenses'][0]['expression']}" for item in linked]
+    # Some packages contain the code of others, with licences of their own.
+    for pattern in "*/NOTICE*", "*/Sources/*/LICENSE*":
+        for path in sorted(checkouts.glob(pattern)):
+            name = path.relative_to(checkouts)
+            if name.parts[0] not in TOOLS:
+                lines += ["", f"== {name}", "", path.read_text().strip()]
+    return "\n".join(lines) + "\n"
+
+
+def main(root, checkouts, version, folder):
+    pins = json.loads((root / "Package.resolved").read_text())["pins"]
+    linked = [package(pin, checkouts) for pin in pins if pin["identity"] not in TOOLS] + [runtime()]
+    tenon = component("tenon", version, "Apache-2.0", f"pkg:generic/tenon@{version}")
+    materials = {
+        "bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1,
+        "metadata": {"component": tenon | {"type": "application"}},
+        "components": linked + [library(name) for name in LIBRARIES]}
+    (folder / "materials.cdx.json").write_text(json.dumps(materials, indent=2) + "\n")
+    (folder / "copyright").write_text(copyright_text(linked, checkouts))
+
+
+if __name__ == "__main__":
+    main(*map(pathlib.Path, sys.argv[1:3]), sys.argv[3], pathlib.Path(sys.argv[4]))
