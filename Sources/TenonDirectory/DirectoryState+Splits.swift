@@ -11,7 +11,7 @@ import TenonWire
 /// 3. One transaction then records both tablets, so every key always has a tablet.
 /// 4. When the new tablet has reported a leader, the directory deletes the `TabletSplit` record.
 ///
-/// Until the last step, the members of both tablets stay the same, and neither tablet can be split
+/// Until the last step, no new change of members is planned, and neither tablet can be split
 /// again.
 ///
 /// If the keyspace is dropped meanwhile, the controller also removes the planned replicas of the

@@ -33,7 +33,7 @@
 // - The numbers of nodes, keyspaces, tablets and replicas are never used twice (Rule I3).
 // - A tablet's log decides its members and key range. The directory copies the reports of the
 //   tablet's leader (Rule C5).
-// - While a tablet is being split, its members do not change.
+// - While a tablet is being split, no new change of its members is planned.
 // - The controller has no durable state. A new leader of tablet 1 continues from the records, and
 //   each step is repeated until its effect is visible.
 //

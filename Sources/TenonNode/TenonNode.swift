@@ -11,7 +11,7 @@
 //     a client's frame                                         state
 //        │ Node.received
 //        ▼
-//     Tablet.accept: the write joins the next log entry        Tablet.pending
+//     Tablet.gather: the write joins the next log entry        Tablet.pending
 //        │ at the end of the turn: Node.turn
 //        ▼
 //     Tablet.finishTurn: Raft.propose, takeReady               Tablet.raft, .proposals

@@ -155,7 +155,7 @@ package struct Placement: Sendable {
         self.tablets = tablets
     }
 
-    /// The largest number of tablets whose members change at the same time. Such a change usually
+    /// The planner begins no move while this many tablets change members. Such a change usually
     /// copies the data of a tablet. After ``MoveHistory/window``, a change no longer counts, so that
     /// it cannot prevent repairs.
     package static let concurrentMovesMax = 4

@@ -32,7 +32,7 @@
 //   voters remain.
 // - New voters can satisfy the acknowledgement rule even after the loss of any voter (Rule C6).
 // - The planner places at most one witness in a tablet, and never in its home (Rule C7).
-// - While four tablets change their members, no other change begins
+// - While four tablets that can commit change their members, the planner begins no other move
 //   (`Placement.concurrentMovesMax`). After five minutes, a change no longer counts.
 // - A move for the policy always lowers the `LayoutCost`, so voters do not move back and forth.
 //

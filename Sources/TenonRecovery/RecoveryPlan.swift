@@ -24,8 +24,8 @@ package struct RecoveryPlan: Hashable, Sendable {
     /// The tablets that have lost their majority, sorted by number. Tablet 1, the directory, comes
     /// first.
     package var tablets: [Tablet]
-    /// The tablets that have lost their majority and have no whole copy. The operator gave up their
-    /// data, so the plan does not change them.
+    /// The tablets that have lost their majority and have no whole copy with data. The operator
+    /// gave up their data, so the plan does not change them.
     package var abandoned: [TabletID]
     /// The tablets that the survivors create only after their start, because they have not applied
     /// the splits. These tablets will have no majority, and need another recovery.
@@ -89,14 +89,14 @@ package struct RecoveryPlan: Hashable, Sendable {
     /// The recovery of a tablet.
     package struct Tablet: Hashable, Sendable {
         package var tablet: TabletID
-        /// The copy from which the tablet continues: the whole copy with the highest term, then the
-        /// highest index.
+        /// The copy from which the tablet continues. Of the whole copies with data, this copy has
+        /// the highest term, then the highest index.
         package var chosen: Member
         /// The end of the chosen copy's log. The new configuration is the next entry.
         package var last: LogPosition
         /// The term of the new configuration's entry, higher than every term that a survivor knows.
         package var term: Term
-        /// The last entry that a whole copy knows to be committed. The chosen copy has this entry.
+        /// The highest commit that a whole copy with data knows. The chosen copy has this entry.
         package var commit: LogIndex
         package var membership: Membership
         /// The recovery keeps every acknowledged write up to this version. Later acknowledged

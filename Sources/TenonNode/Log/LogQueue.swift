@@ -42,7 +42,7 @@ struct LogQueue {
     private var spaceMakersRetryAt = Instant.zero
     /// The time at which an empty batch is due; nil while the last batch needs none.
     private var sealAt: Instant?
-    /// Whether the last write of entries was refused for lack of space.
+    /// Whether the log has refused records for lack of space, and has not recovered yet.
     private(set) var isFull = false
     /// Whether the log is full because the disk is full, although the log's own reserve had space.
     private(set) var isDiskFull = false

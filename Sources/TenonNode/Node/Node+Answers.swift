@@ -24,7 +24,7 @@ extension Node {
         .staleDescriptor, "the tablet changed while the client read its other answers")
 
     /// Returns held reads to their tablets, if their clients have read other answers meanwhile.
-    func serveHeldReads(now: Instant) {
+    func requeueHeldReads(now: Instant) {
         for held in clients.memory.takeHeldReads() {
             let waiter = held.read.waiter
             guard let tablet = scheduleTablet(held.tablet.id), tablet === held.tablet,

@@ -251,8 +251,8 @@ extension Node {
         }
     }
 
-    /// Returns a refusal if the logs lack space for a write; nil if the leader may propose the
-    /// write. Deletes are always accepted, because they free space (Rule L6).
+    /// Returns a refusal if this replica leads and the logs lack space for a write; nil otherwise.
+    /// Deletes skip this check, because they free space (Rule L6).
     private func spaceRefusal(
         of command: Bytes, on tablet: Tablet, now: Instant
     ) -> Refusal? {

@@ -133,7 +133,7 @@ extension Node {
 
     // MARK: Rounds
 
-    /// Brings the members of tablets that are led here closer to their targets, and sends reports.
+    /// Continues splits, moves the members of led tablets towards their targets, and sends reports.
     func runMemberRound(now: Instant) {
         takeOwnMessages(now: now)
         updateSplits(now: now)

@@ -16,7 +16,7 @@ extension Node {
             runDirectoryRound(now: now)
             spreadRules(now: now)
             resumeAfterLinks()
-            serveHeldReads(now: now)
+            requeueHeldReads(now: now)
             for tablet in tablets.takeTouched(now: now) {
                 finish(tablet, now: now, wallTime: wallTime, time: time)
             }

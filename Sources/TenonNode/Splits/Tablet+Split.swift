@@ -63,7 +63,7 @@ struct SplitState {
     /// So other voters get the split's entry, and make their new replicas from their own stores.
     /// After a snapshot that skips the entry, the new replica needs a copy from another node.
     var trimBound: LogIndex?
-    /// The order that waits for flushes before the proposal, and the number of flushes that have
+    /// The order that waits for flushes or open transactions, and the number of flushes that have
     /// succeeded since.
     var waiting: (order: TabletSplit, flushes: Int)?
     /// The earliest time for the next attempt to elect the first leader of the new tablet.
@@ -85,7 +85,7 @@ extension Tablet {
     /// Bytes in memory above which the store flushes before a split. During the split, all writes
     /// wait until the rest is flushed.
     private static let splitMemtableBytesMax = 2 << 20
-    /// Maximum number of flushes before a split. Each flush leaves less in memory than the previous
+    /// Maximum number of flushes before a split. A flush usually leaves less than the previous
     /// flush. A tablet with constant writes is split after the last of these flushes.
     private static let flushesAheadOfSplitMax = 5
 

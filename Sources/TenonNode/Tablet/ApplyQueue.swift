@@ -27,7 +27,7 @@ struct ApplyQueue {
     /// Removes the first entry, which is applied now.
     mutating func finishFirst(changedKeys: Bool) {
         let entry = entries.removeFirst()
-        precondition(!isPaused, "entry \(entry.index) applied while the store takes a snapshot")
+        precondition(!isPaused, "entry \(entry.index) applied while a snapshot is installed")
         precondition(
             entry.index > lastWrite, "entry \(entry.index) applied after the write \(lastWrite)")
         fetched.remove(entry.index)

@@ -119,7 +119,7 @@ struct EntryDraft {
 
 /// The writes of a tablet that no log entry contains yet.
 struct PendingWrites {
-    /// Writes that wait until the store has flushed and merged more.
+    /// Writes that wait until the store and the node's log have space.
     var held = HeldWrites()
     /// Writes that wait for the blocks of the keys that they read.
     var fetching = FetchingWrites()

@@ -71,8 +71,8 @@ extension Tablet {
             || isPlanted(.writesUnpaced)
     }
 
-    /// Accepts a checked write, or holds the write until the store has merged more. Deletes never
-    /// wait, because they free space.
+    /// Accepts a checked write, or holds the write until the store and the log have space. Deletes
+    /// are not held, because they free space.
     func accept(_ write: ArrivingWrite, into output: inout TabletOutput) {
         guard problem == nil, raft.role == .leader, !isWitness else {
             return answer(write.waiter, .refusal(notServing), into: &output)

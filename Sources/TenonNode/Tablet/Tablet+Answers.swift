@@ -47,8 +47,8 @@ extension Tablet {
         refusePending(refusal, into: &output)
     }
 
-    /// Refuses all requests that were routed by an earlier key range of this tablet. No such
-    /// request was proposed or served, so the clients may send them to the right tablet.
+    /// Refuses all reads, and all writes that are not proposed, because the key range has changed.
+    /// None of them has run, so the clients may send them to the right tablet.
     func refuseMisrouted(into output: inout TabletOutput) {
         refusePending(
             Refusal(.staleDescriptor, "tablet \(id) was split: ask for the directory"),

@@ -5,7 +5,7 @@ import TenonStore
 import TenonWire
 
 extension Tablet {
-    /// Accepts a read. The read joins the next heartbeat round of the leader (Rule C2), unless the
+    /// Accepts a read. A heartbeat round or a lease confirms the read (rules C2 and C3), unless the
     /// client accepts the age of this replica's data (Rule S8).
     func read(_ read: PendingRead, now: Instant, into output: inout TabletOutput) {
         if read.staleness != .none, takeStale(read, now: now, into: &output) { return }
@@ -23,8 +23,8 @@ extension Tablet {
         reads.gather(read)
     }
 
-    /// Returns the entry that brings the state machine to `version`: an entry in the log, or a new
-    /// entry.
+    /// Returns an entry after which the state machine has reached `version`: the last entry of the
+    /// log, or a new entry.
     ///
     /// The tablet's clock does not show whether the log has such an entry, because the clock can be
     /// ahead of the log.

@@ -5,8 +5,8 @@ import TenonStore
 import TenonWire
 
 extension Tablet {
-    /// Adds a write from ``accept(_:into:)`` to the next entry, after a job has loaded any missing
-    /// blocks.
+    /// Adds a write from ``accept(_:into:)`` to the next entry. If blocks are missing, starts a
+    /// job that loads them first.
     ///
     /// - Parameter keys: the keys that the command reads when it is applied; empty for a plain put.
     func write(
@@ -73,6 +73,7 @@ extension Tablet {
     }
 
     /// Proposes the collected writes as one entry (Rule S6), with versions from the agreed clock.
+    /// Keeps the writes if the leader cannot propose yet.
     func closeEntry(at time: WallTime?, into output: inout TabletOutput) {
         times.agreed = time
         // Until a proposed split is applied, the key range of this tablet is uncertain.

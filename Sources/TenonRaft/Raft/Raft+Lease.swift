@@ -15,8 +15,8 @@ extension Raft {
     /// The time for which a promise binds a voter.
     var leaseLength: TimeSpan { configuration.electionTimeoutMin }
 
-    /// The time for which the leader relies on a promise. The clocks of two nodes can differ in
-    /// pace by a tenth.
+    /// The time for which the leader relies on a promise. The lease is safe even if the clocks of
+    /// two nodes differ in pace by a tenth.
     private var leaseCounted: TimeSpan { leaseLength * 9 / 10 }
 
     /// The index at which the leader can serve reads now, without a heartbeat round; nil without a
