@@ -3,7 +3,7 @@
 import time
 
 from browser import LOOKS, SCREENS, Browser
-from cluster import ROOT, ClusterTest
+from cluster import ROOT, ClusterTest, eventually
 
 
 class ConsoleTest(ClusterTest):
@@ -101,16 +101,28 @@ class ManyTablets(ConsoleTest):
     options = ["--tablets", "10000"]
 
     def test_a_late_node_keeps_its_idle_tablets(self):
-        def elections():
-            return sum(node["counters"]["elections"] for node in self.cluster.status())
+        def counters():
+            # On a busy machine, the status of 10,000 replicas can miss the command's timeout.
+            nodes = self.cluster.status()
+            return all("counters" in node for node in nodes) and [node["counters"] for node in nodes]
 
-        before = elections()
+        def elections():
+            return sum(counted["elections"] for counted in eventually(counters, 120))
+
+        def is_calm():
+            start = elections()
+            time.sleep(1)
+            return elections() - start < 100
+
+        eventually(is_calm, 120)  # The elections of the start must not count.
+        before, begin = elections(), time.monotonic()
         self.cluster.control("pause", "n2")
         time.sleep(0.8)  # More than an election timeout, and less than the patience of the nodes.
         self.cluster.control("resume", "n2")
         time.sleep(3)  # The elections of a third of the tablets would begin within this time.
         # The directory still evens out the leaders, with 16 elections per second.
-        self.assertLess(elections() - before, 500)
+        count = elections() - before
+        self.assertLess(count - 16 * (time.monotonic() - begin), 400)
 
     def test_the_page_opens_within_a_second(self):
         self.browser.open(self.link(), "All data is served")
