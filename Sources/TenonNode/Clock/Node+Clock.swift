@@ -23,18 +23,22 @@ extension Node {
             for link in peers.links { peers.send(.clockQuestion(askedAt: now), to: link.node) }
         }
         guard clock.isHandOverDue(now: now) else { return }
-        var isLeading = false
-        for tablet in tablets.all where tablet.raft.role == .leader {
-            isLeading = true
+        let led = tablets.all.filter { $0.raft.role == .leader }
+        guard !led.isEmpty else { return }
+        // If one node got all tablets, the directory would move some of them a second time.
+        var loads: [NodeID: Int] = [:]
+        for tablet in tablets.all { loads[tablet.leaderNode, default: 0] += 1 }
+        for tablet in led {
             wake(tablet, now: now)
-            tablet.handOver(now: now) { self.clock.agreed.isRight($0, at: now) }
+            tablet.handOver(now: now, loads: loads) { self.clock.agreed.isRight($0, at: now) }
+            if let successor = tablet.raft.transferTarget.flatMap(tablet.node) {
+                loads[successor, default: 0] += 1
+            }
         }
-        if isLeading {
-            reached(.clockHandedOver)
-            counters.clockHandOvers += 1
-            clock.handedOver(now: now)
-            wantTurn()
-        }
+        reached(.clockHandedOver)
+        counters.clockHandOvers += 1
+        clock.handedOver(now: now)
+        wantTurn()
     }
 
     /// Whether a peer has found its own wall clock wrong, now or a short time ago.

@@ -6,14 +6,21 @@ extension Tablet {
     /// because this node should not lead. If this voter cannot take over now, the next one is
     /// asked. A witness is never chosen.
     ///
-    /// - Parameter mayLead: whether a node may take over.
-    func handOver(now: Instant, to mayLead: (NodeID) -> Bool = { _ in true }) {
+    /// - Parameters:
+    ///   - loads: the number of tablets that each node leads. Nodes with fewer tablets come first.
+    ///   - mayLead: whether a node may take over.
+    func handOver(
+        now: Instant, loads: [NodeID: Int] = [:], to mayLead: (NodeID) -> Bool = { _ in true }
+    ) {
         let able = raft.followers
             .filter {
                 raft.membership.isVoter($0.member.replica) && !$0.member.isWitness
                     && mayLead($0.member.node)
             }
-            .sorted { ($1.match, $0.member.replica) < ($0.match, $1.member.replica) }
+            .sorted {
+                (loads[$0.member.node] ?? 0, $1.match, $0.member.replica)
+                    < (loads[$1.member.node] ?? 0, $0.match, $1.member.replica)
+            }
         // A voter that did not take over before is asked again only after all others.
         let late = raft.lateTarget
         let ranked =
