@@ -81,9 +81,10 @@ package struct CommandBatch: Sendable {
 package struct CommandBatchBuilder: Sendable {
     private var writer: ByteWriter
     package private(set) var count = 0
-    private let logicVersion: LogicVersion
+    /// The logic version that the entry will name.
+    package var logicVersion: LogicVersion
 
-    package init(logicVersion: LogicVersion = .inForce) {
+    package init(logicVersion: LogicVersion = .first) {
         self.logicVersion = logicVersion
         writer = ByteWriter(capacity: 4_096)
         writer.zeros(CommandBatch.headerBytes)

@@ -114,11 +114,11 @@ public struct KeyspaceID: NumericIdentifier {
 package struct LogicVersion: NumericIdentifier {
     package let rawValue: UInt16
     package init(_ rawValue: UInt16) { self.rawValue = rawValue }
-    /// The newest version that this build applies.
+    /// The version of release 0.1.0.
+    package static let first = LogicVersion(2)
+    /// The newest version that this build knows. Only a new cluster begins with this version. In
+    /// any other cluster, an operator raises the version (Rule U1).
     package static let newest = LogicVersion(2)
-    /// The version by which leaders write entries. A new build does not raise this version, because
-    /// an upgraded leader would then stop its older followers.
-    package static let inForce = LogicVersion(2)
 }
 
 /// The number of a log write of one Raft group. The tickets of a group complete in order. A ticket

@@ -30,7 +30,7 @@ package struct TabletSplit: Hashable, Sendable {
         tablet: TabletID, generation: Generation, configuration: Generation, at: Bytes,
         newTablet: TabletID, members: [Member], acknowledgement: Acknowledgement = .majority
     ) {
-        logicVersion = .inForce
+        logicVersion = .first
         self.tablet = tablet
         self.generation = generation
         self.configuration = configuration

@@ -94,6 +94,16 @@ package struct DirectoryChange {
         put(.drills, writer)
     }
 
+    mutating func put(_ logic: ClusterLogic) {
+        let before = state.directory.logic
+        precondition(
+            logic.inForce >= before.inForce && logic.required >= before.required,
+            "the logic versions would fall from \(before) to \(logic)")
+        var writer = ByteWriter()
+        logic.encode(to: &writer)
+        put(.logic, writer)
+    }
+
     /// Writes the access rules with a new version.
     ///
     /// The version is at least `time`. After a recovery has set tablet 1 back, a new version is

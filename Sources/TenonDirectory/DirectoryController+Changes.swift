@@ -15,6 +15,7 @@ extension DirectoryController {
             guard !change.isFull else { return change }
             change.put(tablet)
         }
+        if founding.logic != state.directory.logic { change.put(founding.logic) }
         change.put(
             DirectoryNumbers(
                 node: (founding.nodes.map(\.id).max() ?? NodeID(0)).next,

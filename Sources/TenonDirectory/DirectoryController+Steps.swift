@@ -56,8 +56,7 @@ extension DirectoryController {
         guard state.numbers != nil else { return foundingChange(founding) }
         let changes = [
             lostChange(lost), reportedChange(), unfinishedSplitChange(), localityChange(),
-            clearedChange(),
-            homeSplitChange(),
+            clearedChange(), homeSplitChange(), state.logicChange(folders: folders),
         ]
         if let change = changes.first(where: { !$0.isEmpty }) { return change }
         let change = sizeSplitChange(now: now)

@@ -56,6 +56,8 @@ package struct DirectoryController {
     private var reportedKnowing: [TabletID: Timestamp] = [:]
     /// The localities that nodes reported.
     private var localities: [NodeID: String] = [:]
+    /// The logic versions that nodes reported as saved in their data folders (Rule U1).
+    private(set) var folders: [NodeID: LogicVersion] = [:]
     /// Replicas that their nodes reported as removed.
     private(set) var removed: Set<Member.OfTablet> = []
 
@@ -79,6 +81,7 @@ package struct DirectoryController {
         reports = [:]
         reportedKnowing = [:]
         localities = [:]
+        folders = [:]
         removed = []
         proposedIndex = .zero
         moves = MoveHistory()
@@ -118,6 +121,13 @@ package struct DirectoryController {
     package mutating func take(locality: String, of node: NodeID) {
         guard localities[node] != locality else { return }
         localities[node] = locality
+        hasNews = true
+    }
+
+    /// Notes that the data folder of a node names a logic version.
+    package mutating func note(saved version: LogicVersion, on node: NodeID) {
+        guard folders[node] != version else { return }
+        folders[node] = version
         hasNews = true
     }
 

@@ -14,11 +14,13 @@ extension DirectoryState {
     ///   - time: the time of the cluster, for end dates.
     ///   - isAlive: whether a node answers. The first replicas of a keyspace are on these nodes, if
     ///     there are enough of them.
+    ///   - programs: the newest logic version of each node that answers.
     /// - Throws: ``Refusal`` with the reason and the remedy. The kind is `.invalid`, or
     ///   `.unavailable` if the same order can succeed later.
     package func change(
         for order: DirectoryOrder, by holder: Holder = Credential.insecure.holder,
-        at time: WallTime = WallTime(milliseconds: 0), isAlive: (NodeID) -> Bool = { _ in true }
+        at time: WallTime = WallTime(milliseconds: 0), isAlive: (NodeID) -> Bool = { _ in true },
+        programs: (NodeID) -> LogicVersion? = { _ in nil }
     ) throws(Refusal) -> DirectoryChange {
         guard let numbers else {
             throw Refusal(
@@ -53,6 +55,7 @@ extension DirectoryState {
         case .splitTablet(let tablet, let key): try split(tablet, at: key, numbers, &change)
         case .access(let order): try changeAccess(order, at: time, numbers, &change)
         case .recordDrill(let record): change.put(try drills(with: record, at: time))
+        case .raiseLogic(let version): try require(version, of: programs, &change)
         }
         return change
     }

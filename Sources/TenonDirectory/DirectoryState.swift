@@ -42,6 +42,7 @@ package struct DirectoryState {
             case .split: splits.append(try TabletSplit(from: &reader))
             case .access: rules = try AccessRules(from: &reader)
             case .drills: directory.drills = try reader.list("drills", atMost: DrillRecord.keptMax)
+            case .logic: directory.logic = try ClusterLogic(from: &reader)
             case .event(let number):
                 var event = try AuditEvent(from: &reader)
                 event.number = record.value.version.rawValue

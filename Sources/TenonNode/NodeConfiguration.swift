@@ -67,6 +67,9 @@ package struct NodeConfiguration: Sendable {
     /// The protocol versions that the node accepts from clients. Tests change this range to imitate
     /// later releases.
     package var clientProtocols = ProtocolRange.current
+    /// The logic versions with which the node can run. Tests change this range to imitate other
+    /// releases.
+    package var logicVersions = LogicVersion.first...LogicVersion.newest
     package var store = StoreConfiguration()
     /// Bytes of flushed entries that the node keeps in its log, so that a follower that was briefly
     /// away needs no snapshot. All tablets share this amount equally. A higher value needs more

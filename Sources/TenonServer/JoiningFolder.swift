@@ -60,6 +60,14 @@ package struct JoiningFolder {
             isWitness: settings.isWitness)
     }
 
+    /// Throws unless this program can run in the cluster of `directory` (Rule U1).
+    package func requireLogic(of directory: Directory) throws(ServerError) {
+        let (needed, known) = (directory.logic.required, settings.nodeConfiguration.logicVersions)
+        guard known.contains(needed) else {
+            throw ServerError("the cluster needs \(needed.remedy(for: known))", isFinal: true)
+        }
+    }
+
     /// Returns the node's record in `directory`; nil if the directory does not list the node.
     package func record(in directory: Directory) -> Directory.Node? {
         directory.nodes.first { $0.folder == folder.identity.folder }

@@ -70,7 +70,8 @@ package struct ServerError: Error, Sendable, CustomStringConvertible {
             switch error {
             // The other process may be about to end, and the disk may be about to come back.
             case .inUse, .file: false
-            case .otherNode, .otherMembers, .otherFormat, .damaged, .recoveryUnfinished, .fenced:
+            case .otherNode, .otherMembers, .otherFormat, .otherLogic, .damaged,
+                .recoveryUnfinished, .fenced:
                 true
             }
         self.init("\(error)", isFinal: isFinal)

@@ -22,6 +22,7 @@ package struct Directory: Hashable, Sendable {
     package var tablets: [TabletDescriptor]
     /// The last result of each drill, sorted by name.
     package var drills: [DrillRecord] = []
+    package var logic = ClusterLogic(.first)
     /// Whether the copy has only the keyspaces that a client may use. Only answers carry this
     /// field.
     package var isClipped = false
@@ -81,7 +82,8 @@ package struct Directory: Hashable, Sendable {
     /// Layout, with each node, keyspace and tablet as its record:
     ///
     ///     cluster 16 · epoch 8 · member list digest 8 · version 8 · node count 4 · nodes ·
-    ///     keyspace count 4 · keyspaces · tablet count 4 · tablets · drill count 4 · drills
+    ///     keyspace count 4 · keyspaces · tablet count 4 · tablets · drill count 4 · drills ·
+    ///     logic versions 4 · later fields
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(cluster)
         writer.identifier(epoch)
@@ -94,6 +96,8 @@ package struct Directory: Hashable, Sendable {
         writer.uint32(UInt32(tablets.count))
         for tablet in tablets { tablet.encode(to: &writer) }
         writer.list(drills)
+        logic.encode(to: &writer)
+        writer.laterFields()
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
@@ -114,5 +118,7 @@ package struct Directory: Hashable, Sendable {
         tablets.reserveCapacity(tabletCount)
         for _ in 0..<tabletCount { tablets.append(try TabletDescriptor(from: &reader)) }
         drills = try reader.list("drills", atMost: DrillRecord.keptMax)
+        logic = try ClusterLogic(from: &reader)
+        try reader.laterFields()
     }
 }

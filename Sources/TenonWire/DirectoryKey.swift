@@ -17,12 +17,15 @@ package enum DirectoryKey: Hashable, Sendable {
     case event(UInt64)
     /// The list of ``DrillRecord``; missing before the first drill.
     case drills
+    /// The ``ClusterLogic``; missing while the cluster has the first logic version.
+    case logic
 
     package var bytes: Bytes {
         switch self {
         case .numbers: Bytes("numbers")
         case .access: Bytes("access")
         case .drills: Bytes("drills")
+        case .logic: Bytes("logic")
         case .event(let number): Bytes("event/" + DirectoryKey.decimal(number))
         case .node(let id): Bytes("node/" + DirectoryKey.decimal(UInt64(id.rawValue)))
         case .keyspace(let id): Bytes("keyspace/" + DirectoryKey.decimal(UInt64(id.rawValue)))
@@ -33,12 +36,8 @@ package enum DirectoryKey: Hashable, Sendable {
 
     /// - Throws: `DecodingError.malformed` if the directory has no such key.
     package init(_ bytes: Bytes) throws(DecodingError) {
-        if bytes == DirectoryKey.numbers.bytes {
-            self = .numbers
-        } else if bytes == DirectoryKey.access.bytes {
-            self = .access
-        } else if bytes == DirectoryKey.drills.bytes {
-            self = .drills
+        if let single = DirectoryKey.singles.first(where: { $0.bytes == bytes }) {
+            self = single.key
         } else if let number = DirectoryKey.number(bytes, after: "event/") {
             self = .event(number)
         } else if let number = DirectoryKey.number(bytes, after: "node/"),
@@ -56,6 +55,11 @@ package enum DirectoryKey: Hashable, Sendable {
         } else {
             throw .malformed("a key that the directory does not know")
         }
+    }
+
+    /// The keys without a number.
+    private static let singles = [DirectoryKey.numbers, .access, .drills, .logic].map {
+        (key: $0, bytes: $0.bytes)
     }
 
     private static let digits = 20

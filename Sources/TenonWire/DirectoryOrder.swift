@@ -30,6 +30,8 @@ package enum DirectoryOrder: Hashable, Sendable {
     case access(AccessOrder)
     /// Replaces the last result of a drill.
     case recordDrill(DrillRecord)
+    /// Requires the next logic version of all members. The order cannot be undone (Rule U1).
+    case raiseLogic(to: LogicVersion)
 
     /// Layout: kind 1 · associated values in the order of the case.
     package func encode(to writer: inout ByteWriter) {
@@ -77,6 +79,9 @@ package enum DirectoryOrder: Hashable, Sendable {
         case .recordDrill(let record):
             writer.uint8(60)
             record.encode(to: &writer)
+        case .raiseLogic(let version):
+            writer.uint8(70)
+            writer.identifier(version)
         }
     }
 
@@ -112,6 +117,7 @@ package enum DirectoryOrder: Hashable, Sendable {
             self = .splitTablet(tablet, at: try reader.key())
         case 50: self = .access(try AccessOrder(from: &reader))
         case 60: self = .recordDrill(try DrillRecord(from: &reader))
+        case 70: self = .raiseLogic(to: try reader.identifier(LogicVersion.self))
         default: throw .unknownKind(field: "directory order", value: UInt64(kind))
         }
     }

@@ -21,7 +21,7 @@ package struct ProtocolRange: Hashable, Sendable {
 
     /// The versions that this build supports. A changed message needs a new version, so that a node
     /// of an older build learns why it is refused.
-    package static let current = ProtocolRange(oldest: 6, newest: 6)
+    package static let current = ProtocolRange(oldest: 7, newest: 7)
 
     /// Returns the version to use with `other`; nil if there is no common version.
     package func agreed(with other: ProtocolRange) -> UInt16? {

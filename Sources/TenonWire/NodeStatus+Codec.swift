@@ -16,7 +16,8 @@ extension NodeStatus {
     ///
     ///     node 4 · name · cluster 16 · boot 8 · epoch 8 · uptime 8 · state · security ·
     ///     counters (count 4, 8 each) · peers (count 4) · tablets (count 4) · clock ·
-    ///     warnings (count 4) · audit tablet 8 · unready reasons (count 4) · release · HTTP origin
+    ///     warnings (count 4) · audit tablet 8 · unready reasons (count 4) · release ·
+    ///     HTTP origin · logic versions 4 · client protocol 2 · later fields
     func encode(to writer: inout ByteWriter) {
         writer.identifier(node)
         writer.lengthPrefixed(name)
@@ -41,6 +42,10 @@ extension NodeStatus {
         writer.list(unreadyReasons)
         release.encode(to: &writer)
         httpOrigin.encode(to: &writer)
+        writer.identifier(programLogic)
+        writer.identifier(folderLogic)
+        writer.uint16(clientProtocol)
+        writer.laterFields()
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -69,6 +74,10 @@ extension NodeStatus {
         unreadyReasons = try reader.list("reasons", atMost: NodeStatus.warningsMax)
         release = try String(from: &reader)
         httpOrigin = try String(from: &reader)
+        programLogic = try reader.identifier(LogicVersion.self)
+        folderLogic = try reader.identifier(LogicVersion.self)
+        clientProtocol = try reader.uint16()
+        try reader.laterFields()
     }
 }
 

@@ -29,6 +29,15 @@ extension ByteWriter {
         for value in values { value.encode(to: &self) }
     }
 
+    /// Appends the fields that were added after release 0.1.0, the oldest first.
+    ///
+    /// Layout: length 4 · fields. An older reader skips the fields that it does not know.
+    mutating func laterFields(_ write: (inout ByteWriter) -> Void = { _ in }) {
+        var fields = ByteWriter()
+        write(&fields)
+        lengthPrefixed(fields.take())
+    }
+
     /// Layout: Unix milliseconds 8.
     package mutating func time(_ time: WallTime) { uint64(time.milliseconds) }
 }
@@ -43,6 +52,13 @@ extension ByteReader {
             values.append(try Value(from: &self))
         }
         return values
+    }
+
+    /// Returns a reader of the fields that were added after release 0.1.0. It ends early if the
+    /// writer has an older release, and has unknown fields at its end if the writer has a newer one.
+    @discardableResult
+    mutating func laterFields() throws(DecodingError) -> ByteReader {
+        ByteReader(try lengthPrefixedBytes("later fields", atMost: Limits.frameBytesMax))
     }
 
     /// Reads a time up to ``WallTime/never``.

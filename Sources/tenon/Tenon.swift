@@ -80,7 +80,7 @@ struct Tenon: AsyncParsableCommand {
                 subcommands: [
                     Serve.self, Status.self, NodeCommand.self, KeyspaceCommand.self,
                     TabletCommand.self, Explain.self, TopologyCommand.self, ClockCommand.self,
-                    Verify.self, RecoverCommand.self,
+                    Verify.self, RecoverCommand.self, UpgradeCommand.self,
                 ]),
             CommandGroup(
                 name: "Monitoring",

@@ -90,6 +90,7 @@ extension DirectoryOrder {
         case .access(let order): order.auditText
         case .recordDrill(let record):
             ("drill run", "\(record.name) has \(record.hasPassed ? "passed" : "failed")")
+        case .raiseLogic(let version): ("upgrade finish", "logic version \(version)")
         }
     }
 }

@@ -15,6 +15,7 @@ extension Node {
             for link in peers.links {
                 peers.send(.cluster(.directoryVersion(version)), to: link.node)
             }
+            followLogic()
         }
         guard isDirectoryRead(tablet) else { return }
         if controller.isRoundDue(now: now),
@@ -23,9 +24,12 @@ extension Node {
         {
             write(change, to: tablet)
         }
+        // Founders refuse peers with an older program, so all of them know this version.
+        var founding = cluster.directory
+        founding.logic = ClusterLogic(identity.logicVersion)
         let steps = controller.nextSteps(
             applied: tablet.machine.appliedIndex, isAlive: isAnswering, lost: identity.lost,
-            founding: cluster.directory, now: now)
+            founding: founding, now: now)
         for step in steps { carryOut(step, on: tablet) }
     }
 

@@ -199,6 +199,7 @@ extension Node {
     /// - Complexity: O(keyspaces + log nodes).
     func applyKeyspace(to tablet: Tablet) {
         tablet.settings.isRemote = cluster.homes.isRemote(id, tablet.id)
+        tablet.settings.logicVersion = logicInForce
         let keyspaceID = tablet.record.keyspace
         tablet.raft.dataSites = cluster.sites.sites(of: keyspaceID)
         guard keyspaceID != .directory else {

@@ -35,7 +35,7 @@ extension Node {
             }
             var change = try controller.state.change(
                 for: order, by: waiter.connection.caller.credential.holder, at: time,
-                isAlive: isAnswering)
+                isAlive: isAnswering, programs: program)
             guard !change.isEmpty else { return tablet.answer(waiter, .done, into: &output) }
             noteCommand(.direct(order), by: waiter.connection.caller)
             var waiter = waiter

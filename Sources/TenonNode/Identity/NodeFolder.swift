@@ -22,9 +22,11 @@ package struct FolderIdentity: Hashable, Sendable {
     package var fencedBy = Epoch(0)
     /// The nodes that the recoveries of this cluster declared lost, in ascending order.
     package var lost: [NodeID] = []
+    /// The logic version that a program must know to use the folder (Rule U1).
+    package var logicVersion = LogicVersion.first
 
     private static let magic: UInt32 = 0x4E4E_5431  // "1TNN"
-    private static let formatVersion: UInt16 = 2
+    private static let formatVersion: UInt16 = 3
     /// Maximum number of lost nodes. With this bound, the file fits into the 64 KiB that a start
     /// reads.
     private static let lostMax = 10 * Directory.nodesMax
@@ -33,7 +35,7 @@ package struct FolderIdentity: Hashable, Sendable {
     ///
     ///     magic 4 · version 2 · cell 2 · name · node 4 · folder 16 · cluster 16 · boot 8 ·
     ///     nonce 8 · epoch 8 · member list digest 8 · fenced by 8 · lost count 4 ·
-    ///     (lost node 4) for each · CRC-32C of all bytes before 4
+    ///     (lost node 4) for each · logic version 2 · CRC-32C of all bytes before 4
     package func encoded() -> [UInt8] {
         var writer = ByteWriter(capacity: 128)
         writer.uint32(FolderIdentity.magic)
@@ -50,6 +52,7 @@ package struct FolderIdentity: Hashable, Sendable {
         writer.identifier(fencedBy)
         writer.uint32(UInt32(lost.count))
         for node in lost { writer.identifier(node) }
+        writer.identifier(logicVersion)
         writer.uint32(CRC32C(writer.bytes).rawValue)
         return writer.take()
     }
@@ -69,6 +72,7 @@ package struct FolderIdentity: Hashable, Sendable {
         fencedBy = try reader.identifier(Epoch.self)
         let count = try reader.count("lost nodes", itemBytes: 4, atMost: FolderIdentity.lostMax)
         for _ in 0..<count { lost.append(try reader.identifier(NodeID.self)) }
+        logicVersion = try reader.identifier(LogicVersion.self)
         try reader.finish()
     }
 
@@ -93,6 +97,8 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
     case otherMembers(directory: String)
     /// Another build has written the folder, in this version of the format.
     case otherFormat(directory: String, version: UInt64)
+    /// The folder needs a logic version outside of those that this program knows (Rule U1).
+    case otherLogic(directory: String, LogicVersion, known: ClosedRange<LogicVersion>)
     case damaged(path: String, reason: String)
     /// A recovery of this folder has begun, and is not complete.
     case recoveryUnfinished(directory: String)
@@ -112,6 +118,8 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
         case .otherFormat(let directory, let version):
             "\(directory) is from another build of tenon, with format \(version): export the data "
                 + "with that build, and import it into a new cluster"
+        case .otherLogic(let directory, let version, let known):
+            "\(directory) needs \(version.remedy(for: known))"
         case .damaged(let path, let reason):
             "\(path) is damaged (\(reason)): restore the folder or replace the node"
         case .recoveryUnfinished(let directory):
@@ -183,6 +191,7 @@ package struct NodeFolder: Sendable {
         if let found = try readIdentity(in: directory, fileSystem) {
             identity = found
             try check(identity, belongsTo: configuration, directory: directory)
+            try require(configuration.logicVersions, identity, directory)
             try requireNoRecovery(identity, directory, fileSystem)
             identity.boot = identity.boot.next
             identity.nonce = generator.next()
@@ -193,6 +202,9 @@ package struct NodeFolder: Sendable {
                 folder: FolderID(using: &generator), nonce: generator.next(),
                 memberListDigest: configuration.isStartedWithJoin
                     ? 0 : configuration.memberListDigest)
+        }
+        if identity.cluster == .none {
+            identity.logicVersion = configuration.logicVersions.upperBound
         }
         var folder = NodeFolder(
             directory: directory, identity: identity, lock: lock, fileSystem: fileSystem)
@@ -217,6 +229,15 @@ package struct NodeFolder: Sendable {
             return try FolderIdentity(decoding: file.read(at: 0, count: min(file.size(), 64 << 10)))
         } catch DecodingError.unknownKind("format version", let version) {
             throw FolderError.otherFormat(directory: directory, version: version)
+        }
+    }
+
+    /// Refuses the folder of a cluster if its logic version is not among the `known` versions.
+    private static func require(
+        _ known: ClosedRange<LogicVersion>, _ identity: FolderIdentity, _ directory: String
+    ) throws(FolderError) {
+        guard identity.cluster == .none || known.contains(identity.logicVersion) else {
+            throw .otherLogic(directory: directory, identity.logicVersion, known: known)
         }
     }
 
@@ -247,6 +268,7 @@ package struct NodeFolder: Sendable {
                 throw FolderError.inUse(directory: directory)
             }
             guard let identity = try readIdentity(in: directory, fileSystem) else { return nil }
+            try require(LogicVersion.first...LogicVersion.newest, identity, directory)
             return NodeFolder(
                 directory: directory, identity: identity, lock: lock, fileSystem: fileSystem)
         } catch let error as FolderError {
@@ -304,6 +326,7 @@ package struct NodeFolder: Sendable {
         joined.cluster = content.cluster
         joined.epoch = content.epoch
         joined.memberListDigest = content.memberListDigest
+        joined.logicVersion = content.logic.required
         try save(joined)
     }
 

@@ -45,7 +45,7 @@ package struct PeerMemory: Hashable, Sendable {
 ///
 /// The registry refuses a peer for each of these reasons:
 ///
-/// - There is no common protocol version, or the logic version differs (Rule S6).
+/// - There is no common protocol version, or the peer lacks this node's logic version (Rule U1).
 /// - The peer belongs to another cluster, or a recovery has ended its epoch (Rule C10).
 /// - The peer is not a member, looks for another node, or has other common settings.
 /// - The data folder differs from the remembered folder, because the node was wiped.
@@ -78,6 +78,8 @@ package struct PeerRegistry: Sendable {
     /// The memories by node. Some of these nodes may not be in `members`, because this node's list
     /// of members can be outdated.
     private var records: [NodeID: Record] = [:]
+    /// The newest logic version of each peer's program, from its last accepted hello.
+    private var programs: [NodeID: LogicVersion] = [:]
 
     package init(me: NodeID, members: [NodeID], memberListDigest: UInt64) {
         self.me = me
@@ -98,10 +100,22 @@ package struct PeerRegistry: Sendable {
         records[node]?.memory
     }
 
+    /// Notes the program of a peer that this node has accepted.
+    mutating func noteProgram(of hello: PeerHello) {
+        programs[hello.identity.node] = hello.logicVersion
+    }
+
+    /// Returns the newest logic version that a peer knows; nil before its first hello.
+    func program(of node: NodeID) -> LogicVersion? { programs[node] }
+
     /// Returns the reason to refuse `hello`; nil if this node accepts the peer.
     ///
-    /// - Parameter cluster: the cluster of this node; ``ClusterID/none`` before the formation.
-    package func refusal(of hello: PeerHello, cluster: ClusterID, epoch: Epoch) -> String? {
+    /// - Parameters:
+    ///   - cluster: the cluster of this node; ``ClusterID/none`` before the formation.
+    ///   - logic: the logic version in this node's data folder.
+    package func refusal(
+        of hello: PeerHello, cluster: ClusterID, epoch: Epoch, logic: LogicVersion = .first
+    ) -> String? {
         let peer = hello.identity
         guard hello.versions.agreed(with: .current) != nil else {
             return "no common protocol version: it speaks \(hello.versions.oldest) to "
@@ -109,9 +123,9 @@ package struct PeerRegistry: Sendable {
                 + "\(ProtocolRange.current.newest): install the same release of tenon on all nodes"
         }
         // A replica stops at an entry whose logic version it does not know.
-        guard hello.logicVersion >= .inForce else {
+        guard hello.logicVersion >= logic else {
             return "it applies entries up to logic version \(hello.logicVersion), and the cluster "
-                + "writes version \(LogicVersion.inForce): install a newer release of tenon there"
+                + "needs version \(logic): install a newer release of tenon there"
         }
         // This check precedes the check of members. A lost node is no longer a member, and must get
         // this reason.

@@ -23,6 +23,11 @@ struct JobTable {
         }
     }
 
+    /// Whether a job writes the folder's identity. - Complexity: O(jobs).
+    var isSavingIdentity: Bool {
+        purposes.values.contains { if case .saveIdentity = $0 { true } else { false } }
+    }
+
     /// Removes a job that has ended, and returns its purpose.
     mutating func finish(_ job: JobID) -> JobPurpose {
         guard let purpose = purposes.removeValue(forKey: job) else {
@@ -42,7 +47,7 @@ enum JobPurpose {
     case saveDirectory
     /// Writes the node's copy of the access rules.
     case saveRules
-    /// Writes the folder's identity with a new cluster ID.
+    /// Writes the folder's identity with a new cluster ID or a new logic version.
     case saveIdentity(FolderIdentity)
     case snapshotSend(SnapshotKey)
     case snapshotReceive(SnapshotKey)

@@ -55,6 +55,7 @@ extension Node {
         case .directoryVersion(let version):
             cluster.leader = node
             fetchDirectory(version, from: node, now: now)
+            followLogic()
         case .haveDirectory(let version): fetchDirectory(version, from: node, now: now)
         case .wantDirectory(let version, let offset):
             tell(.directory(cluster.piece(of: version, from: offset, now: now)), to: node)
@@ -66,6 +67,9 @@ extension Node {
         case .locality(let text):
             guard prepareController() else { return }
             controller.take(locality: text, of: node)
+        case .logicSaved(let version):
+            guard prepareController() else { return }
+            controller.note(saved: version, on: node)
         case .setMembers(let tablet, let target, let learners, let acknowledgement):
             members.targets[tablet] = MemberWork.Target(
                 voters: target, learners: learners, acknowledgement: acknowledgement)

@@ -29,7 +29,8 @@ extension Node {
         }
     }
 
-    private func save(_ changed: FolderIdentity) {
+    /// Writes the identity to the data folder. The node uses it when the write is durable.
+    func save(_ changed: FolderIdentity) {
         let dataFolder = self.dataFolder
         let fileSystem = opening.fileSystem
         start(
@@ -40,6 +41,10 @@ extension Node {
     }
 
     func identitySaved(_ changed: FolderIdentity, now: Instant) {
+        guard changed.logicVersion == identity.logicVersion else {
+            identity.logicVersion = changed.logicVersion
+            return followLogic()
+        }
         identity = changed
         perform(formation.saved(changed.cluster), now: now)
     }

@@ -7,7 +7,8 @@ extension Node {
     /// Returns the hello that this node sends to `receiver` on a new link.
     package func hello(to receiver: NodeID, stream: PeerStream) -> PeerHello {
         PeerHello(
-            stream: stream, receiver: receiver,
+            logicVersion: configuration.logicVersions.upperBound, stream: stream,
+            receiver: receiver,
             identity: PeerIdentity(
                 cluster: identity.cluster, node: id, folder: identity.folder,
                 boot: identity.boot, nonce: identity.nonce, epoch: identity.epoch,
@@ -22,7 +23,8 @@ extension Node {
     package func heard(_ hello: PeerHello, now: Instant) -> String? {
         if let reason = cutOff(by: hello, now: now) { return reason }
         if let reason = registry.refusal(
-            of: hello, cluster: identity.cluster, epoch: identity.epoch)
+            of: hello, cluster: identity.cluster, epoch: identity.epoch,
+            logic: identity.logicVersion)
         {
             reached(.strangerRefused)
             peers.noteProblem(reason, of: hello.identity.node)
@@ -40,6 +42,7 @@ extension Node {
             peers.noteProblem(reason, of: hello.identity.node)
             return log.hasRecords ? reason : nil
         }
+        registry.noteProgram(of: hello)
         if !beginInquiryIfNeeded(hello, now: now) { welcome(hello.identity, now: now) }
         perform(formation.heard(hello.identity), now: now)
         return nil

@@ -11,6 +11,7 @@ extension Node {
     package func status(now: Instant) -> NodeStatus {
         var status = summary(now: now)
         status.add(tablets.all.map(\.figures))
+        status.clientProtocol = clients.all(where: { !$0.isDismissed }).map(\.version).min() ?? 0
         return status
     }
 
@@ -20,6 +21,8 @@ extension Node {
             node: id, name: configuration.name, cluster: identity.cluster, boot: identity.boot,
             epoch: identity.epoch, state: stateName)
         status.uptimeMilliseconds = UInt64(now.since(schedule.started).wholeMilliseconds)
+        status.programLogic = configuration.logicVersions.upperBound
+        status.folderLogic = identity.logicVersion
         status.counters = counters
         status.counters.logSyncs = UInt64(log.status.syncs)
         status.counters.logBytesWritten = UInt64(log.status.bytesWritten)

@@ -55,6 +55,8 @@ package enum ClusterMessage: Sendable {
     /// large.
     case requestSplit(SplitRequest)
     case access(AccessMessage)
+    /// To the directory's leader: the sender's data folder names this logic version (Rule U1).
+    case logicSaved(LogicVersion)
 
     /// The largest number of reports in a message.
     static let reportsMax = 512
@@ -125,6 +127,9 @@ extension ClusterMessage {
         case .access(let message):
             writer.uint8(50)
             message.encode(to: &writer)
+        case .logicSaved(let version):
+            writer.uint8(60)
+            writer.identifier(version)
         }
     }
 
@@ -195,6 +200,7 @@ extension ClusterMessage {
                     bytesBelow: try reader.uint64(), bytesFrom: try reader.uint64()))
         case 11: self = .haveDirectory(try reader.identifier(Timestamp.self))
         case 50: self = .access(try AccessMessage(from: &reader))
+        case 60: self = .logicSaved(try reader.identifier(LogicVersion.self))
         default: throw .unknownKind(field: "cluster message", value: UInt64(kind))
         }
     }

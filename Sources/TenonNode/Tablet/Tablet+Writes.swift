@@ -89,7 +89,8 @@ extension Tablet {
             }
             return
         }
-        let content = pending.draft.take(term: raft.term)
+        var content = pending.draft.take(term: raft.term)
+        content.commands.logicVersion = settings.logicVersion
         let before = clock
         let base = clock.reserve(content.commands.count, at: time)
         let payload = content.commands.finish(base: base)
@@ -139,7 +140,7 @@ extension Tablet {
     func proposeUpkeep(_ operations: [Operation], above version: Timestamp) -> LogIndex? {
         guard servesAsLeader, let agreed = times.agreed else { return nil }
         let before = clock
-        var batch = CommandBatchBuilder()
+        var batch = CommandBatchBuilder(logicVersion: settings.logicVersion)
         for operation in operations { batch.append(Bytes(Command(operation: operation).encoded())) }
         clock.observe(version)
         let base = clock.reserve(operations.count, at: agreed)

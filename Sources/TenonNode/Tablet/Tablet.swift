@@ -206,4 +206,6 @@ struct TabletSettings {
     var splitAboveBytes: UInt64 = 0
     /// Whether another voter is in a more preferred city.
     var isRemote = false
+    /// The logic version of the entries that this replica proposes (Rule S6).
+    var logicVersion = LogicVersion.first
 }

@@ -163,8 +163,8 @@ extension MetricsPage {
         page.begin(.gauge, "build_info", "Always 1. The labels name the node and its release.")
         page.add(1, ["node": status.name, "version": status.release])
         page.begin(.gauge, "feature_level", "The logic version in force, and the newest known one.")
-        page.add(LogicVersion.inForce.rawValue, ["kind": "cluster"])
-        page.add(LogicVersion.newest.rawValue, ["kind": "program"])
+        page.add(reading.directory.logic.inForce.rawValue, ["kind": "cluster"])
+        page.add(status.programLogic.rawValue, ["kind": "program"])
         page.gauge(
             "fault_injection_enabled", "1 if operators can make this node fail.",
             min(counters.faultInjection, 1))

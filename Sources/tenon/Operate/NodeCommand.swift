@@ -18,7 +18,9 @@ struct NodeCommand: AsyncParsableCommand {
               tenon node undrain n2
               tenon node replace n1 n4  # move n1's replicas to n4, then remove n1
             """,
-        subcommands: [List.self, Invite.self, Drain.self, Undrain.self, Remove.self, Replace.self])
+        subcommands: [
+            List.self, Invite.self, Drain.self, Undrain.self, Wait.self, Remove.self, Replace.self,
+        ])
 }
 
 extension NodeCommand {
@@ -91,6 +93,39 @@ extension NodeCommand {
         func run() async throws {
             try await connection.withClient { try await $0.direct(.undrain(node: node)) }
             print("\(node) may lead tablets again")
+        }
+    }
+
+    struct Wait: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Wait until a node is ready, for example after its restart.",
+            discussion: """
+                A ready node reaches a majority, and its replicas have caught up. A drained node \
+                is never ready.
+
+                EXAMPLE
+                  tenon node wait n2
+                """)
+
+        @OptionGroup var connection: ConnectionOptions
+        @OptionGroup var wait: WaitOptions
+        @Argument(help: "The node's name.")
+        var node: String
+
+        func run() async throws {
+            try await connection.withClient { client in
+                try await wait.wait("\(node) is not ready", success: "\(node) is ready", client) {
+                    guard let id = $0.node(named: node)?.id else {
+                        throw InputError("there is no node \(node): see `tenon node list`")
+                    }
+                    do throws(TenonError) {
+                        return try await client.status(of: id).unreadyReasons.first
+                    } catch {
+                        guard error.kind == .unavailable else { throw error }
+                        return "the node does not answer"
+                    }
+                }
+            }
         }
     }
 

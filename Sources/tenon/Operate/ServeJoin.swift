@@ -45,9 +45,11 @@ extension Serve {
         _ folder: inout JoiningFolder, _ client: TenonClient, _ logger: Logger
     ) async throws -> Bool {
         do {
+            try folder.requireLogic(of: await client.describe(timeout: Serve.tryTimeout))
             try await client.direct(folder.order, timeout: Serve.tryTimeout)
             let directory = try await client.describe(timeout: Serve.tryTimeout)
             guard let node = folder.record(in: directory) else { return false }
+            try folder.requireLogic(of: directory)
             try folder.join(as: node, directory)
             logger.info("joined cluster \(directory.cluster) as node \(node.id), \(node.name)")
             return true

@@ -1,0 +1,49 @@
+import TenonCore
+import TenonWire
+
+/// The two steps by which an upgrade raises the logic version of the cluster (Rule U1).
+extension DirectoryState {
+    /// Requires `version` of all members, if the program of each member knows this version.
+    func require(
+        _ version: LogicVersion, of programs: (NodeID) -> LogicVersion?,
+        _ change: inout DirectoryChange
+    ) throws(Refusal) {
+        var logic = directory.logic
+        guard version > logic.required else { return }
+        guard version == logic.inForce.next else {
+            throw invalid(
+                "logic version \(logic.inForce) is in force, and an upgrade cannot skip a version")
+        }
+        let silent = directory.nodes.filter { programs($0.id) == nil }
+        guard silent.isEmpty else {
+            throw invalid(
+                "no answer from \(names(silent)): start these nodes, or remove them if they are lost"
+            )
+        }
+        let older = directory.nodes.filter { programs($0.id) ?? .first < version }
+        guard older.isEmpty else {
+            throw invalid(
+                "logic version \(version) is unknown to \(names(older)): upgrade these nodes")
+        }
+        logic.required = version
+        change.put(logic)
+        change.dependOnNodes()
+    }
+
+    /// Returns the change that puts the required version in force. The change is empty until the
+    /// data folder of each member names this version.
+    func logicChange(folders: [NodeID: LogicVersion]) -> DirectoryChange {
+        var change = DirectoryChange(self)
+        let logic = directory.logic
+        guard logic.isRising,
+            directory.nodes.allSatisfy({ folders[$0.id] ?? .first >= logic.required })
+        else { return change }
+        change.put(ClusterLogic(logic.required))
+        change.dependOnNodes()
+        return change
+    }
+
+    private func names(_ nodes: [Directory.Node]) -> String {
+        nodes.prefix(20).map(\.name).joined(separator: ", ")
+    }
+}

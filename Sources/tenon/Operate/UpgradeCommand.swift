@@ -1,0 +1,116 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonOperations
+import TenonText
+import TenonWire
+
+/// `tenon upgrade`: the steps before and after the restarts of a rolling upgrade (Rule U1).
+struct UpgradeCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "upgrade", abstract: "Move a cluster to a new release while it serves.",
+        discussion: """
+            Install the new program on one node after the other. Until `finish`, the old program \
+            can replace the new one in the same way.
+
+            EXAMPLE
+              tenon upgrade check
+              tenon node drain n1        # then install the program on n1, and restart n1
+              tenon node undrain n1 && tenon node wait n1
+              tenon upgrade finish       # after all nodes
+            """,
+        subcommands: [Check.self, Status.self, Finish.self])
+
+    struct Check: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Check that a node may be restarted, and print the order of the nodes.",
+            discussion: """
+                The exit code is 1 if a node is down, not ready or damaged.
+
+                EXAMPLE
+                  tenon upgrade check
+                """)
+
+        @OptionGroup var connection: ConnectionOptions
+        @Flag(help: "Print JSON.") var json = false
+
+        func run() async throws {
+            try await connection.withClient { client in
+                let state = try await UpgradeState(of: client)
+                if json {
+                    print(state.json.text)
+                } else if state.problems.isEmpty {
+                    print("all nodes are ready")
+                    print("order: " + state.members.map(\.node.name).joined(separator: " "))
+                }
+                guard !state.problems.isEmpty else { return }
+                for problem in state.problems { Console.error(problem) }
+                Console.note("restart no node now: see `tenon status`")
+                throw Exit.negative
+            }
+        }
+    }
+
+    struct Status: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show the release and the logic version of each node.",
+            discussion: "EXAMPLE\n  tenon upgrade status --json")
+
+        @OptionGroup var connection: ConnectionOptions
+        @Flag(help: "Print JSON.") var json = false
+
+        func run() async throws {
+            try await connection.withClient { client in
+                let state = try await UpgradeState(of: client)
+                print(json ? state.json.text : "\(state.table)\n\n\(state.summary)")
+            }
+        }
+    }
+
+    struct Finish: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Raise the logic version. Afterwards, the old program no longer starts.",
+            discussion: """
+                Every member must answer, and must run the new program. New features work only \
+                after this command.
+
+                EXAMPLE
+                  tenon upgrade finish --dry-run
+                """)
+
+        @OptionGroup var connection: ConnectionOptions
+        @OptionGroup var wait: WaitOptions
+        @Flag(help: "Only check whether the command would succeed.") var dryRun = false
+
+        func run() async throws {
+            try await connection.withClient { client in
+                let state = try await UpgradeState(of: client)
+                var version = state.directory.logic.inForce
+                guard version < state.newest else { return print(state.summary) }
+                guard state.behind.isEmpty else {
+                    Console.error(state.summary)
+                    throw Exit.notApplied
+                }
+                guard !dryRun else {
+                    return print("would raise the logic version from \(version) to \(state.newest)")
+                }
+                while version < state.newest {
+                    version = version.next
+                    try await client.direct(.raiseLogic(to: version))
+                    try await awaitInForce(version, client)
+                    if wait.noWait { return }
+                }
+            }
+        }
+
+        private func awaitInForce(_ version: LogicVersion, _ client: TenonClient) async throws {
+            try await wait.wait(
+                "the upgrade is not finished", success: "logic version \(version) is in force",
+                client
+            ) { directory in
+                directory.logic.inForce >= version
+                    ? nil : "members still have to save the version: see `tenon upgrade status`"
+            }
+        }
+    }
+}
