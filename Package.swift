@@ -113,6 +113,14 @@ let package = Package(
             name: "TenonOperations",
             dependencies: ["TenonClient", "TenonText", "TenonPlacement", "TenonWire", "TenonCore"],
             swiftSettings: strict),
+        .target(
+            name: "TenonBackup",
+            dependencies: [
+                "TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+            ], swiftSettings: strict),
         .target(name: "CTenonSite", exclude: ["files"]),
         .target(
             name: "TenonHTTP",
@@ -154,7 +162,7 @@ let package = Package(
         .target(
             name: "TenonDrills",
             dependencies: [
-                "TenonAuthority", "TenonSecurity", "TenonOperations",
+                "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
                 "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
                 "TenonRecovery", "TenonWire", "TenonCore",
                 .product(name: "NIOCore", package: "swift-nio"),
@@ -164,7 +172,8 @@ let package = Package(
             dependencies: [
                 "TenonAudit", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonRequests",
                 "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
-                "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
+                "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
+                "TenonCore",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
                 .product(name: "Logging", package: "swift-log"),
@@ -249,6 +258,12 @@ let package = Package(
             dependencies: ["TenonOperations", "TenonText", "TenonWire", "TenonCore"],
             swiftSettings: strict),
         .testTarget(
+            name: "TenonBackupTests",
+            dependencies: [
+                "TenonBackup", "TenonClient", "TenonKV", "TenonStore", "TenonSimulator",
+                "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
+            ], swiftSettings: strict),
+        .testTarget(
             name: "TenonHTTPTests",
             dependencies: [
                 "TenonHTTP", "TenonOperations", "TenonClient", "TenonWire", "TenonCore",
@@ -266,7 +281,7 @@ let package = Package(
             name: "TenonCommandTests",
             dependencies: [
                 "tenon", "TenonOperations", "TenonRequests", "TenonLocalCluster", "TenonClient",
-                "TenonText", "TenonPlacement",
+                "TenonText", "TenonPlacement", "TenonServer",
                 "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],

@@ -60,3 +60,17 @@ static inline int copenssl_has_protocol(const SSL *session) {
     SSL_get0_alpn_selected(session, &name, &bytes);
     return bytes == COPENSSL_PROTOCOL_BYTES - 1 && memcmp(name, COPENSSL_PROTOCOL + 1, bytes) == 0;
 }
+
+// Makes a context check web servers by the authorities in `file`, or by those of the system.
+static inline int copenssl_trust_web(SSL_CTX *context, const char *file) {
+    SSL_CTX_set_verify(context, SSL_VERIFY_PEER, NULL);
+    return SSL_CTX_set_min_proto_version(context, TLS1_2_VERSION)
+        && (file[0] ? SSL_CTX_load_verify_file(context, file)
+                    : SSL_CTX_set_default_verify_paths(context));
+}
+
+// Makes a session accept only a server with this name or IP address. Returns 1 on success.
+static inline int copenssl_expect_host(SSL *session, const char *host) {
+    if (X509_VERIFY_PARAM_set1_ip_asc(SSL_get0_param(session), host)) return 1;
+    return SSL_set1_host(session, host) && SSL_set_tlsext_host_name(session, host);
+}

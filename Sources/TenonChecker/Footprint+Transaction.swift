@@ -119,7 +119,8 @@ private struct TransactionRun {
         case .deleteRange(let from, let to):
             done.removeRange(from, to)
             return [done]
-        case .get, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire,
+        case .get, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
+            .contentDigest, .expire,
             .step:
             return [self]
         case .putExpiring, .add: preconditionFailure("no replay supports \(operation)")

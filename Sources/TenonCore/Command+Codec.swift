@@ -13,6 +13,7 @@ package enum CommandKind: UInt8, Sendable {
     case raiseRulesFloor = 11
     case add = 12
     case putExpiring = 13
+    case raiseSessionFloor = 14
     case prepare = 16
     case commit = 17
     case abort = 18
@@ -92,6 +93,7 @@ extension Operation {
         case .get: .get
         case .raiseHistoryFloor: .raiseHistoryFloor
         case .raiseRulesFloor: .raiseRulesFloor
+        case .raiseSessionFloor: .raiseSessionFloor
         case .contentDigest: .contentDigest
         case .putExpiring: .putExpiring
         case .add: .add
@@ -117,7 +119,8 @@ extension Operation {
             transaction.encode(to: &writer)
         case .get(let key):
             writer.lengthPrefixed(key)
-        case .raiseHistoryFloor(let floor), .raiseRulesFloor(let floor):
+        case .raiseHistoryFloor(let floor), .raiseRulesFloor(let floor),
+            .raiseSessionFloor(let floor):
             writer.identifier(floor)
         case .contentDigest:
             break
@@ -159,6 +162,8 @@ extension Operation {
             self = .raiseHistoryFloor(to: try reader.identifier(Timestamp.self))
         case .raiseRulesFloor:
             self = .raiseRulesFloor(to: try reader.identifier(Timestamp.self))
+        case .raiseSessionFloor:
+            self = .raiseSessionFloor(to: try reader.identifier(Timestamp.self))
         case .contentDigest:
             self = .contentDigest
         case .putExpiring:
@@ -230,7 +235,8 @@ extension Transaction {
             switch kind {
             case .put, .delete, .deleteRange, .get, .putExpiring, .add:
                 operations.append(try Operation(kind: kind, from: &reader))
-            case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire,
+            case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
+                .contentDigest, .expire,
                 .prepare, .commit, .abort, .refuse, .forget:
                 throw .unknownKind(field: "operation", value: UInt64(kind.rawValue))
             }

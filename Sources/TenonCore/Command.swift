@@ -25,6 +25,9 @@ package enum Operation: Hashable, Sendable {
     case raiseHistoryFloor(to: Timestamp)
     /// Raises the rules floor (Rule P1). Leaders propose this command, clients do not.
     case raiseRulesFloor(to: Timestamp)
+    /// Refuses all writes that were first issued before a time (Rule S3). A restore sends this
+    /// command, because a backup contains the effects of writes, but not their sessions.
+    case raiseSessionFloor(to: Timestamp)
     /// Asks every replica for its content digest at this command's version (Rule S5). Leaders and
     /// operators propose this command, clients do not.
     case contentDigest
@@ -45,7 +48,8 @@ package enum Operation: Hashable, Sendable {
         case .put(let key, _, _), .delete(let key, _), .get(let key), .putExpiring(let key, _, _):
             key
         case .add(let addition): addition.key
-        case .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest,
+        case .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
+            .contentDigest,
             .expire, .step:
             nil
         }

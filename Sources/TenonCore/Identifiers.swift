@@ -116,9 +116,11 @@ package struct LogicVersion: NumericIdentifier {
     package init(_ rawValue: UInt16) { self.rawValue = rawValue }
     /// The version of release 0.1.0.
     package static let first = LogicVersion(2)
+    /// Adds the requests and records of backups, and the command `raiseSessionFloor`.
+    package static let backups = LogicVersion(3)
     /// The newest version that this build knows. Only a new cluster begins with this version. In
     /// any other cluster, an operator raises the version (Rule U1).
-    package static let newest = LogicVersion(2)
+    package static let newest = backups
 }
 
 /// The number of a log write of one Raft group. The tickets of a group complete in order. A ticket

@@ -195,6 +195,10 @@ package enum PlantedFault: Sendable {
     case expiryIgnoresVersion
     /// An expiry deletes a key that an open transaction has locked (Rule S12).
     case expiryIgnoresLocks
+    /// A new program writes entries of its newest logic version at once (Rule U1).
+    case newestLogicAtOnce
+    /// The agent of a backup leaves out a page, and asks no second replica (Rule B1).
+    case backupSkipsPage
 }
 
 /// Whether `fault` is planted in this process. Always `false` without the trait `PlantedFaults`.
@@ -230,7 +234,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
                 .stalledLeaderStays, .isolatedLeaderServes, .silentLeaderKept,
                 .exposedLayoutAllowed, .leadersStayAway,
                 .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts, .epochFenceOff,
-                .oldAuthorityTrusted, .deadClientAwaited:
+                .oldAuthorityTrusted, .deadClientAwaited, .newestLogicAtOnce, .backupSkipsPage:
                 true
             default: false
             }

@@ -94,6 +94,12 @@ package struct DirectoryChange {
         put(.drills, writer)
     }
 
+    mutating func put(_ backups: [BackupRecord]) {
+        var writer = ByteWriter()
+        writer.list(backups)
+        put(.backups, writer)
+    }
+
     mutating func put(_ logic: ClusterLogic) {
         let before = state.directory.logic
         precondition(

@@ -1,7 +1,7 @@
 import TenonCore
 import TenonWire
 
-/// The two steps by which an upgrade raises the logic version of the cluster (Rule U1).
+/// The two commits by which an upgrade raises the logic version of the cluster (Rule U1).
 extension DirectoryState {
     /// Requires `version` of all members, if the program of each member knows this version.
     func require(
@@ -34,7 +34,14 @@ extension DirectoryState {
     /// data folder of each member names this version.
     func logicChange(folders: [NodeID: LogicVersion]) -> DirectoryChange {
         var change = DirectoryChange(self)
-        let logic = directory.logic
+        var logic = directory.logic
+        // A recovery can set tablet 1 back behind the folders (Rule C10).
+        if let saved = directory.nodes.compactMap({ folders[$0.id] }).max(), saved > logic.required
+        {
+            logic.required = saved
+            change.put(logic)
+            return change
+        }
         guard logic.isRising,
             directory.nodes.allSatisfy({ folders[$0.id] ?? .first >= logic.required })
         else { return change }

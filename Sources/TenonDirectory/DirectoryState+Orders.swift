@@ -56,6 +56,7 @@ extension DirectoryState {
         case .access(let order): try changeAccess(order, at: time, numbers, &change)
         case .recordDrill(let record): change.put(try drills(with: record, at: time))
         case .raiseLogic(let version): try require(version, of: programs, &change)
+        case .backup(let order): change.put(try backups(after: order, at: time))
         }
         return change
     }

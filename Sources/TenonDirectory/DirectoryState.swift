@@ -43,12 +43,17 @@ package struct DirectoryState {
             case .access: rules = try AccessRules(from: &reader)
             case .drills: directory.drills = try reader.list("drills", atMost: DrillRecord.keptMax)
             case .logic: directory.logic = try ClusterLogic(from: &reader)
+            case .backups:
+                directory.backups = try reader.list("backups", atMost: BackupRecord.keptMax)
             case .event(let number):
                 var event = try AuditEvent(from: &reader)
                 event.number = record.value.version.rawValue
                 events.append((number, event))
             }
             try reader.finish()
+        }
+        directory.drops = directory.keyspaces.filter(\.isDropped).map { [versions] in
+            KeyspaceDrop(of: $0.id, at: versions[.keyspace($0.id)] ?? version)
         }
         events.sort { $0.event.number < $1.event.number }
         directory.tablets.sort { ($0.keyspace, $0.lower) < ($1.keyspace, $1.lower) }

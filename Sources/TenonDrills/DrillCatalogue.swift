@@ -47,6 +47,7 @@ package struct DrillPlan: Sendable {
         leaderKill, leaderPause, leaderDrain, diskFull, diskStall, bitFlip, partition, oneWay,
         partialPartition, slowLink, clockJump, nodeReplace, drain, splitBrain, certificates,
         clientKill, dcLoss, cityLoss, homeReturn, twoCityLoss, majorityLoss, cityDestroyed,
+        upgrade, restore,
     ]
 
     static let leaderKill = DrillPlan(
@@ -183,6 +184,17 @@ package struct DrillPlan: Sendable {
             "destroy the larger of two cities, then recover the other by command",
         injections: [.loseMajority], gapBoundSeconds: 300, topology: .twoCitiesAlone,
         survive: .dc, acknowledgement: .city, target: .city, control: "acknowledgedWithinSite")
+
+    package static let upgrade = DrillPlan(
+        name: "upgrade",
+        summary: "upgrade from the previous release, go back, upgrade again, and finish",
+        injections: [.upgrade], gapBoundSeconds: 2, tablets: 3, control: "newestLogicAtOnce")
+
+    /// ``RestoreDrill`` runs this drill, because the load cannot continue on a new cluster.
+    package static let restore = DrillPlan(
+        name: "restore",
+        summary: "delete all keys, destroy all nodes, and restore the second before",
+        injections: [.badDelete], tablets: 3, control: "backupSkipsPage")
 
     package static func named(_ name: String) -> DrillPlan? { all.first { $0.name == name } }
 

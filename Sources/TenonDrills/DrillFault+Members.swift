@@ -128,7 +128,7 @@ extension DrillFault {
 
 extension [NodeStatus?] {
     /// Whether `node` reports that it leads a tablet.
-    fileprivate func show(leader node: NodeID) -> Bool {
+    func show(leader node: NodeID) -> Bool {
         contains { status in
             status?.node == node && status?.tablets.contains { $0.role == "leader" } == true
         }

@@ -83,6 +83,7 @@ struct DrillFault: Sendable {
             seen = try await rotateCertificates()
         case .revoke:
             seen = try await revokeCertificate(of: nodes[0])
+        case .upgrade: seen = try await upgrade()
         case .abandon: seen = try await killClients()
         case .loseMajority: seen = try await loseMajority(nodes)
         default:

@@ -100,7 +100,16 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// Clients die after the first prepare of a transaction over two tablets.
     case abandon
 
+    // Releases
+
+    /// The nodes get a new program, the old program, and the new program again, one after another.
+    /// Then the logic version rises.
+    case upgrade
+
     // Permanent losses
+
+    /// A client deletes all keys by mistake, and then all nodes are destroyed.
+    case badDelete = "bad-delete"
 
     /// A majority of the nodes is destroyed with all files. An operator recovers the survivors.
     case loseMajority = "lose-majority"
@@ -110,7 +119,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         switch self {
         case .kill, .silence, .pause, .drain, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
-            .abandon, .loseMajority:
+            .abandon, .upgrade, .badDelete, .loseMajority:
             false
         default: true
         }
@@ -126,10 +135,10 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         case .pause, .cut, .stall100, .stall2s, .hang: 10
         case .clockAhead, .clockBehind, .clockDecade, .clockDrift, .abandon: 8
         case .deaf, .mute, .flap, .delay, .lossy, .capped: 15
-        case .single, .chain, .hub, .constrained: 30
+        case .single, .chain, .hub, .constrained, .upgrade: 30
         case .kill, .silence, .drain, .fill, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
-            .loseMajority:
+            .badDelete, .loseMajority:
             3
         }
     }

@@ -1,5 +1,6 @@
 import Glibc
 import TenonCore
+import TenonLocalCluster
 
 /// Runs of a drill that must fail, because the nodes break the rule that the drill checks.
 package enum NegativeControl {
@@ -20,4 +21,16 @@ package enum NegativeControl {
 
     /// Plants a fault in every node that this process starts from now on.
     package static func plant(_ fault: String) { _ = unsafe setenv(variable, fault, 1) }
+
+    /// Returns the path of a script in `folder` that runs `program` without the planted fault.
+    package static func sparing(_ program: String, in folder: String) throws -> String {
+        let (script, link) = (folder + "/spared", folder + "/spared-program")
+        try LocalFile.makeFolder(folder)
+        try LocalFile.write(
+            "#!/bin/sh\nunset \(variable)\nexec \"$0-program\" \"$@\"\n", to: script)
+        guard unsafe symlink(program, link) == 0, unsafe chmod(script, 0o755) == 0 else {
+            throw ClusterError.badSetting("\(script) cannot be made a program")
+        }
+        return script
+    }
 }

@@ -71,7 +71,7 @@ enum RoundJudgement {
         case (.cut, .follower): return changes(round, atMost: 0) + availability(round)
         case (.renew, _): return gap(round, below: renewalGapSecondsMax) + refusals(round)
         case (.destroy, .follower): return slowPuts(round)
-        case (.drainStop, _), (.drainCancel, _): return refusals(round)
+        case (.drainStop, _), (.drainCancel, _), (.upgrade, _): return refusals(round)
         case (.clone, _), (.rolledBack, _), (.stranger, _), (.doctored, _), (.stolen, _),
             (.rotate, _):
             return gap(round, below: intrusionGapSecondsMax)

@@ -85,7 +85,8 @@ extension HistoryFields {
         case .delete:
             guard let found else { throw .field("found") }
             return .deleted(found: found)
-        case .put, .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest,
+        case .put, .deleteRange, .transaction, .raiseHistoryFloor, .raiseRulesFloor,
+            .raiseSessionFloor, .contentDigest,
             .expire, .step, .add, .putExpiring:
             return .written
         }
@@ -121,7 +122,8 @@ extension Operation {
         case .get(let key): .object([.init("op", "get"), .init("key", bytes: key)])
         case .deleteRange(let from, let to):
             .object([.init("op", "deleteRange")] + JSON.range(from: from, to: to))
-        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step,
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
+            .expire, .step,
             .add, .putExpiring:
             preconditionFailure("an operation that no history records")
         }

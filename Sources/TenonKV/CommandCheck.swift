@@ -57,7 +57,7 @@ extension StateMachine {
         _ header: CommandHeader, _ origin: CommandOrigin
     ) throws(CommandRefusal) {
         switch header.kind {
-        case .put, .delete, .deleteRange, .transaction, .prepare: break
+        case .put, .delete, .deleteRange, .transaction, .prepare, .raiseSessionFloor: break
         case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .commit, .abort,
             .refuse,
             .forget:
@@ -92,7 +92,9 @@ extension StateMachine {
                 // A transaction contains no transactions, so the recursion ends here.
                 for operation in operations { try check(operation, in: bounds) }
             }
-        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step: break
+        case .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest, .expire,
+            .step:
+            break
         }
     }
 

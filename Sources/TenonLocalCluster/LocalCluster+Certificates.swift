@@ -35,6 +35,12 @@ extension LocalCluster {
         return configuration
     }
 
+    /// The arguments with which a command of `tenon` reaches the cluster as `admin`.
+    package var clientArguments: [String] {
+        ["--endpoints", endpoints.joined(separator: ",")]
+            + (certificates.map { ["--certs", $0] } ?? ["--insecure"])
+    }
+
     /// The names under which browsers and `curl` reach the nodes.
     private static let hosts = ["localhost"] + LoopbackHost.allCases.map(\.rawValue)
 

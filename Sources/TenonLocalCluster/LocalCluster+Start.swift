@@ -22,7 +22,7 @@ extension LocalCluster {
         /// number of nodes.
         var topology: TopologyFile?
         /// The path of the program that the nodes run; nil for the program of this process.
-        var program: String?
+        package var program: String?
 
         package init(
             nodes: Int? = nil, basePort: Int? = nil, host: LoopbackHost? = nil,

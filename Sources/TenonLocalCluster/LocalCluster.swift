@@ -21,7 +21,7 @@ public struct LocalCluster: Hashable, Sendable {
     /// The settings and nodes of the cluster, as saved in `cluster.json`.
     package var layout: ClusterLayout
     /// The path of the program that new nodes run; nil for the program of this process.
-    let program: String?
+    package var program: String?
 
     package typealias Node = ClusterLayout.Node
 

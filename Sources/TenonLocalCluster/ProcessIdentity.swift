@@ -55,7 +55,7 @@ package struct ProcessIdentity: Hashable, Sendable {
     /// status, also if it has ended earlier.
     ///
     /// A zombie stops the exit tests of Swift Testing, which wait for any child.
-    func killAndReap() {
+    package func killAndReap() {
         guard ProcessStat.read(of: pid)?.startTicks == startTicks else { return }
         kill(pid, SIGKILL)
         _ = waitpid(pid, nil, 0)

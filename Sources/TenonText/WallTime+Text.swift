@@ -37,6 +37,22 @@ extension WallTime {
 }
 
 extension Timestamp {
+    /// Reads a version, or a time with its zone, such as `2026-01-31T08:15:00Z` or
+    /// `2026-01-31T16:15:00.250+08:00`. Returns nil for any other text.
+    package init?(moment text: String) {
+        if let number = UInt64(text) {
+            guard number < Limits.numberBound else { return nil }
+            self.init(number)
+            return
+        }
+        let style = Date.ISO8601FormatStyle(includingFractionalSeconds: text.contains("."))
+        // The parser also accepts days that do not exist.
+        guard WallTime(endDate: String(text.prefix(10))) != nil,
+            let date = try? Date(text, strategy: style)
+        else { return nil }
+        self.init(WallTime(date.addingTimeInterval(0.000_5)))
+    }
+
     /// The time of the version, in the form of ``WallTime/text``; `never` for version 0.
     package var text: String { self == .zero ? "never" : wallTime.text }
 

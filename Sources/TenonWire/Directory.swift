@@ -23,6 +23,10 @@ package struct Directory: Hashable, Sendable {
     /// The last result of each drill, sorted by name.
     package var drills: [DrillRecord] = []
     package var logic = ClusterLogic(.first)
+    /// The records of backups, sorted by name.
+    package var backups: [BackupRecord] = []
+    /// The dropped keyspaces that are still listed, sorted by number.
+    package var drops: [KeyspaceDrop] = []
     /// Whether the copy has only the keyspaces that a client may use. Only answers carry this
     /// field.
     package var isClipped = false
@@ -83,7 +87,7 @@ package struct Directory: Hashable, Sendable {
     ///
     ///     cluster 16 · epoch 8 · member list digest 8 · version 8 · node count 4 · nodes ·
     ///     keyspace count 4 · keyspaces · tablet count 4 · tablets · drill count 4 · drills ·
-    ///     logic versions 4 · later fields
+    ///     logic versions 4 · later fields (backup count 4 · backups · drop count 4 · drops)
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(cluster)
         writer.identifier(epoch)
@@ -97,7 +101,10 @@ package struct Directory: Hashable, Sendable {
         for tablet in tablets { tablet.encode(to: &writer) }
         writer.list(drills)
         logic.encode(to: &writer)
-        writer.laterFields()
+        writer.laterFields {
+            $0.list(backups)
+            $0.list(drops)
+        }
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
@@ -119,6 +126,9 @@ package struct Directory: Hashable, Sendable {
         for _ in 0..<tabletCount { tablets.append(try TabletDescriptor(from: &reader)) }
         drills = try reader.list("drills", atMost: DrillRecord.keptMax)
         logic = try ClusterLogic(from: &reader)
-        try reader.laterFields()
+        var later = try reader.laterFields()
+        guard !later.isAtEnd else { return }
+        backups = try later.list("backups", atMost: BackupRecord.keptMax)
+        drops = try later.list("drops", atMost: Directory.keyspacesMax)
     }
 }

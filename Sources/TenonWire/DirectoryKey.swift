@@ -19,6 +19,8 @@ package enum DirectoryKey: Hashable, Sendable {
     case drills
     /// The ``ClusterLogic``; missing while the cluster has the first logic version.
     case logic
+    /// The list of ``BackupRecord``; missing before the first backup.
+    case backups
 
     package var bytes: Bytes {
         switch self {
@@ -26,6 +28,7 @@ package enum DirectoryKey: Hashable, Sendable {
         case .access: Bytes("access")
         case .drills: Bytes("drills")
         case .logic: Bytes("logic")
+        case .backups: Bytes("backups")
         case .event(let number): Bytes("event/" + DirectoryKey.decimal(number))
         case .node(let id): Bytes("node/" + DirectoryKey.decimal(UInt64(id.rawValue)))
         case .keyspace(let id): Bytes("keyspace/" + DirectoryKey.decimal(UInt64(id.rawValue)))
@@ -58,7 +61,7 @@ package enum DirectoryKey: Hashable, Sendable {
     }
 
     /// The keys without a number.
-    private static let singles = [DirectoryKey.numbers, .access, .drills, .logic].map {
+    private static let singles = [DirectoryKey.numbers, .access, .drills, .logic, .backups].map {
         (key: $0, bytes: $0.bytes)
     }
 

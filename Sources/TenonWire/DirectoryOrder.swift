@@ -32,6 +32,8 @@ package enum DirectoryOrder: Hashable, Sendable {
     case recordDrill(DrillRecord)
     /// Requires the next logic version of all members. The order cannot be undone (Rule U1).
     case raiseLogic(to: LogicVersion)
+    /// Changes the record of a backup.
+    case backup(BackupOrder)
 
     /// Layout: kind 1 · associated values in the order of the case.
     package func encode(to writer: inout ByteWriter) {
@@ -82,6 +84,9 @@ package enum DirectoryOrder: Hashable, Sendable {
         case .raiseLogic(let version):
             writer.uint8(70)
             writer.identifier(version)
+        case .backup(let order):
+            writer.uint8(80)
+            order.encode(to: &writer)
         }
     }
 
@@ -118,6 +123,7 @@ package enum DirectoryOrder: Hashable, Sendable {
         case 50: self = .access(try AccessOrder(from: &reader))
         case 60: self = .recordDrill(try DrillRecord(from: &reader))
         case 70: self = .raiseLogic(to: try reader.identifier(LogicVersion.self))
+        case 80: self = .backup(try BackupOrder(from: &reader))
         default: throw .unknownKind(field: "directory order", value: UInt64(kind))
         }
     }

@@ -242,6 +242,9 @@ package struct TabletDescriptor: Hashable, Sendable {
         self.nextReplica = nextReplica
     }
 
+    /// The key range.
+    package var keys: KeyInterval { KeyInterval(lower: lower, upper: upper) }
+
     /// Whether this record describes a later state of the tablet than `other`.
     package func isNewer(than other: TabletDescriptor) -> Bool {
         (generation, configuration) > (other.generation, other.configuration)

@@ -62,6 +62,8 @@ package enum RequestBody: Hashable, Sendable {
     indirect case scan(ScanRequest)
     /// Reads the next changes of a key range.
     indirect case watch(WatchRequest)
+    /// Reads a ``BackupPage``.
+    indirect case backup(BackupRequest)
     /// Reads the directory, which any node returns.
     case describe
     /// Reads the ``NodeStatus`` of the receiving node.
@@ -112,7 +114,18 @@ extension RequestBody {
         case .get(_, _, let staleness), .getMany(_, _, let staleness): staleness
         case .scan(let scan): scan.staleness
         case .watch(let watch): watch.staleness
+        case .backup(let backup): backup.subject == .present ? .none : .any
         default: .none
+        }
+    }
+
+    /// The logic version that must be in force for this request (Rule U1).
+    package var logicVersion: LogicVersion {
+        switch self {
+        case .backup, .direct(.backup): .backups
+        case .write(let command) where !command.isEmpty:
+            command[0] == CommandKind.raiseSessionFloor.rawValue ? .backups : .first
+        default: .first
         }
     }
 }
@@ -192,6 +205,9 @@ package struct Request: Hashable, Sendable {
         case .watch(let watch):
             writer.uint8(11)
             watch.encode(to: &writer)
+        case .backup(let backup):
+            writer.uint8(12)
+            backup.encode(to: &writer)
         case .describe: writer.uint8(5)
         case .status: writer.uint8(6)
         case .transferLeadership(let node):
@@ -241,6 +257,7 @@ package struct Request: Hashable, Sendable {
         case 8: self.body = .contentDigest
         case 10: self.body = .direct(try DirectoryOrder(from: &reader))
         case 11: self.body = .watch(try WatchRequest(from: &reader))
+        case 12: self.body = .backup(try BackupRequest(from: &reader))
         case RequestBody.injectFaultKind:
             self.body = .injectFault(try FaultOrder(from: &reader))
         case RequestBody.clearFaultsKind: self.body = .clearFaults

@@ -92,7 +92,7 @@ struct Serve: AsyncParsableCommand {
     var distances: String?
 
     func run() async throws {
-        try plantWhatIsAsked()
+        try Serve.plantRequestedFault()
         let settings: ServeSettings
         do {
             settings = try await ServeSettings.load(
@@ -127,7 +127,7 @@ struct Serve: AsyncParsableCommand {
     /// Breaks one rule of the engine on purpose, for the negative control of a drill. The
     /// environment variable `TENON_PLANT` names the planted fault. Only a build with the trait
     /// `PlantedFaults` supports this.
-    private func plantWhatIsAsked() throws {
+    static func plantRequestedFault() throws {
         guard let name = ProcessInfo.processInfo.environment["TENON_PLANT"], !name.isEmpty else {
             return
         }

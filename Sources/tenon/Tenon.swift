@@ -82,6 +82,7 @@ struct Tenon: AsyncParsableCommand {
                     TabletCommand.self, Explain.self, TopologyCommand.self, ClockCommand.self,
                     Verify.self, RecoverCommand.self, UpgradeCommand.self,
                 ]),
+            CommandGroup(name: "Backup", subcommands: [BackupCommand.self, RestoreCommand.self]),
             CommandGroup(
                 name: "Monitoring",
                 subcommands: [ConsoleCommand.self, Events.self, Slow.self, DebugCommand.self]),

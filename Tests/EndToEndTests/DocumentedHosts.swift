@@ -156,6 +156,13 @@ final class DocumentedHosts {
             .replacing(/(host\d):\/var\/lib\/tenon/) { dataFolder(of: String($0.1)) }
             .replacing(/^scp\b/, with: "cp")
             .replacing("/var/lib/tenon", with: dataFolder(of: host))
+        if let background = command.firstRange(of: " & ") {
+            // `Process` waits until a socket of the shell is closed, so no child may keep it open.
+            let close = #"for n in /proc/self/fd/*; do n=${n##*/}; ((n < 3)) || exec {n}>&-; done"#
+            command =
+                "(\(close); exec \(command[..<background.lowerBound]))"
+                + command[background.lowerBound...]
+        }
         for (documented, actual) in identifiers { command.replace(documented, with: actual) }
         return command
     }

@@ -9,7 +9,8 @@ struct DocumentedSessionTests {
     @Test(
         "The commands of a document give its outputs",
         arguments: [
-            "README.md", "Docs/Tutorial.md", "Docs/Guides/Deploy.md",
+            "Docs/Guides/Backup.md", "Docs/Guides/Upgrade.md", "README.md", "Docs/Tutorial.md",
+            "Docs/Guides/Deploy.md",
             "Docs/Guides/ChangeNodes.md", "Docs/Guides/SurviveACity.md", "Docs/Guides/Recover.md",
             "Docs/Guides/Drills.md", "Docs/Guides/Secure.md", "Docs/Reference/JSON.md",
             "Docs/Guides/Monitor.md", "Docs/Guides/Runbooks.md", "Docs/Reference/HTTP.md",
@@ -69,11 +70,12 @@ struct DocumentedSessionTests {
 }
 
 extension DocumentedSession.Step {
-    /// How long the output may take until it is the documented one: for commands that only look.
+    /// How long the output may take until it is the documented one: for commands that only look,
+    /// or that change nothing until they succeed.
     fileprivate var patience: Duration {
         let looks = [
             "explain", "node list", "tablet list", "topology", "cluster status", "get", "status",
-            "audit list",
+            "audit list", "backup list", "upgrade check", "restore",
         ]
         return looks.contains { command.hasPrefix("tenon " + $0) } ? .seconds(15) : .zero
     }

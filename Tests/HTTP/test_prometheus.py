@@ -64,7 +64,11 @@ class Prometheus(ClusterTest):
         selectors = re.findall(r"\btenon_\w+(?:{.*?})?", ALERTS.replace("tenon_runbooks", ""))
         # Only a drill of a city creates this series: see `MetricsTests` and pictures.py.
         selectors.remove('tenon_drill_passed_timestamp_seconds{level="city"}')
+        agent = self.cluster.background("backup", "run", "--to", self.cluster.folder / "backup", "--every", "10m")
+        self.addCleanup(agent.wait)
+        self.addCleanup(agent.kill)
         self.assertEqual(load.wait(), 0)
+        eventually(lambda: self.query("tenon_backup_interval_seconds"))
         for expression in expressions + selectors:
             with self.subTest(expression):
                 self.assertTrue(self.query(expression.replace("$job", "tenon").replace("$__rate_interval", "1m")))

@@ -92,7 +92,8 @@ struct ModelTablet {
         case .deleteRange(let from, let to):
             deleteRange(from, to)
             return .written
-        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step,
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
+            .expire, .step,
             .add, .putExpiring:
             return .written
         }

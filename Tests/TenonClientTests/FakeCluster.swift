@@ -182,7 +182,8 @@ extension FakeCluster.State {
         case .transferLeadership(let node):
             leader = node
             return .done
-        case .watch, .contentDigest, .accessReport, .monitor, .security, .direct, .injectFault,
+        case .watch, .backup, .contentDigest, .accessReport, .monitor, .security, .direct,
+            .injectFault,
             .clearFaults,
             .acceptClock:
             return .done
@@ -218,7 +219,8 @@ extension FakeCluster.State {
                 self.step(step, now)
             }
             return .transaction(version: now, succeeded: holds, results: results)
-        case .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step, .add,
+        case .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
+            .expire, .step, .add,
             .putExpiring:
             return .refused(reason: "no write")
         }

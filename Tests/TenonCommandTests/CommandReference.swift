@@ -1,12 +1,11 @@
 import ArgumentParser
 import Foundation
+import TenonServer
 
 @testable import tenon
 
-/// `Docs/Reference/Commands.md`, made of the help texts.
+/// `Commands.md` and `Settings.md` in `Docs/Reference`, made of the help texts.
 struct CommandReference {
-    static let path = "Docs/Reference/Commands.md"
-
     /// The part of ArgumentParser's description of a program that the page needs.
     private struct Tool: Decodable { var command: Command }
 
@@ -36,6 +35,7 @@ struct CommandReference {
     }
 
     let text: String
+    let settings: String
 
     init() throws {
         let description = Data(Tenon._dumpHelp().utf8)
@@ -58,6 +58,25 @@ struct CommandReference {
             | `--insecure` | Connect without TLS, to nodes on this machine that run with `tenon serve --insecure`. |
 
             """ + Self.sections(of: tool.command, after: []).joined()
+        let serve = tool.command.subcommands?.first { $0.commandName == "serve" }
+        settings =
+            """
+            # Settings
+
+            This page lists every setting of `tenon serve`. It is generated from the program.
+            A setting comes from its flag, from its variable, or from the JSON file of `--config`, in this order.
+            The flag of `name` is `--name`. An unknown key in the file is an error.
+
+            | Setting | Variable | Kind | Meaning |
+            |---|---|---|---|
+
+            """ + ServeSettings.kinds.map { Self.row(of: $0.name, $0.kind, in: serve) }.joined()
+    }
+
+    private static func row(of name: String, _ kind: SettingKind, in serve: Command?) -> String {
+        let argument = serve?.arguments?.first { $0.names?.first?.name == name }
+        let variable = "TENON_" + name.uppercased().replacing("-", with: "_")
+        return "| `\(name)` | `\(variable)` | \(kind) | \(escaped(argument?.abstract ?? "")) |\n"
     }
 
     private static func sections(of command: Command, after path: [String]) -> [String] {

@@ -104,6 +104,21 @@ struct SessionTests {
         #expect(retried == [.written(version: issue)])
     }
 
+    @Test func `a raised floor refuses earlier writes, and keeps the session of its command`()
+        throws
+    {
+        let tablet = try TabletHarness()
+        let early = Session.of(1, firstIssue: tablet.nextVersion)
+        try tablet.apply([put("a", "1", early)])
+        tablet.wallMilliseconds += 1_000
+        let own = Session.of(2, firstIssue: tablet.nextVersion)
+        tablet.wallMilliseconds += 1_000
+        try tablet.apply([Command(operation: .raiseSessionFloor(to: .newest), session: own)])
+        #expect(tablet.state.sessionFloor == own.firstIssue)
+        #expect(try tablet.apply([put("a", "2", early)]) == [.sessionExpired])
+        #expect(tablet.state.sessionCounts.clients == 1 && tablet.state.sessionCounts.outcomes == 1)
+    }
+
     @Test("After the window a retry is refused as expired, and never runs")
     func window() throws {
         let tablet = try TabletHarness()

@@ -66,7 +66,8 @@ struct TabletModel {
         case .transaction(let transaction):
             return transaction.conditions.contains { !bounds.contains($0.key) }
                 || (transaction.then + transaction.else).contains { touchesOutside($0) }
-        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step, .add,
+        case .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest, .expire,
+            .step, .add,
             .putExpiring:
             return false
         }
@@ -97,7 +98,8 @@ struct TabletModel {
             let list = succeeded ? transaction.then : transaction.else
             let results = list.map { result(of: $0, at: version) }
             return .transaction(version: version, succeeded: succeeded, results: results)
-        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step, .add,
+        case .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest, .expire,
+            .step, .add,
             .putExpiring:
             return .upkeep(version: version)
         case .get:

@@ -91,6 +91,23 @@ import Testing
         #expect(isOver, sourceLocation: sourceLocation)
     }
 
+    @Test func `a page of a backup waits for a transaction that commits below its version`() throws
+    {
+        let (attempt, after) = (attempt(1), Timestamp(cluster.wallTime))
+        prepare(attempt, 0)
+        let through = Timestamp(cluster.wallTime.later(by: .milliseconds(300)))
+        let keys = KeyInterval(lower: "!", upper: "#")
+        let reply = start(
+            .backup(BackupRequest(.values, of: keys, after: after, through: through)), 0)
+        #expect(reply.result == nil)
+        prepare(attempt, 1)
+        expect("new 1")
+        guard case .answer(.document(let bytes)) = reply.result else {
+            throw Refusal(.invalid, "no page")
+        }
+        #expect(try BackupPage(decoding: bytes).items.first?.content == .put("new 1"))
+    }
+
     @Test func `if the client dies after some prepares, the locks end within 2 s`() {
         let (attempt, begin) = (attempt(1), cluster.now)
         #expect(prepare(attempt, 0).vote != nil)

@@ -15,6 +15,7 @@ import Testing
         directory.drills = [
             DrillRecord(name: "d", level: .city, hasPassed: true, gap: .zero, lost: 0)
         ]
+        directory.backups = [BackupRecord(name: "b", agent: "a", run: 1, interval: .seconds(60))]
         var summary = Sample.status(of: directory.nodes[0], in: directory)
         let replicas = exchange(&summary.tablets, with: []).map(ReplicaFigures.init)
         summary.peers = [

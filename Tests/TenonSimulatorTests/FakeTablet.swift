@@ -69,7 +69,8 @@ struct FakeTablet {
         case .getMany(let keys, _, _): return .values(keys.map { shown[$0] }, at: point)
         case .scan(let scan): return page(scan, shown, point)
         case .write(let command): return write(command)
-        case .watch, .describe, .status, .accessReport, .monitor, .security, .transferLeadership,
+        case .watch, .backup, .describe, .status, .accessReport, .monitor, .security,
+            .transferLeadership,
             .contentDigest,
             .direct, .injectFault,
             .clearFaults, .acceptClock:
@@ -129,7 +130,8 @@ struct FakeTablet {
             deleteRange(from, to)
             return .written(version: version)
         case .transaction(let transaction): return run(transaction)
-        case .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step, .add,
+        case .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
+            .expire, .step, .add,
             .putExpiring:
             preconditionFailure("a workload wrote \(operation)")
         }

@@ -261,15 +261,15 @@ struct MessageTests {
         try expectGrowing(encoded { peer.encode(to: &$0) }, peer) { try PeerHello(from: $0) }
     }
 
-    @Test func `the hellos' bytes are those of protocol version 6`() {
+    @Test func `the hellos' bytes are those of protocol version 7`() {
         let client = ClientHello(cluster: ClusterID(high: 1, low: 2), epoch: Epoch(3))
         #expect(
             encoded { client.encode(to: &$0) }
-                == [6, 0, 6, 0] + [1, 0, 0, 0, 0, 0, 0, 0] + [2, 0, 0, 0, 0, 0, 0, 0]
+                == [7, 0, 7, 0] + [1, 0, 0, 0, 0, 0, 0, 0] + [2, 0, 0, 0, 0, 0, 0, 0]
                 + [3, 0, 0, 0, 0, 0, 0, 0] + [0, 0, 0, 0])
         let peer = encoded { Samples.peerHello.encode(to: &$0) }
         #expect(peer.count == 4 + 2 + 1 + 4 + 16 + 4 + 16 + 8 + 8 + 8 + 1 + 8 + 8)
-        #expect(Array(peer[0..<11]) == [6, 0, 6, 0, 2, 0, 2, 2, 0, 0, 0])
+        #expect(Array(peer[0..<11]) == [7, 0, 7, 0, 3, 0, 2, 2, 0, 0, 0])
     }
 
     @Test func `a request's header has sixty bytes, with the caller's span`() throws {

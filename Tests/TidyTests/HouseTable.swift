@@ -56,6 +56,10 @@ enum HouseTable {
         "TenonOperations": Row(
             targets: ["TenonClient", "TenonText", "TenonPlacement", "TenonWire", "TenonCore"],
             toolchain: ["Synchronization"]),
+        "TenonBackup": Row(
+            targets: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"],
+            products: ["NIOCore", "NIOPosix", "NIOHTTP1"],
+            toolchain: ["Glibc", "Synchronization", "FoundationEssentials"]),
         "CTenonSite": Row(targets: [], toolchain: []),
         "TenonHTTP": Row(
             targets: [
@@ -87,7 +91,7 @@ enum HouseTable {
             toolchain: ["Glibc", "Synchronization", "Dispatch", "Foundation"]),
         "TenonDrills": Row(
             targets: [
-                "TenonAuthority", "TenonSecurity", "TenonOperations",
+                "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
                 "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
                 "TenonRecovery", "TenonWire", "TenonCore",
             ],
@@ -96,7 +100,8 @@ enum HouseTable {
             targets: [
                 "TenonAudit", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonRequests",
                 "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
-                "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
+                "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
+                "TenonCore",
             ],
             products: [
                 "ArgumentParser", "Histogram", "Logging", "ServiceLifecycle", "UnixSignals",

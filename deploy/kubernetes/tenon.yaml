@@ -54,7 +54,7 @@ spec:
                 matchLabels: {app.kubernetes.io/name: tenon}
       containers:
         - name: tenon
-          image: tenon:0.1.0
+          image: tenon:0.2.0-dev
           env:
             - name: TENON_NAME
               valueFrom: {fieldRef: {fieldPath: metadata.name}}

@@ -119,3 +119,31 @@ build_planted() {
     build "tenon with planted faults" "${flags[@]}" --product tenon
     tenon=$(swift build "${flags[@]}" --show-bin-path)/tenon
 }
+
+# Prints the commit of the previous release: its tag, or in a clone without tags the last commit
+# that set a version without "-dev".
+previous_release() {
+    local file=Sources/TenonCore/Release.swift commit
+    git -C "$root" describe --tags --match 'v[0-9]*' --abbrev=0 HEAD^ 2> /dev/null && return
+    for commit in $(git -C "$root" log --format=%h HEAD^ -- "$file"); do
+        [[ $(git -C "$root" show "$commit:$file") == *-dev\"* ]] || { echo "$commit" && return; }
+    done
+    return 1
+}
+
+# Builds the previous release and sets `previous` to the path of its program.
+# TENON_PREVIOUS_BINARY names a ready one instead.
+build_previous() {
+    previous=${TENON_PREVIOUS_BINARY:-}
+    [ -z "$previous" ] || return 0
+    local release folder
+    release=$(previous_release) || fail "the history has no release: set TENON_PREVIOUS_BINARY"
+    folder=$root/.build-previous/$release
+    previous=$folder/.build/release/tenon
+    [ ! -x "$previous" ] || return 0
+    require_swift
+    require_packages liblz4-dev libssl-dev pkg-config
+    mkdir -p "$folder"
+    git -C "$root" archive "$release" | tar --extract --directory "$folder"
+    build "tenon $release" --package-path "$folder" --configuration release --product tenon
+}

@@ -320,6 +320,42 @@ tests:
       - {series: 'tenon_audit_events_lost_total{job="tenon",instance="n1"}', values: '7x5'}
     alert_rule_test: [{alertname: TenonAuditEventsLost, eval_time: 3m, exp_alerts: []}]
 
+  - name: TenonBackupOld fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_backup_closed_timestamp_seconds{job="tenon",instance="n1",backup="main"}', values: '1x10'}
+      - {series: 'tenon_backup_interval_seconds{job="tenon",instance="n1",backup="main"}', values: '60x10'}
+    alert_rule_test:
+      - alertname: TenonBackupOld
+        eval_time: 8m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon, backup: main}
+            exp_annotations: {summary: 'The backup main is five intervals old', runbook_url: 'Runbooks.md#a-backup-is-old'}
+  - name: TenonBackupOld is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_backup_closed_timestamp_seconds{job="tenon",instance="n1",backup="main"}', values: '1+60x10'}
+      - {series: 'tenon_backup_interval_seconds{job="tenon",instance="n1",backup="main"}', values: '60x10'}
+    alert_rule_test: [{alertname: TenonBackupOld, eval_time: 8m, exp_alerts: []}]
+
+  - name: TenonBackupIncomplete fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_backup_closed_timestamp_seconds{job="tenon",instance="n1",backup="main"}', values: '0x800'}
+    alert_rule_test:
+      - alertname: TenonBackupIncomplete
+        eval_time: 13h
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, backup: main}
+            exp_annotations: {summary: 'The backup main has no full copy after 12 hours', runbook_url: 'Runbooks.md#a-backup-is-old'}
+  - name: TenonBackupIncomplete is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_backup_closed_timestamp_seconds{job="tenon",instance="n1",backup="main"}', values: '0x600 1x200'}
+    alert_rule_test: [{alertname: TenonBackupIncomplete, eval_time: 13h, exp_alerts: []}]
+
   - name: TenonCityDrillOverdue fires
     external_labels: {tenon_runbooks: Runbooks.md}
     interval: 1m

@@ -155,6 +155,24 @@ groups:
           summary: '{{ $labels.instance }} has lost events of the audit log'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#audit-events-are-lost'
 
+      - alert: TenonBackupOld
+        expr: >-
+          time() - max by (job, backup) (tenon_backup_closed_timestamp_seconds > 0)
+          > 5 * max by (job, backup) (tenon_backup_interval_seconds)
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: 'The backup {{ $labels.backup }} is five intervals old'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-backup-is-old'
+
+      - alert: TenonBackupIncomplete
+        expr: max by (job, backup) (tenon_backup_closed_timestamp_seconds) == 0
+        for: 12h
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The backup {{ $labels.backup }} has no full copy after 12 hours'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-backup-is-old'
+
       # The rule is quiet until the first city drill has run on the cluster.
       - alert: TenonCityDrillOverdue
         expr: time() - max by (job) (tenon_drill_passed_timestamp_seconds{level="city"}) > 90 * 86400

@@ -36,6 +36,8 @@ struct Call: Sendable {
     /// Whether any replica with sufficiently new data may answer (Rule S8).
     let mayBeStale: Bool
     let context: CallContext?
+    /// The nodes that a stale read asks only if no other replica answers.
+    var avoided: [NodeID] = []
     /// The kinds of answers that fit the request. They are stored, because each look into ``work``
     /// also accesses its key.
     private let answers: AnswerKinds
@@ -114,7 +116,7 @@ extension Call.Work {
         case .ask(.watch): .changes
         case .ask(.describe): .directory
         case .ask(.status): .status
-        case .ask(.accessReport), .ask(.security), .ask(.monitor): .document
+        case .ask(.accessReport), .ask(.security), .ask(.monitor), .ask(.backup): .document
         case .ask(.transferLeadership), .ask(.injectFault), .ask(.clearFaults), .ask(.acceptClock):
             .done
         case .ask(.contentDigest), .ask(.direct): [.done, .outcome]
@@ -237,7 +239,9 @@ extension Operation {
         case .get(let key): 32 + key.count
         case .putExpiring(let key, let value, _): 32 + key.count + value.count
         case .add(let addition): 32 + addition.key.count
-        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step: 32
+        case .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest, .expire,
+            .step:
+            32
         }
     }
 }

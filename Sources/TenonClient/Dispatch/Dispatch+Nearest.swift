@@ -16,9 +16,9 @@ extension Dispatch {
                 links[link].isUsable(at: now)
             else { continue }
             let isLeader = routes.leader(at: tabletIndex) == replica.node
-            let rank = (
-                links[link].isSuspected ? 1 : 0, replica.distance, isLeader ? 1 : 0, random.next()
-            )
+            let isAvoided = pending[slot].call.avoided.contains(replica.node)
+            let doubt = (links[link].isSuspected ? 2 : 0) + (isAvoided ? 1 : 0)
+            let rank = (doubt, replica.distance, isLeader ? 1 : 0, random.next())
             if best.map({ rank < $0.rank }) ?? true { best = (link, rank) }
         }
         return best?.link

@@ -38,9 +38,12 @@ extension Keyspace {
     }
 
     /// Writes encoded records. Callers within this package get a typed error.
+    ///
+    /// - Parameter lifetimes: the lifetimes of values that expire, by the index of their record.
     @discardableResult
     package func putMany(
-        _ records: [(key: Bytes, value: Bytes)], timeout: Duration? = nil
+        _ records: [(key: Bytes, value: Bytes)], lifetimes: [Int: TimeSpan] = [:],
+        timeout: Duration? = nil
     ) async throws(TenonError) -> [Version] {
         let keys = records.map(\.key)
         try Keyspace.check(keys)
@@ -55,8 +58,8 @@ extension Keyspace {
                 while !rest.isEmpty {
                     let part = rest.prefix(Keyspace.countOfRequest(rest, of: records))
                     do throws(TenonError) {
-                        let version = try await putPart(
-                            part.map { records[$0] }, in: group.tablet, deadline)
+                        let puts = part.map { Operation(put: records[$0], for: lifetimes[$0]) }
+                        let version = try await putPart(puts, in: group.tablet, deadline)
                         for place in part { versions[place] = version }
                     } catch {
                         if error.kind == .moved, error.outcome == .notApplied { break }
@@ -72,9 +75,8 @@ extension Keyspace {
     }
 
     private func putPart(
-        _ records: [(key: Bytes, value: Bytes)], in tablet: TabletDescriptor, _ deadline: Instant
+        _ puts: [Operation], in tablet: TabletDescriptor, _ deadline: Instant
     ) async throws(TenonError) -> Version {
-        let puts = records.map { Operation.put(key: $0.key, value: $0.value, condition: .none) }
         let (outcome, _) = try await commit(
             .transaction(Transaction(conditions: [], then: puts, else: [])),
             .part(tablet.id, tablet.generation), deadline)
@@ -95,5 +97,13 @@ extension Keyspace {
             return bytes <= bytesOfRequestMax
         }
         return max(1, fitting.count)
+    }
+}
+
+extension Operation {
+    fileprivate init(put record: (key: Bytes, value: Bytes), for lifetime: TimeSpan?) {
+        self =
+            lifetime.map { .putExpiring(key: record.key, value: record.value, lifetime: $0) }
+            ?? .put(key: record.key, value: record.value, condition: .none)
     }
 }

@@ -181,7 +181,8 @@ extension Keyspace {
         case .delete(_, let condition): try check(condition)
         case .deleteRange(let from, let to): try check(from: from, to: to)
         case .get, .add: break
-        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step:
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
+            .expire, .step:
             throw TenonError(.invalid, .notApplied, "a transaction holds writes and gets only")
         }
     }

@@ -32,7 +32,8 @@ struct TrackedWrite: Sendable {
         case .add(let addition): .put(key: addition.key.compacted(), value: Bytes())
         // The value may be gone at the end of the drill, like the value of a deleted key.
         case .putExpiring(let key, _, _): .delete(key: key.compacted())
-        case .get, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire,
+        case .get, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
+            .contentDigest, .expire,
             .step:
             nil
         }

@@ -215,6 +215,16 @@ struct SessionTable {
         }
     }
 
+    /// Raises the floor on behalf of a running write, at most to the write's first issue. The
+    /// write's client must stay, because the caller still has to record the outcome.
+    mutating func raiseFloor(to newFloor: Timestamp, by session: Session?) {
+        if let session, let slot = slots[session.client] {
+            clients[slot].latestIssue = max(clients[slot].latestIssue, session.firstIssue)
+            noteChange(of: slot)
+        }
+        raiseFloor(to: min(newFloor, session?.firstIssue ?? newFloor))
+    }
+
     private mutating func raiseFloor(to newFloor: Timestamp) {
         guard newFloor > floor else { return }
         floor = newFloor

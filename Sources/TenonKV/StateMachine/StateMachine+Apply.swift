@@ -226,6 +226,9 @@ extension StateMachine {
         case .raiseRulesFloor(let floor):
             rulesFloor = max(rulesFloor, floor)
             return .upkeep(version: version)
+        case .raiseSessionFloor(let floor):
+            sessions.raiseFloor(to: min(floor, version), by: session)
+            return .upkeep(version: version)
         case .contentDigest:
             return .upkeep(version: version)
         case .expire(let expiries):

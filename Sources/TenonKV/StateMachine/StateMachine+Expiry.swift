@@ -76,7 +76,9 @@ extension StateMachine {
         switch store.scan(range, at: .newest, blocks: blocks) {
         case .needs(let read): return .needs(read)
         case .ready(let page):
-            let expiries = try page.items.map(StateMachine.expiry).filter { !skip($0, at: time) }
+            let expiries = try page.items.map(\.stored.bytes).map(StateMachine.expiry).filter {
+                !skip($0, at: time)
+            }
             // If all rows of a page are deleted or skipped, the next search continues behind it.
             expirySearchStart = expiries.isEmpty ? page.rest?.lower : nil
             self.nextExpiry = expiries.first?.due ?? (page.rest == nil ? nil : nextExpiry)
@@ -98,9 +100,10 @@ extension StateMachine {
         (nextExpiry, expirySearchStart, skippedExpiry) = (min(nextExpiry ?? due, due), nil, nil)
     }
 
-    private static func expiry(in item: StoreItem) throws(KVError) -> Expiry {
+    /// Decodes the value of a row.
+    static func expiry(in row: Bytes) throws(KVError) -> Expiry {
         do throws(DecodingError) {
-            var reader = ByteReader(item.stored.bytes)
+            var reader = ByteReader(row)
             return try Expiry(from: &reader)
         } catch {
             throw .damagedState("expiry: \(error)")

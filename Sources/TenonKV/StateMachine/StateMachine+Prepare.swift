@@ -65,7 +65,8 @@ enum CommandReads {
         switch header.kind {
         case .put: return try reader.uint8() != 0
         case .delete, .transaction, .prepare, .expire: return true
-        case .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .add,
+        case .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
+            .contentDigest, .add,
             .putExpiring, .commit, .abort, .refuse, .forget:
             return false
         }

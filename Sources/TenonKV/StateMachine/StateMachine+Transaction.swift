@@ -109,7 +109,8 @@ struct TransactionPlan {
             let found = value(of: key)
             answerBytes += found?.bytes.count ?? 0
             results.append(.value(found))
-        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step:
+        case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
+            .expire, .step:
             // The decoder rejects these operations inside a transaction.
             preconditionFailure("an operation that is no part of a transaction")
         }

@@ -24,6 +24,14 @@ enum Permission {
             caller.rights.allows(.scan, from: scan.from, to: scan.to, in: keyspace)
                 ? nil : lacks(.scan)
         case .watch(let watch): denial(of: watch, in: keyspace, caller.rights)
+        case .backup(let backup):
+            caller.rights.allows(
+                .export, from: backup.keys.lower, to: backup.keys.upper, in: keyspace)
+                ? nil : lacks(.export)
+        case .direct(.backup(.begin)), .direct(.backup(.progress)):
+            caller.rights.allowsEverywhere(.export)
+                ? nil : "may not export all keyspaces: see `tenon access test`"
+        case .direct(.backup(.end)) where caller.rights.allowsEverywhere(.export): nil
         case .status, .monitor, .security(.showCertificate): needs(Duty.allCases, caller)
         case .accessReport, .security(.auditHead): needs([.security, .auditor], caller)
         case .security(.digest): needs([.auditor], caller)
@@ -77,6 +85,8 @@ enum Permission {
             return denial(of: .delete(key: addition.key, condition: .present), in: keyspace, rights)
         case .step(.prepare(let prepare)):
             return denial(of: .transaction(prepare.part), in: keyspace, rights)
+        case .raiseSessionFloor:
+            return denial(of: .deleteRange(from: Bytes(), to: nil), in: keyspace, rights)
         case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step:
             return lacks(.write)
         }

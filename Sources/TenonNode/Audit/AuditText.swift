@@ -11,7 +11,7 @@ extension RequestBody {
         case .security(.showCertificate), .security(.auditHead): false
         case .transferLeadership, .acceptClock, .injectFault, .clearFaults, .security: true
         case .write, .get, .getMany, .scan, .describe, .status, .contentDigest, .direct,
-            .accessReport, .monitor, .watch:
+            .accessReport, .monitor, .watch, .backup:
             false
         }
     }
@@ -22,6 +22,7 @@ extension RequestBody {
         case .get, .getMany: ("get", "")
         case .scan: ("scan", "")
         case .watch: ("watch", "")
+        case .backup: ("backup", "")
         case .describe: ("describe", "")
         case .status, .monitor: ("status", "")
         case .transferLeadership(let node): ("tablet lead", "to node \(node)")
@@ -47,6 +48,7 @@ extension RequestBody {
         case .getMany(let keys, _, _): keys
         case .scan(let scan): [scan.from]
         case .watch(let watch): [watch.from]
+        case .backup(let backup): [backup.keys.lower]
         default: []
         }
     }
@@ -59,7 +61,8 @@ extension Operation {
         case .delete: "delete"
         case .deleteRange: "delete range"
         case .transaction, .step: "transaction"
-        case .get, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .add,
+        case .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
+            .expire, .add,
             .putExpiring:
             "write"
         }
@@ -91,6 +94,9 @@ extension DirectoryOrder {
         case .recordDrill(let record):
             ("drill run", "\(record.name) has \(record.hasPassed ? "passed" : "failed")")
         case .raiseLogic(let version): ("upgrade finish", "logic version \(version)")
+        case .backup(.begin(let record)), .backup(.progress(let record)):
+            ("backup run", "\(record.name) by \(record.agent)")
+        case .backup(.end(let name)): ("backup end", name)
         }
     }
 }

@@ -43,6 +43,7 @@ extension Node {
             for node in nodes { tell(.splitTablet(order), to: node) }
         case .createReplicas(let tablet): requestFirstReplicas(of: tablet)
         case .removeReplica(let member, let tablet):
+            guard !controller.state.isAwaitedByBackup(tablet, at: clock.eventTime) else { return }
             tell(.removeReplica(tablet, member.replica, provedBy: .last), to: member.node)
         case .changeMembers(let tablet, let leader):
             tell(

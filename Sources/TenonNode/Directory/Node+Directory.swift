@@ -199,7 +199,7 @@ extension Node {
     /// - Complexity: O(keyspaces + log nodes).
     func applyKeyspace(to tablet: Tablet) {
         tablet.settings.isRemote = cluster.homes.isRemote(id, tablet.id)
-        tablet.settings.logicVersion = logicInForce
+        tablet.settings.logicVersion = isPlanted(.newestLogicAtOnce) ? .newest : logicInForce
         let keyspaceID = tablet.record.keyspace
         tablet.raft.dataSites = cluster.sites.sites(of: keyspaceID)
         guard keyspaceID != .directory else {
@@ -210,6 +210,7 @@ extension Node {
         tablet.history.retention = keyspace.map {
             $0.retention > .zero ? $0.retention : configuration.retention
         }
+        tablet.history.backups = keyspaceID.isSystem ? [] : cluster.directory.backups
         tablet.raft.usesLeases = keyspace?.policy.reads == .lease
         tablet.settings.splitAboveBytes = keyspace?.splitAboveBytes ?? 0
     }

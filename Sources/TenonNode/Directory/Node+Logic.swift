@@ -13,6 +13,16 @@ extension Node {
     /// The logic version of the entries that this node proposes, and of the requests that it takes.
     var logicInForce: LogicVersion { cluster.directory.logic.inForce }
 
+    /// Returns a refusal for a request that needs a logic version; nil if the version is in force.
+    func refusal(needing version: LogicVersion) -> Refusal? {
+        guard version > logicInForce else { return nil }
+        // If the folder has the version already, this node may only lack the newest directory.
+        return Refusal(
+            version <= identity.logicVersion ? .unavailable : .invalid,
+            "the request needs logic version \(version): see `tenon upgrade status`",
+            retryAfterMilliseconds: 100)
+    }
+
     /// Returns the newest logic version that a member knows; nil if the member does not answer.
     func program(of node: NodeID) -> LogicVersion? {
         guard node != id else { return configuration.logicVersions.upperBound }
@@ -24,7 +34,9 @@ extension Node {
     func followLogic() {
         let logic = cluster.directory.logic
         guard logic.required > identity.logicVersion else {
-            if logic.isRising { tell(.logicSaved(identity.logicVersion), to: cluster.leader) }
+            if identity.logicVersion > logic.inForce, cluster.directory.version > .zero {
+                tell(.logicSaved(identity.logicVersion), to: cluster.leader)
+            }
             return
         }
         guard configuration.logicVersions.contains(logic.required) else {

@@ -37,9 +37,9 @@ extension Node {
                 for: order, by: waiter.connection.caller.credential.holder, at: time,
                 isAlive: isAnswering, programs: program)
             guard !change.isEmpty else { return tablet.answer(waiter, .done, into: &output) }
-            noteCommand(.direct(order), by: waiter.connection.caller)
             var waiter = waiter
-            if access.audit.isEnabled {
+            if !order.isRoutine { noteCommand(.direct(order), by: waiter.connection.caller) }
+            if access.audit.isEnabled, !order.isRoutine {
                 let event = event(for: .direct(order), by: waiter.connection.caller)
                 if !change.record(event, under: generator.next()) {
                     waiter.followUp = FollowUp(event, in: access.audit)
@@ -63,4 +63,9 @@ extension Node {
         }
         return command
     }
+}
+
+extension DirectoryOrder {
+    /// Whether a program repeats the order all day, so that its events would hide those of people.
+    fileprivate var isRoutine: Bool { if case .backup(.progress) = self { true } else { false } }
 }

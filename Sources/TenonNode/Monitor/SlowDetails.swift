@@ -28,6 +28,7 @@ extension PendingRead {
             case .getMany(let keys, _): $0.key = keys.first
             case .scan(let scan): $0.key = scan.from
             case .watch(let watch): $0.key = watch.from
+            case .backup(let backup): $0.key = backup.keys.lower
             }
         }
         return waiter

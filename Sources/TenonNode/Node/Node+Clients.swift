@@ -130,7 +130,8 @@ extension Node {
             return answer(waiter, .done)
         default: break
         }
-        if let refusal = refusal(of: request.header) {
+        if let refusal = refusal(of: request.header) ?? refusal(needing: request.body.logicVersion)
+        {
             return answer(waiter, .refusal(refusal))
         }
         guard let tablet = scheduleTablet(request.header.tablet) else {
@@ -218,6 +219,10 @@ extension Node {
             tablet.read(
                 PendingRead(waiter, .watch(watch), watch.staleness, now + timeout), now: now,
                 into: &output)
+        case .backup(let backup):
+            tablet.read(
+                PendingRead(waiter, .backup(backup), request.body.staleness, now + timeout),
+                now: now, into: &output)
         case .transferLeadership(let node):
             transfer(tablet, to: node, waiter, now: now, into: &output)
         case .contentDigest:

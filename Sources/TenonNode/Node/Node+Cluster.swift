@@ -68,7 +68,7 @@ extension Node {
             guard prepareController() else { return }
             controller.take(locality: text, of: node)
         case .logicSaved(let version):
-            guard prepareController() else { return }
+            guard configuration.logicVersions.contains(version), prepareController() else { return }
             controller.note(saved: version, on: node)
         case .setMembers(let tablet, let target, let learners, let acknowledgement):
             members.targets[tablet] = MemberWork.Target(

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonWire
 
 /// Decides how long a tablet keeps old versions (Rule S4).
 ///
@@ -12,6 +13,8 @@ struct HistoryFloor {
     /// The versions that unfinished scans read. They hold the floor back for at most the scan
     /// retention.
     var holds = HistoryHolds()
+    /// The records of backups, which hold the floor back as well (Rule B1).
+    var backups: [BackupRecord] = []
     /// The time for which old versions stay readable. Nil while the keyspace is unknown: the floor
     /// then does not move.
     var retention: TimeSpan?
@@ -42,6 +45,7 @@ struct HistoryFloor {
         if let oldest = holds.oldest(now: now) {
             next = min(next, max(oldest, Timestamp(time).earlier(by: scanRetention)))
         }
+        for backup in backups where backup.holds(at: time) { next = min(next, backup.heldFrom) }
         guard next > floor, floor < lastWrite,
             next >= lastWrite || next.earlier(by: retention / 8) > floor
         else { return nil }

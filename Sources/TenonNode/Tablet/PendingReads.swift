@@ -11,6 +11,7 @@ struct PendingRead {
         /// Indirect, because a scan request is three times as large as the other cases.
         indirect case scan(ScanRequest)
         indirect case watch(WatchRequest)
+        indirect case backup(BackupRequest)
     }
 
     var waiter: RequestWaiter
@@ -48,6 +49,7 @@ struct PendingRead {
         case .get(_, let at), .getMany(_, let at): at
         case .scan(let request): request.at
         case .watch(let request): request.reaching
+        case .backup(let request): request.subject == .present ? nil : request.through
         }
     }
 
@@ -55,6 +57,7 @@ struct PendingRead {
     var cost: Int {
         switch question {
         case .get, .watch: 1
+        case .backup(let request): request.subject == .present ? 1 : 64
         case .getMany(let keys, _): keys.count
         // Each neighbouring key costs a fraction of a look-up.
         case .scan(let request): 1 + Int(request.limit) / 16

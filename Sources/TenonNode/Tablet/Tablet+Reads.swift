@@ -124,6 +124,7 @@ extension Tablet {
                 .values($0.values, at: ReadPoint(tablet: self.id, version: $0.at, age: age))
             }
         case .watch(let request): serve(request, of: read, into: &output)
+        case .backup(let request): serve(request, of: read, blocks, into: &output)
         case .scan(let request):
             var scan = request.forMachine
             scan.version = scan.version ?? chosen
@@ -137,6 +138,23 @@ extension Tablet {
                     $0.items.map { ScanItem(key: $0.key, value: $0.value) }, next: $0.pageToken,
                     at: ReadPoint(tablet: self.id, version: $0.at, age: age))
             }
+        }
+    }
+
+    private func serve(
+        _ request: BackupRequest, of read: PendingRead, _ blocks: PinnedBlocks,
+        into output: inout TabletOutput
+    ) {
+        do throws(KVError) {
+            let found = try machine.backupPage(request, blocks: blocks)
+            answerOrLoadBlocks(found, read, into: &output) { page in
+                var page = page
+                page.present = max(machine.lastVersion, times.agreed.map(Timestamp.init) ?? .zero)
+                return .document(page.encoded())
+            }
+        } catch {
+            rebuild(because: "\(error)", into: &output)
+            answer(read.waiter, .refusal(notServing), into: &output)
         }
     }
 

@@ -57,6 +57,8 @@ extension Tablet {
         // A watch reports only closed versions, so it waits only if it must reach a version.
         case .watch(let watch):
             watch.reaching == nil ? nil : machine.lowestVote(writingIn: watch.interval)
+        case .backup(let backup):
+            backup.subject == .present ? nil : machine.lowestVote(writingIn: backup.keys)
         }
     }
 }

@@ -182,5 +182,15 @@ extension MetricsPage {
                 drill.passedAt.milliseconds / 1_000,
                 ["drill": drill.name, "level": drill.level.name])
         }
+        page.begin(
+            .gauge, "backup_closed_timestamp_seconds",
+            "Time up to which a backup has all keyspaces; 0 before its first full backup.")
+        for backup in reading.directory.backups {
+            page.add(backup.completeThrough.wallTime.milliseconds / 1_000, ["backup": backup.name])
+        }
+        page.begin(.gauge, "backup_interval_seconds", "Time between two rounds of a backup.")
+        for backup in reading.directory.backups {
+            page.add(max(1, backup.interval.wholeMilliseconds / 1_000), ["backup": backup.name])
+        }
     }
 }

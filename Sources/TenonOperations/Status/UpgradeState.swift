@@ -42,12 +42,18 @@ package struct UpgradeState: Sendable {
     package var problems: [String] {
         members.flatMap { node, status -> [String] in
             guard let status else { return ["\(node.name) does not answer"] }
-            let damaged = status.tablets.count { $0.health != "whole" }
-            let reasons =
-                status.unreadyReasons + (node.state == .leaving ? ["the node is leaving"] : [])
-                + (damaged > 0 ? ["\(damaged) replicas are not whole"] : [])
+            let reasons = status.obstacles + (node.state == .leaving ? ["the node is leaving"] : [])
             return reasons.map { "\(node.name): \($0)" }
         }
+    }
+
+    /// The age of the newest backup, as a line for people.
+    package var backupText: String {
+        let newest = directory.backups.max { $0.completeThrough < $1.completeThrough }
+        guard let newest, newest.completeThrough > .zero else {
+            return "no agent has reported a backup"
+        }
+        return "the backup \(newest.name) reaches \(newest.completeThrough.text)"
     }
 
     /// The members that keep `tenon upgrade finish` from raising the logic version.
@@ -63,7 +69,9 @@ package struct UpgradeState: Sendable {
             let late = members.filter { $0.status?.folderLogic != logic.required }.map(\.node.name)
             return "\(start); version \(logic.required) waits for \(late.joined(separator: ", "))"
         }
-        guard newest > logic.inForce else { return "\(start), and no node knows a newer one" }
+        guard newest > logic.inForce || !behind.isEmpty else {
+            return "\(start), and no node knows a newer one"
+        }
         return behind.isEmpty
             ? "\(start); all nodes know version \(newest): run `tenon upgrade finish`"
             : "\(start); still to upgrade or to start: \(behind.joined(separator: ", "))"
@@ -97,5 +105,13 @@ package struct UpgradeState: Sendable {
             "requiredLogicVersion": .integer(directory.logic.required.rawValue),
             "nodes": .array(nodes), "problems": .strings(problems),
         ]
+    }
+}
+
+extension NodeStatus {
+    /// The reasons why this node could not stand in for another node that stops now.
+    package var obstacles: [String] {
+        let damaged = tablets.count { $0.health != "whole" }
+        return unreadyReasons + (damaged > 0 ? ["\(damaged) replicas are not whole"] : [])
     }
 }

@@ -32,6 +32,12 @@ package final class TLSHandler: ChannelDuplexHandler {
         phase = .handshake { () throws(SecurityError) in try accept(session.peer()) }
     }
 
+    /// Creates the handler of a web server's client. The session itself checks the server.
+    package init(connectingToWeb session: TLSSession) {
+        self.session = session
+        phase = .handshake {}
+    }
+
     /// Creates the handler of an HTTP server. `accept` gets nil for a client without a certificate.
     package init(servingHTTP session: TLSSession, accept: @escaping (TLSPeer?) -> Void) {
         self.session = session

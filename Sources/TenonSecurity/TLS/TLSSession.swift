@@ -37,17 +37,32 @@ package final class TLSSession: @unchecked Sendable {
     private static let recordsPerKeyDefault = 1 << 23
 
     private let session: OpenSSLObject
-    private let credentials: Credentials
+    /// Nil in a session with a web server.
+    private let credentials: Credentials?
     /// The time by which the handshake checks certificates.
     private let time: WallTime
     var recordsPerKey = TLSSession.recordsPerKeyDefault
     private var recordsSent = 0
     package private(set) var isEstablished = false
 
-    package init(_ role: Role, _ credentials: Credentials, at time: WallTime) throws(SecurityError)
+    package convenience init(_ role: Role, _ credentials: Credentials, at time: WallTime)
+        throws(SecurityError)
     {
+        try self.init(role, credentials, credentials.context, at: time)
+    }
+
+    /// Creates the session of a client without a certificate. The handshake fails unless the
+    /// server's certificate names `host`.
+    package convenience init(toWebServer host: String, _ trust: WebTrust) throws(SecurityError) {
+        try self.init(.client, nil, trust.context, at: .now)
+        try require(unsafe session.with { unsafe copenssl_expect_host($0, host) } == 1)
+    }
+
+    private init(
+        _ role: Role, _ credentials: Credentials?, _ context: OpenSSLObject, at time: WallTime
+    ) throws(SecurityError) {
         (self.credentials, self.time) = (credentials, time)
-        session = try unsafe OpenSSLObject(credentials.context.with(SSL_new), free: SSL_free)
+        session = try unsafe OpenSSLObject(context.with(SSL_new), free: SSL_free)
         try require(
             unsafe session.with { session in
                 unsafe SSL_set_bio(session, BIO_new(BIO_s_mem()), BIO_new(BIO_s_mem()))
@@ -106,7 +121,9 @@ package final class TLSSession: @unchecked Sendable {
     }
 
     private func verifiedPeer() throws(SecurityError) -> TLSPeer {
-        guard unsafe session.with(SSL_get_verify_result) == X509_V_OK else { throw failure() }
+        guard let credentials, unsafe session.with(SSL_get_verify_result) == X509_V_OK else {
+            throw failure()
+        }
         var chain: [Certificate] = []
         for place
             in 0..<max(
@@ -207,6 +224,7 @@ package final class TLSSession: @unchecked Sendable {
     private func failure() -> SecurityError {
         let reason = ERR_GET_REASON(ERR_peek_error())
         let general = SecurityError(openSSL: "TLS has failed")
+        guard let credentials else { return general }
         if let refusal = refusalOfPeer() { return refusal }
         switch reason {
         case SSL_R_TLSV1_ALERT_UNKNOWN_CA: return .otherAuthority

@@ -368,6 +368,7 @@ extension RequestBody {
         case .getMany(let keys, _, _): keys.first
         case .scan(let scan): scan.from
         case .watch(let watch): watch.from
+        case .backup(let backup): backup.keys.lower
         case .write(let command): RequestBody.firstKey(of: command)
         default: nil
         }

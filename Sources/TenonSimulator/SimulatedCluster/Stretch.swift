@@ -117,7 +117,7 @@ extension Stretch {
         case .scan(let scan): .scan(self.scan(scan))
         case .watch(let watch): .watch(self.watch(watch))
         case .write, .describe, .status, .accessReport, .security, .transferLeadership,
-            .contentDigest, .direct, .monitor,
+            .contentDigest, .direct, .monitor, .backup,
             .injectFault, .clearFaults, .acceptClock:
             short
         }
@@ -167,7 +167,9 @@ extension Stretch {
                     Prepare(
                         age: prepare.age, participants: prepare.participants,
                         part: transaction(prepare.part), places: prepare.places)))
-        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .step, .add: short
+        case .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest, .expire,
+            .step, .add:
+            short
         }
     }
 

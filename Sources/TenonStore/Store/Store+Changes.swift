@@ -1,6 +1,6 @@
 package import TenonCore
 
-/// The place of a walk through all versions of a range of user keys.
+/// The place of a walk through all versions of a range of keys.
 package struct VersionWalk: Sendable {
     /// The prefixed key and the highest version of the next entry.
     fileprivate var key: [UInt8]
@@ -10,32 +10,38 @@ package struct VersionWalk: Sendable {
 
     /// Starts a walk from `lower` up to `upper`, which is not included. Nil means the end.
     package init(from lower: Bytes, to upper: Bytes?) {
-        (key, self.upper) =
-            StoreRange(from: .user(lower), to: upper.map { .user($0) }).prefixedBounds
+        self.init(StoreRange(from: .user(lower), to: upper.map { .user($0) }), at: .newest)
     }
+
+    /// Continues a walk through `range`, whose first key is at `version`.
+    package init(_ range: StoreRange, at version: Timestamp) {
+        (key, upper) = range.prefixedBounds
+        self.version = version
+    }
+
+    /// The key and the version at which another walk can continue.
+    package var place: (key: Bytes, version: Timestamp) { (StoreKey(prefixed: key).bytes, version) }
 }
 
 extension Store {
-    /// The size at which a step of a walk ends, in bytes.
-    private static let walkBytesMax = 1 << 20
     /// The number of unwanted versions of a key after which a seek skips the rest.
     private static let stepsBeforeSeek = 8
 
     /// Returns the next puts and deletes with a version in `versions`, in the order of keys.
     ///
-    /// The caller ensures that `versions` lie above ``historyFloor``. A step can end without a
-    /// change, so that no step takes long (Rule S9).
+    /// Below ``historyFloor``, the result lacks some replaced versions. A step ends at `bytesMax`.
+    /// It can end without a change, so that no step takes long (Rule S9).
     package func changes(
-        _ walk: inout VersionWalk, in versions: ClosedRange<Timestamp>, blocks: PinnedBlocks
+        _ walk: inout VersionWalk, in versions: ClosedRange<Timestamp>, bytesMax: Int = 1 << 20,
+        blocks: PinnedBlocks
     ) -> StoreRead<[VersionedChange]> {
-        checkReadTime(versions.lowerBound)
         let supply = MemorySupply(store: number, pinned: blocks, cache: cache, readahead: .forward)
         var merge = MergeCursor(cursors(of: walk, notBefore: versions.lowerBound, supply))
         merge.seek(to: walk.key, walk.version)
         var found: [VersionedChange] = []
         var (steps, bytes, passed) = (0, 0, 0)
         while let cursor = merge.current, compareKeys(cursor.key, walk.upper) < 0 {
-            guard steps < configuration.scanStepsMax, bytes < Store.walkBytesMax else {
+            guard steps < configuration.scanStepsMax, bytes < bytesMax else {
                 return .ready(found)
             }
             steps += 1

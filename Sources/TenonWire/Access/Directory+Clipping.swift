@@ -9,6 +9,9 @@ extension Directory {
         copy.isClipped = true
         copy.keyspaces = []
         if rights.duties.isEmpty { copy.drills = [] }
+        if rights.duties.isEmpty, !rights.allowsEverywhere(.export) {
+            (copy.backups, copy.drops) = ([], [])
+        }
         copy.tablets = tablets.filter { $0.id == .directory }
         let byKeyspace = Dictionary(grouping: tablets, by: \.keyspace)
         for var keyspace in keyspaces {

@@ -66,7 +66,8 @@ package struct Rights: Sendable {
     /// Whether the principal may use every verb on all keys of all keyspaces of users.
     package var allowsAllData: Bool { verbsEverywhere == 0b1111 }
 
-    private func allowsEverywhere(_ verb: Verb) -> Bool {
+    /// Whether the principal may use `verb` on all keys of all keyspaces of users.
+    package func allowsEverywhere(_ verb: Verb) -> Bool {
         verbsEverywhere & 1 << verb.rawValue != 0
     }
 

@@ -72,6 +72,14 @@ struct DrillRun: AsyncParsableCommand {
     @Option(help: "The number of tablets of a temporary cluster.")
     var tablets: Int?
 
+    @Option(
+        help: ArgumentHelp("For `upgrade`: the program of the previous release.", valueName: "path")
+    )
+    var previous: String?
+
+    @Option(help: "For `restore`: the size of the data (default: 256MiB).")
+    var size: SizeOption?
+
     @OptionGroup var folder: ClusterFolder
     @OptionGroup var options: ClusterServeOptions
 
@@ -91,6 +99,14 @@ struct DrillRun: AsyncParsableCommand {
             throw ValidationError(
                 "\(extra) is not an argument of `run \(name)`. To run a scenario, use "
                     + "`run scenario \(extra) --under \(name)`.")
+        }
+        guard (drill == DrillPlan.upgrade.name) == (previous != nil) else {
+            throw ValidationError(
+                "The drill upgrade, and no other, needs --previous. deploy/drills/upgrade builds "
+                    + "the program of the previous release.")
+        }
+        guard name != DrillRun.suite || under != DrillPlan.restore.name else {
+            throw ValidationError("The drill restore has a load of its own.")
         }
         guard rounds > 0 else { throw ValidationError("--rounds must be at least 1.") }
         if let injection, !plan.injections.map(\.rawValue).contains(injection) {
@@ -132,7 +148,9 @@ struct DrillRun: AsyncParsableCommand {
             injection == nil || $0.rawValue == injection
         }
         let lasting = minutes.map { $0 * 60 } ?? seconds
-        return plan.rounds(rounds, injections: injections).compactMap { round in
+        // An upgrade cannot be repeated on the same cluster.
+        return plan.rounds(previous == nil ? rounds : 1, injections: injections).compactMap {
+            round in
             var round = round
             round.seconds = lasting ?? round.seconds
             return target == nil || round.target.rawValue == target ? round : nil
@@ -145,11 +163,12 @@ struct DrillRun: AsyncParsableCommand {
         try await reportingClusterErrors {
             try checkReportPath()
             do {
-                let result = try await onCluster(of: plan) { cluster in
-                    try await run(plan, on: cluster)
+                let isRestore = plan.name == DrillPlan.restore.name
+                let hasPassed = isRestore ? try await runRestore(plan) : try await runRounds(plan)
+                if negativeControl, !hasPassed {
+                    Console.note("NEGATIVE CONTROL FAILED AS IT MUST: \(plan.control)")
                 }
-                try present(result)
-                if result.passed != negativeControl { return }
+                if hasPassed != negativeControl { return }
             } catch let error as BrokenRound where negativeControl {
                 Console.note("round \(error.round) did not come to an end: \(error.cause)")
                 return Console.note("NEGATIVE CONTROL FAILED AS IT MUST: \(plan.control)")
@@ -161,12 +180,35 @@ struct DrillRun: AsyncParsableCommand {
         }
     }
 
+    /// Runs the rounds of a drill, and returns whether it has passed.
+    private func runRounds(_ plan: DrillPlan) async throws -> Bool {
+        let result = try await onCluster(of: plan) { try await run(plan, on: $0) }
+        try present(result)
+        return result.passed
+    }
+
+    /// Runs the drill `restore`, and returns whether it has passed. It destroys its cluster, so it
+    /// never uses the cluster of `--dir`.
+    private func runRestore(_ plan: DrillPlan) async throws -> Bool {
+        var drill = RestoreDrill(
+            in: temporary, try request(for: plan), seed: seed ?? .random(in: 1...1 << 32)
+        ) { if !json { Console.note($0) } }
+        var result = try await drill.run(bytes: Int(clamping: size?.bytes ?? 256 << 20))
+        result.negativeControl = negativeControl ? plan.control : nil
+        removeTemporary(afterPassing: result.passed)
+        print(json ? try JSONText.encode(result, pretty: false) : result.text)
+        if let report {
+            try LocalFile.write(try JSONText.encode(result, pretty: true) + "\n", to: report)
+        }
+        return result.passed
+    }
+
     /// Runs `body` on the cluster of `--dir`, or on a temporary cluster if that cluster does not
     /// run.
     private func onCluster(
         of plan: DrillPlan, _ body: (LocalCluster) async throws -> DrillReport
     ) async throws -> DrillReport {
-        if LocalCluster.runs(in: folder.directory) {
+        if usesRunningCluster {
             let cluster = try await LocalCluster.open(directory: folder.directory)
                 .findingMissingNumbers()
             guard plan.topology == nil || cluster.layout.cities.count >= 1 else {
@@ -186,9 +228,24 @@ struct DrillRun: AsyncParsableCommand {
                 return try await body(cluster)
             }
         }
-        let temporary = FileManager.default.temporaryDirectory
+        let report = try await LocalCluster.withOwned(
+            directory: temporary, request: request(for: plan), body)
+        removeTemporary(afterPassing: report.passed)
+        return report
+    }
+
+    private var usesRunningCluster: Bool {
+        previous == nil && LocalCluster.runs(in: folder.directory)
+    }
+
+    /// The folder of a temporary cluster.
+    private var temporary: String {
+        FileManager.default.temporaryDirectory
             .appending(path: "tenon-drill-\(ProcessInfo.processInfo.processIdentifier)").path
-        let request = LocalCluster.Request(
+    }
+
+    private func request(for plan: DrillPlan) throws -> LocalCluster.Request {
+        var request = LocalCluster.Request(
             nodes: nodes ?? plan.nodes, basePort: nil,
             tablets: tablets ?? plan.tablets ?? (scenarios.contains(.clearing) ? 3 : nil),
             serveOptions: try ClusterLayout.serveOptions(
@@ -196,15 +253,20 @@ struct DrillRun: AsyncParsableCommand {
                 + (plan.needsOrders || options.enableFaultInjection
                     ? [ClusterLayout.faultInjection] : []),
             topology: plan.topology)
-        let report = try await LocalCluster.withOwned(
-            directory: temporary, request: request, body)
-        // After an unexpected failure, the data and logs of the nodes stay, as after an error.
-        if report.passed || negativeControl {
+        request.program = previous.map(LocalFile.absolute)
+        if negativeControl, let program = request.program {
+            request.program = try NegativeControl.sparing(program, in: temporary)
+        }
+        return request
+    }
+
+    /// After an unexpected failure, the data and logs of the nodes stay, as after an error.
+    private func removeTemporary(afterPassing hasPassed: Bool) {
+        if hasPassed || negativeControl {
             try? LocalFile.remove(temporary)
         } else {
             Console.note("the data and logs of the nodes are in \(temporary)")
         }
-        return report
     }
 
     private func run(_ plan: DrillPlan, on cluster: LocalCluster) async throws -> DrillReport {
@@ -212,7 +274,7 @@ struct DrillRun: AsyncParsableCommand {
         run.workloads = scenarios
         if let seed { run.seed = seed }
         run.historyPath = history
-        run.cleansUp = LocalCluster.runs(in: folder.directory)
+        run.cleansUp = usesRunningCluster
         run.isNegativeControl = negativeControl
         if !json { run.progress = { Console.note($0) } }
         run.warn = { Console.note($0) }
@@ -249,9 +311,6 @@ struct DrillRun: AsyncParsableCommand {
     /// is not lost.
     private func present(_ result: DrillReport) throws {
         print(json ? try JSONText.encode(result, pretty: false) : result.table)
-        if negativeControl, !result.passed {
-            Console.note("NEGATIVE CONTROL FAILED AS IT MUST: \(result.negativeControl ?? "")")
-        }
         guard let report else { return }
         try LocalFile.write(try JSONText.encode(result, pretty: true) + "\n", to: report)
         if let picture = result.picture {

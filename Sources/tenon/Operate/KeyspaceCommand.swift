@@ -198,7 +198,9 @@ extension KeyspaceCommand {
                 ) { directory in
                     guard let own = directory.keyspace(named: name) else { return nil }
                     let left = directory.tablets.count { $0.keyspace == own.id }
-                    return "\(left) tablets still have to be deleted"
+                    let cause =
+                        directory.backups.isEmpty ? "" : ", after the next round of the backup"
+                    return "\(left) tablets still have to be deleted\(cause)"
                 }
             }
         }

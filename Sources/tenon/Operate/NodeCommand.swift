@@ -100,8 +100,8 @@ extension NodeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Wait until a node is ready, for example after its restart.",
             discussion: """
-                A ready node reaches a majority, and its replicas have caught up. A drained node \
-                is never ready.
+                A ready node reaches a majority, and its replicas are whole and have caught up. \
+                A drained node is never ready.
 
                 EXAMPLE
                   tenon node wait n2
@@ -112,6 +112,10 @@ extension NodeCommand {
         @Argument(help: "The node's name.")
         var node: String
 
+        func validate() throws {
+            guard !wait.noWait else { throw ValidationError("For a single look, give --wait 1s.") }
+        }
+
         func run() async throws {
             try await connection.withClient { client in
                 try await wait.wait("\(node) is not ready", success: "\(node) is ready", client) {
@@ -119,7 +123,7 @@ extension NodeCommand {
                         throw InputError("there is no node \(node): see `tenon node list`")
                     }
                     do throws(TenonError) {
-                        return try await client.status(of: id).unreadyReasons.first
+                        return try await client.status(of: id).obstacles.first
                     } catch {
                         guard error.kind == .unavailable else { throw error }
                         return "the node does not answer"

@@ -40,7 +40,7 @@ struct UpgradeCommand: AsyncParsableCommand {
                 if json {
                     print(state.json.text)
                 } else if state.problems.isEmpty {
-                    print("all nodes are ready")
+                    print("all nodes are ready; \(state.backupText)")
                     print("order: " + state.members.map(\.node.name).joined(separator: " "))
                 }
                 guard !state.problems.isEmpty else { return }
@@ -86,11 +86,11 @@ struct UpgradeCommand: AsyncParsableCommand {
             try await connection.withClient { client in
                 let state = try await UpgradeState(of: client)
                 var version = state.directory.logic.inForce
-                guard version < state.newest else { return print(state.summary) }
                 guard state.behind.isEmpty else {
                     Console.error(state.summary)
                     throw Exit.notApplied
                 }
+                guard version < state.newest else { return print(state.summary) }
                 guard !dryRun else {
                     return print("would raise the logic version from \(version) to \(state.newest)")
                 }
@@ -98,7 +98,7 @@ struct UpgradeCommand: AsyncParsableCommand {
                     version = version.next
                     try await client.direct(.raiseLogic(to: version))
                     try await awaitInForce(version, client)
-                    if wait.noWait { return }
+                    if wait.noWait { return print("logic version \(version) is required") }
                 }
             }
         }

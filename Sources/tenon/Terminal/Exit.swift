@@ -1,4 +1,5 @@
 import TenonAudit
+import TenonBackup
 import TenonSecurity
 import ArgumentParser
 import TenonClient
@@ -54,6 +55,9 @@ func reportingErrors(isOrder: Bool, _ body: () async throws -> Void) async throw
     } catch let flaw as AuditFlaw {
         Console.error("the audit log cannot be trusted: \(flaw)")
         throw Exit.negative
+    } catch let error as BackupError {
+        Console.error(error.description)
+        throw error.kind == .damaged ? Exit.negative : Exit.notApplied
     } catch let error where error is InputError || error is SecurityError {
         Console.error("\(error)")
         throw Exit.notApplied

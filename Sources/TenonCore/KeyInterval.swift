@@ -1,5 +1,3 @@
-package import TenonCore
-
 /// The keys from `lower` up to, but not including, `upper`.
 package struct KeyInterval: Hashable, Sendable {
     package var lower: Bytes

@@ -1,0 +1,256 @@
+import TenonClient
+package import TenonCore
+import TenonSecurity
+import TenonWire
+
+/// The process that keeps a backup up to date, round after round (Rule B1).
+///
+/// All durable state is in the target, so a new agent continues where the last manifest ends.
+package struct BackupAgent {
+    package struct Settings: Sendable {
+        /// The name of a new backup. An existing backup keeps its name.
+        package var name = "main"
+        /// The name of the agent's host. With the target, it identifies the agent.
+        package var host = ""
+        /// Whether the agent makes a single backup. It then has a record of its own, and leaves the
+        /// record of a regular agent alone.
+        package var isOnce = false
+        /// The time between two rounds.
+        package var every = TimeSpan.seconds(60)
+        /// The age at which the values of a range are copied again.
+        package var fullEvery = TimeSpan.days(1)
+        /// The time for which versions stay restorable; nil to keep all rounds.
+        package var keep: TimeSpan?
+        /// The rate of the copy; 0 for no limit.
+        package var bytesPerSecond: UInt64 = 50 << 20
+        /// The size at which a file ends, in bytes.
+        var fileBytes = 8 << 20
+        /// The size of the values after which a second replica confirms them, in bytes. A round can
+        /// end at each of these points.
+        var chunkBytes: UInt64 = 16 << 20
+
+        package init() {}
+    }
+
+    /// The result of a round.
+    package struct Report: Sendable {
+        package var through: Timestamp
+        /// The size of the round's parts, in bytes.
+        package var bytes: Int
+        /// Whether the round can be restored.
+        package var isComplete: Bool
+        /// Whether values are left to copy, so that the next round should begin at once.
+        package var isCut: Bool
+        package var problems: [String]
+    }
+
+    /// The name of the record of a single backup.
+    private static let onceName = "once"
+    /// The number of tablets that are asked for their version at the same time.
+    private static let questionsMax = 512
+    /// The longest time for which rounds share a file with settings.
+    private static let settingsAgeMax = TimeSpan.seconds(3_600)
+
+    private let source: any BackupSource
+    private let target: any BackupTarget
+    private let settings: Settings
+    private var catalog: Catalog
+    private var record: BackupRecord
+    /// The version of the directory after the agent's last order.
+    private var directoryVersion = Timestamp.zero
+    /// Whether the agent may read the access rules, so that the backup contains them.
+    package let copiesRules: Bool
+
+    /// Reads the target, and takes over the backup's record in the directory.
+    package init(from source: any BackupSource, to target: any BackupTarget, _ settings: Settings)
+        async throws
+    {
+        (self.source, self.target, self.settings) = (source, target, settings)
+        let directory = try await source.describe(notBefore: Timestamp(1))
+        try directory.requireBackups()
+        catalog = try await Catalog(of: target)
+        if let other = catalog.cluster, other != directory.cluster {
+            throw BackupError(
+                .refused, "\(target) has a backup of cluster \(other): give a new --to")
+        }
+        let name = catalog.label?.name ?? settings.name
+        copiesRules = try await source.accessRules() != nil
+        record = BackupRecord(
+            name: settings.isOnce ? BackupAgent.onceName : name,
+            agent: "\(settings.host):\(target)",
+            run: UInt64.random(in: 1...UInt64.max), interval: settings.every)
+        // Without its earlier progress, the record would silence the alert about an old backup.
+        record.completeThrough = catalog.windows().last?.upperBound ?? .zero
+        if let newest = catalog.manifests.last { noteProgress(at: newest) }
+        directoryVersion = try await source.send(.begin(record))
+        guard catalog.label == nil else { return }
+        do {
+            try await BackupLabel(name: name, cluster: directory.cluster).write(to: target)
+        } catch {
+            // Otherwise, the record of a mistyped target would block the corrected command.
+            try await end()
+            throw error
+        }
+    }
+
+    /// Deletes the backup's record, so that the cluster holds no history for this backup.
+    package func end() async throws { _ = try await source.send(.end(record.name)) }
+
+    /// Runs rounds until the task is cancelled, or until an error needs a person.
+    ///
+    /// - Parameter observe: receives the result of each round, and returns whether to continue.
+    package mutating func run(observe: (Result<Report, any Error>) -> Bool) async throws {
+        while true {
+            let begin = ContinuousClock.now
+            var pause = settings.every.duration
+            do {
+                let report = try await runRound()
+                guard observe(.success(report)) else { return }
+                if report.isCut || settings.isOnce { pause = .zero }
+            } catch {
+                try Task.checkCancellation()
+                if (error as? TenonError)?.isLasting ?? ((error as? BackupError)?.kind == .refused)
+                {
+                    throw error
+                }
+                guard observe(.failure(error)) else { throw error }
+                pause = min(pause, .seconds(settings.isOnce ? 1 : 5))
+            }
+            try await Task.sleep(until: begin + pause)
+        }
+    }
+
+    /// Copies one round, writes its manifest, and removes obsolete rounds.
+    mutating func runRound() async throws -> Report {
+        let round = try await nextRound()
+        let outcome: Round.Outcome
+        let manifest: Manifest
+        do {
+            outcome = try await round.copy(after: catalog)
+            manifest = try await self.manifest(of: round, parts: outcome.parts)
+        } catch {
+            // If the files stay, a later removal of old rounds finds them.
+            try? await round.files.removeAll()
+            throw error
+        }
+        let (name, bytes) = try manifest.encoded()
+        try await target.write(name, bytes)
+        catalog.append(manifest, named: name)
+        noteProgress(at: manifest)
+        directoryVersion = try await source.send(.progress(record))
+        // Only new values make old rounds obsolete.
+        if let keep = settings.keep, manifest.parts.contains(where: \.isBase), !outcome.isCut {
+            try await catalog.remove(rounds: catalog.obsoleteRounds(keeping: keep), from: target)
+        }
+        let silent = round.silent.sorted().map { "tablet \($0) does not answer" }
+        return Report(
+            through: round.through, bytes: manifest.dataFiles.reduce(0) { $0 + $1.bytes },
+            isComplete: record.completeThrough == round.through, isCut: outcome.isCut,
+            problems: silent + outcome.problems)
+    }
+
+    /// Chooses a version that includes every write that was acknowledged before this call.
+    private func nextRound() async throws -> Round {
+        let deadline = ContinuousClock.now + settings.every.duration
+        var directory = try await source.describe(notBefore: directoryVersion)
+        let listed = directory.keyspaces
+        let ended = Set(directory.drops.filter(isCopied).map(\.keyspace))
+        directory.tablets.removeAll { ended.contains($0.keyspace) }
+        // A keyspace whose first tablet is still being created has no data yet.
+        let served = Set(directory.tablets.map(\.keyspace))
+        directory.keyspaces.removeAll { !served.contains($0.id) }
+        let tablets = directory.tablets.filter { !$0.keyspace.isSystem }
+        let versions = try await tablets.map(width: BackupAgent.questionsMax) { [source] in
+            try await source.presentVersion(of: $0)
+        }
+        guard let through = versions.compactMap(\.self).max(), through > catalog.newest ?? .zero
+        else { throw TenonError(.unavailable, .notApplied, "no tablet names a new version") }
+        guard try await source.describe(notBefore: .zero).keyspaces == listed else {
+            throw TenonError(
+                .unavailable, .notApplied, "a keyspace has changed at the start of the round")
+        }
+        return Round(
+            source: source, settings: settings, directory: directory,
+            silent: Set(zip(tablets, versions).filter { $1 == nil }.map(\.0.id)), through: through,
+            files: RoundFiles(
+                of: through, run: record.run, fileBytes: settings.fileBytes, in: target),
+            pace: Pace(bytesPerSecond: settings.bytesPerSecond), deadline: deadline)
+    }
+
+    /// Whether the backup needs no more of a dropped keyspace. The directory lists such a keyspace
+    /// until all its nodes have confirmed the removal.
+    private func isCopied(_ drop: KeyspaceDrop) -> Bool {
+        guard let previous = catalog.manifests.last else { return true }
+        let listed = previous.keyspaces.first { $0.id == drop.keyspace }
+        guard listed.map({ $0.droppedAt != nil }) ?? (previous.through >= drop.version) else {
+            return false
+        }
+        let chains = catalog.coverages[drop.keyspace]?.spans.compactMap(\.chain) ?? []
+        return chains.allSatisfy { $0.through >= drop.version }
+            || drop.version < previous.through.earlier(by: BackupRecord.holdMax)
+    }
+
+    private func manifest(of round: Round, parts: [Part]) async throws -> Manifest {
+        let content = ClusterSettings(round.directory, rules: try await source.accessRules())
+        guard try await source.describe(notBefore: .zero).epoch == round.directory.epoch else {
+            throw TenonError(.unavailable, .notApplied, "a recovery has interrupted the round")
+        }
+        let keyspaces = content.keyspaces.map(\.record).map { keyspace in
+            let drop = round.directory.drops.first { $0.keyspace == keyspace.id }
+            return Manifest.Keyspace(
+                id: keyspace.id, name: keyspace.name,
+                droppedAt: drop.map { Stored(wrappedValue: $0.version) })
+        }
+        return Manifest(
+            cluster: round.directory.cluster, epoch: round.directory.epoch, through: round.through,
+            keyspaces: keyspaces,
+            settings: try await file(with: content.encoded(), in: round), parts: parts)
+    }
+
+    /// Returns a file with the settings: the file of a recent round, or else a new file.
+    private func file(with settings: Bytes, in round: Round) async throws -> StoredFile {
+        let oldest = round.through.earlier(by: BackupAgent.settingsAgeMax)
+        if let last = catalog.manifests.last?.settings,
+            last.sha256 == settings.sha256.hexadecimalText,
+            Timestamp(inName: last.name) ?? .zero >= oldest
+        {
+            return last
+        }
+        return try await round.files.write(settings)
+    }
+
+    /// Brings the record up to date with the newest manifest.
+    private mutating func noteProgress(at newest: Manifest) {
+        func coverage(of keyspace: Manifest.Keyspace) -> Coverage {
+            catalog.coverages[keyspace.id] ?? Coverage()
+        }
+        let ends = newest.keyspaces.map(coverage).flatMap(\.spans).compactMap(\.chain?.through)
+        // The hold ignores ranges that are far behind. Otherwise, the record would soon be too old
+        // to hold the history of any tablet.
+        let oldest = newest.through.earlier(by: BackupRecord.holdMax / 2)
+        record.heldFrom = ends.filter { $0 >= oldest }.min() ?? newest.through
+        let living = newest.keyspaces.filter { $0.exists(at: newest.through) }
+        let complete = living.map { coverage(of: $0).window?.upperBound ?? .zero }.min() ?? .zero
+        record.completeThrough = max(record.completeThrough, complete)
+    }
+}
+
+extension BackupSource {
+    /// Returns the present version of a tablet's leader; nil if no leader answers.
+    fileprivate func presentVersion(of tablet: TabletDescriptor) async throws -> Timestamp? {
+        var (keys, newest) = (tablet.keys, Timestamp.zero)
+        do throws(TenonError) {
+            // After a split, the keys have several leaders.
+            while true {
+                let request = BackupRequest(.present, of: keys, after: nil, through: .zero)
+                let page = try await backupPage(request, of: tablet.keyspace)
+                newest = max(newest, page.present)
+                guard let next = page.next else { return newest }
+                keys.lower = next
+            }
+        } catch {
+            guard error.kind != .denied, error.kind != .cancelled else { throw error }
+            return nil
+        }
+    }
+}

@@ -1,0 +1,130 @@
+import TenonClient
+import TenonCore
+
+/// Copies neighbouring ranges of keys into one part.
+struct PartWriter {
+    /// The size of the notes that are sorted in memory, in bytes.
+    private static let notesBytesMax = 16 << 20
+
+    private let round: Round
+    /// The part so far. Its keys are those that are copied and confirmed.
+    private var part: Part
+    private var values: RunWriter
+    private var notes: [BackupItem] = []
+    private var notesBytes = 0
+
+    /// Starts a part like `template` at a key.
+    init(_ template: Part, at key: Bytes, in round: Round) {
+        self.round = round
+        part = template
+        part.keys = KeyInterval(lower: key, upper: key)
+        values = RunWriter(to: round.files)
+    }
+
+    /// The first key that is not copied yet; nil at the end of all keys.
+    var end: Bytes? { part.keys.upper }
+
+    /// Copies the keys that follow ``end``. A part with values ends early at `deadline`.
+    ///
+    /// After an error of the cluster, ``finish()`` still returns the part of the earlier calls.
+    mutating func copy(_ keys: KeyInterval, until deadline: ContinuousClock.Instant) async throws {
+        precondition(keys.lower == end, "keys from \(keys.lower) follow \(part.keys)")
+        var (done, total) = (KeyInterval(lower: keys.lower, upper: keys.lower), BackupDigest())
+        while let start = done.upper, start != keys.upper {
+            guard done.isEmpty || !part.isBase || .now < deadline else { break }
+            let (chunk, digest) = try await copyChunk(
+                of: KeyInterval(lower: start, upper: keys.upper))
+            try await confirm(digest, of: chunk)
+            total.add(digest)
+            done.upper = chunk.upper
+        }
+        if total.count > 0 { try await copyNotes(.expiries, of: done) }
+        if !part.isBase { try await copyNotes(.rangeDeletions, of: done) }
+        part.digest.add(total)
+        part.keys.upper = done.upper
+    }
+
+    /// Writes the remaining files. Returns nil if no key was copied.
+    mutating func finish() async throws -> Part? {
+        guard !part.keys.isEmpty else { return nil }
+        part.values = try await values.finish()
+        try await writeNotes()
+        return part
+    }
+
+    private mutating func copyChunk(of keys: KeyInterval) async throws
+        -> (KeyInterval, BackupDigest)
+    {
+        var (pages, digest) = (pages(.values, of: keys), BackupDigest())
+        while let page = try await pages.next() {
+            if isPlanted(.backupSkipsPage), !part.isBase, page.next == nil { continue }
+            for item in page.items { digest.add(item) }
+            try await values.append(page.items)
+            if let next = page.next, page.position == nil, digest.bytes >= round.settings.chunkBytes
+            {
+                return (KeyInterval(lower: keys.lower, upper: next), digest)
+            }
+        }
+        return (keys, digest)
+    }
+
+    /// Compares the copied values with those of a second replica (Rule B1).
+    private func confirm(_ copied: BackupDigest, of keys: KeyInterval) async throws {
+        guard !isPlanted(.backupSkipsPage) else { return }
+        var (pages, digest) = (pages(.digest, of: keys), BackupDigest())
+        while let page = try await pages.next() { digest.add(page.digest) }
+        guard digest == copied else {
+            throw TenonError(
+                .unavailable, .notApplied, "two replicas have different values: run `tenon verify`")
+        }
+    }
+
+    private mutating func copyNotes(_ subject: BackupRequest.Subject, of keys: KeyInterval)
+        async throws
+    {
+        var pages = pages(subject, of: keys)
+        while let page = try await pages.next() {
+            notes += page.items
+            notesBytes += page.items.reduce(0) { $0 + $1.byteCount }
+            if notesBytes >= PartWriter.notesBytesMax { try await writeNotes() }
+        }
+    }
+
+    private mutating func writeNotes() async throws {
+        guard !notes.isEmpty else { return }
+        var run = RunWriter(to: round.files)
+        try await run.append(notes.sorted { $0.key < $1.key })
+        part.notes.append(try await run.finish())
+        (notes, notesBytes) = ([], 0)
+    }
+
+    private func pages(_ subject: BackupRequest.Subject, of keys: KeyInterval) -> Pages {
+        let request = BackupRequest(
+            subject, of: keys, after: part.after?.wrappedValue, through: part.through)
+        return Pages(round: round, keyspace: part.keyspace, request: request)
+    }
+}
+
+/// The pages of a request, at the pace of a round.
+private struct Pages {
+    let round: Round
+    let keyspace: KeyspaceID
+    /// The request for the next page; nil after the last page.
+    var request: BackupRequest?
+
+    mutating func next() async throws -> BackupPage? {
+        guard var asked = request else { return nil }
+        let page = try await round.source.backupPage(asked, of: keyspace)
+        request = page.next.flatMap { key in
+            (asked.keys.lower, asked.position) = (key, page.position)
+            return asked.keys.isEmpty ? nil : asked
+        }
+        // Changes that are late must catch up, even if clients write faster than the rate.
+        if asked.after == nil || .now < round.deadline {
+            // Two replicas read each value, so each read pays for one half.
+            let bytes = page.items.reduce(page.digest.bytes) { $0 &+ UInt64($1.byteCount) }
+            try await round.pace.pay(bytes / 2)
+        }
+        return page
+    }
+}

@@ -1,0 +1,18 @@
+extension Array where Element: Sendable {
+    /// Transforms up to `width` elements at the same time. Returns the results in their order.
+    func map<Result: Sendable>(
+        width: Int, _ transform: @escaping @Sendable (Element) async throws -> Result
+    ) async throws -> [Result] {
+        try await withThrowingTaskGroup(of: (Int, Result).self) { group in
+            var results = [Result?](repeating: nil, count: count)
+            for (place, element) in enumerated() {
+                if place >= width, let (done, result) = try await group.next() {
+                    results[done] = result
+                }
+                group.addTask { (place, try await transform(element)) }
+            }
+            for try await (done, result) in group { results[done] = result }
+            return results.compactMap(\.self)
+        }
+    }
+}

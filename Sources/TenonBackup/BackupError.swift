@@ -1,0 +1,19 @@
+/// The failure of a backup or a restore. The description names the remedy.
+package struct BackupError: Error, Hashable, Sendable, CustomStringConvertible {
+    package enum Kind: Sendable {
+        /// The target cannot be read or written. A later attempt may succeed.
+        case target
+        /// A file is missing or has other content than its manifest says, or data differs.
+        case damaged
+        /// The command cannot succeed with these arguments.
+        case refused
+    }
+
+    package let kind: Kind
+    package let description: String
+
+    package init(_ kind: Kind, _ description: String) {
+        self.kind = kind
+        self.description = description
+    }
+}

@@ -1,0 +1,49 @@
+import TenonCore
+import TenonWire
+
+/// Everything besides data that a restore needs.
+struct ClusterSettings: Hashable, Sendable {
+    /// A keyspace, and the first keys of its tablets.
+    struct Keyspace: Hashable, Sendable {
+        var record: Directory.Keyspace
+        var borders: [Bytes]
+    }
+
+    var keyspaces: [Keyspace]
+    /// Nil if the agent lacked the right to read the rules.
+    var rules: AccessRules?
+
+    init(_ directory: Directory, rules: AccessRules?) {
+        let tablets = Dictionary(grouping: directory.tablets, by: \.keyspace)
+        keyspaces = directory.keyspaces.filter { !$0.id.isSystem }.map {
+            Keyspace(record: $0, borders: (tablets[$0.id] ?? []).dropFirst().map(\.lower))
+        }
+        self.rules = rules
+    }
+}
+
+extension ClusterSettings: WireValue {
+    /// Layout: count 4 · (keyspace · count 4 · borders)… · (flag 1, access rules).
+    func encode(to writer: inout ByteWriter) {
+        writer.uint32(UInt32(keyspaces.count))
+        for keyspace in keyspaces {
+            keyspace.record.encode(to: &writer)
+            writer.uint32(UInt32(keyspace.borders.count))
+            for border in keyspace.borders { writer.lengthPrefixed(border) }
+        }
+        writer.flag(rules != nil)
+        rules?.encode(to: &writer)
+    }
+
+    init(from reader: inout ByteReader) throws(DecodingError) {
+        keyspaces = []
+        for _ in 0..<(try reader.count("keyspaces", itemBytes: 8, atMost: Directory.keyspacesMax)) {
+            var keyspace = Keyspace(record: try Directory.Keyspace(from: &reader), borders: [])
+            for _ in 0..<(try reader.count("borders", itemBytes: 4, atMost: Directory.tabletsMax)) {
+                keyspace.borders.append(try reader.rangeBound())
+            }
+            keyspaces.append(keyspace)
+        }
+        rules = try reader.flag("rules") ? AccessRules(from: &reader) : nil
+    }
+}

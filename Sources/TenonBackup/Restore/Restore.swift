@@ -1,0 +1,165 @@
+package import TenonClient
+package import TenonCore
+import TenonText
+import TenonWire
+
+/// Writes the state of a backup at one version to a running cluster, as a client.
+///
+///     init      plans each keyspace, and checks the cluster and all needed files; writes nothing
+///     run       creates each keyspace, writes it and reads it back; then the access rules
+package struct Restore {
+    package struct Options: Sendable {
+        /// The version to restore; nil for the last round.
+        package var version: Timestamp?
+        /// One keyspace, and its name in the cluster; nil for all keyspaces and the access rules.
+        package var keyspace: (name: String, newName: String)?
+        /// Whether keyspaces may contain the records of an interrupted restore.
+        package var resumes = false
+        /// Whether keyspaces get their placement policies and numbers of replicas.
+        package var keepsPolicies = true
+
+        package init() {}
+    }
+
+    /// A keyspace that was written and read back.
+    package struct Restored: Sendable {
+        package var name: String
+        package var records: Int
+        /// The size of the keys and values, in bytes.
+        package var bytes: Int
+        /// The records that were left out, because their lifetime has ended.
+        package var expired: Int
+        /// The digest of the keys and values, which the backup and the cluster share.
+        package var digest: Digest
+    }
+
+    /// The largest lead of a write's first issue over its version. The session floor rises this far
+    /// above the restored version (Rule S3).
+    private static let issueLeadMax = TimeSpan.seconds(2)
+
+    /// The version that is restored.
+    package let version: Timestamp
+    private let client: TenonClient
+    private let options: Options
+    private let catalog: Catalog
+    private let target: any BackupTarget
+    private var keyspaces: [(settings: ClusterSettings.Keyspace, loader: KeyspaceLoader)] = []
+    /// The access rules of the last round; nil if they are not restored.
+    private var rules: AccessRules?
+
+    /// Plans a restore, and finds every reason to refuse it before the first write.
+    package init(
+        from target: any BackupTarget, to client: TenonClient, _ options: Options,
+        progress: (String) -> Void = { _ in }
+    ) async throws {
+        (self.client, self.options, self.target) = (client, options, target)
+        catalog = try await Catalog.existing(in: target)
+        version = options.version ?? catalog.newest ?? .zero
+        try await plan()
+        progress("checking the files")
+        let files = keyspaces.flatMap(\.loader.plan.files)
+        let problems = try await Catalog.problems(of: files, in: target)
+        guard problems.isEmpty else { throw damage(problems, among: files) }
+        try await requireSpace(in: client.describe(notBefore: Timestamp(1)))
+    }
+
+    private mutating func plan() async throws {
+        let name = options.keyspace?.name
+        guard let manifest = catalog.manifest(at: version), let newest = catalog.manifests.last,
+            catalog.windows(of: name).contains(where: { $0.contains(version) })
+        else { throw catalog.missing(version, of: name) }
+        let wanted = catalog.keyspaces(at: version).filter { $0.name == name ?? $0.name }
+        for keyspace in try await settings(of: manifest).keyspaces
+        where wanted.contains(where: { $0.id == keyspace.record.id }) {
+            guard let plan = RestorePlan(keyspace.record.id, at: version, in: catalog) else {
+                throw catalog.missing(version, of: name)
+            }
+            let into = client.keyspace(options.keyspace?.newName ?? keyspace.record.name)
+            keyspaces.append((keyspace, KeyspaceLoader(plan: plan, target: target, keyspace: into)))
+        }
+        // A right that was revoked after the chosen second must not return.
+        if name == nil { rules = try await settings(of: newest).rules }
+    }
+
+    private func settings(of manifest: Manifest) async throws -> ClusterSettings {
+        try ClusterSettings(decoding: await manifest.settings.read(from: target))
+    }
+
+    /// Returns the error for damaged files, with the newest earlier version that does not need them.
+    private func damage(_ problems: [String], among files: [StoredFile]) -> BackupError {
+        let bad = files.filter { file in problems.contains { $0.contains(file.name + " ") } }
+        let first = bad.compactMap { Timestamp(inName: $0.name) }.min() ?? .zero
+        let windows = catalog.windows(of: options.keyspace?.name)
+        let earlier = catalog.manifests.map(\.through).last { through in
+            through < first && windows.contains { $0.contains(through) }
+        }
+        let offer = earlier.map { "; the last round before it is of \($0.text): give --at \($0)" }
+        return BackupError(.damaged, problems[0] + (offer ?? "") + "; see `tenon backup verify`")
+    }
+
+    /// Refuses a cluster or a keyspace that is in use.
+    private func requireSpace(in directory: Directory) async throws {
+        try directory.requireBackups()
+        // Without the right, the restore would fail only after all data is written.
+        if rules != nil { _ = try await client.accessReport() }
+        let isSource = directory.cluster == catalog.cluster
+        for existing in directory.keyspaces where !existing.id.isSystem {
+            let planned = keyspaces.first { $0.loader.keyspace.name == existing.name }
+            guard planned != nil || options.keyspace == nil else { continue }
+            if isSource, options.keyspace == nil || existing.id == planned?.settings.record.id {
+                throw BackupError(
+                    .refused,
+                    "the backup is of this cluster: restore into a new cluster, or give --keyspace "
+                        + "NAME --into NEW-NAME")
+            }
+            var items = client.keyspace(existing.name).scan(pageLimit: 1).makeAsyncIterator()
+            guard try await items.next() != nil else { continue }
+            guard options.resumes, try await planned?.loader.compare().hasForeignData == false
+            else {
+                throw BackupError(
+                    .refused,
+                    "the keyspace \(existing.name) is in use: "
+                        + (options.resumes
+                            ? "it has data that the backup lacks"
+                            : "restore elsewhere, or give --resume to continue an interrupted restore")
+                )
+            }
+        }
+    }
+
+    /// Writes everything. Returns the keyspaces, and notes about things that were left out.
+    package func run(progress: (String) -> Void = { _ in }) async throws
+        -> (keyspaces: [Restored], notes: [String])
+    {
+        var builder = ClusterBuilder(client: client)
+        for (settings, loader) in keyspaces {
+            progress("creating \(loader.keyspace.name)")
+            try await builder.create(
+                settings, as: loader.keyspace.name, withPolicy: options.keepsPolicies)
+        }
+        var restored: [Restored] = []
+        for (_, loader) in keyspaces { restored.append(try await load(loader, progress)) }
+        if options.keyspace == nil {
+            try await builder.restore(rules, of: keyspaces.map(\.settings.record))
+        }
+        return (restored, builder.notes)
+    }
+
+    private func load(_ loader: KeyspaceLoader, _ progress: (String) -> Void) async throws
+        -> Restored
+    {
+        let name = loader.keyspace.name
+        try await loader.load { progress("\(name): \(ByteSize.rounded(UInt64($0)))") }
+        try await loader.keyspace.expireSessions(
+            before: Timestamp(version.wallTime.later(by: Restore.issueLeadMax)))
+        progress("\(name): reading back")
+        let result = try await loader.compare()
+        guard result.expected == result.found, !result.hasForeignData else {
+            throw BackupError(
+                .damaged, "\(name) differs from the backup: stop its clients, and restore again")
+        }
+        return Restored(
+            name: name, records: result.records, bytes: result.bytes, expired: result.expired,
+            digest: result.found)
+    }
+}

@@ -1,0 +1,42 @@
+// # TenonBackup
+//
+// ## Purpose
+//
+// This module copies a cluster to a folder or to an S3 store, and restores any second from there.
+//
+//     cluster ─▶ BackupAgent ─▶ Round ─▶ PartWriter ─▶ files, then a manifest ─┐
+//                                                                              │ BackupTarget
+//     cluster ◀─ Restore ◀─ StateReader ◀─ RestorePlan ◀─ Catalog ◀─ manifests ┘
+//
+// A backup is a series of *rounds*. Each round has *parts*, and each part covers a range of keys.
+// A part contains either the values at a version, or all changes between two versions:
+//
+//     keys   a ───── m ───── z      V: values   C: changes
+//     T1     VVVVVVVV               the first full backup begins
+//     T2     CCCCCCCCVVVVVVVV       from T2 on, every version can be restored
+//     T3     CCCCCCCCCCCCCCCC
+//
+// ## Inputs
+//
+// - Pages of replicas, the directory and the access rules.
+// - The files of a target, which may be damaged, missing or foreign.
+//
+// ## Outputs
+//
+// - Files and manifests in the target, and the agent's record in the directory.
+// - Writes and orders to the cluster that receives a restore.
+//
+// ## Invariants
+//
+// - A manifest is written after its files. So the agent can die at any step.
+// - A second replica confirms the values of each part by their digest (Rule B1).
+// - A restore checks all needed files before its first write, and reads all data back at the end.
+// - A restore never replaces a value that differs from the backup.
+// - Memory does not grow with the size of the data.
+//
+// ## Where to read first
+//
+// - `Format/Manifest.swift`: the content of a round.
+// - `Catalog/Coverage.swift`: the versions that the parts cover, for each range of keys.
+// - `Agent/Round.swift`: the choice of the next parts.
+// - `Restore/StateReader.swift`: the merge of parts into the values at a version.

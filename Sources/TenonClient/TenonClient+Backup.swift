@@ -1,0 +1,68 @@
+package import TenonCore
+package import TenonWire
+
+/// The requests of backups and restores, for tools of this package (Rule B1).
+extension TenonClient {
+    /// Returns a directory that is at least as new as `version`, from the best of several nodes.
+    package func describe(notBefore version: Timestamp) async throws(TenonError) -> Directory {
+        let deadline = deadline(after: nil)
+        while true {
+            _ = try await describe(deadline: deadline)
+            _ = try await describe(deadline: deadline)
+            let newest = try await directory(deadline: deadline)
+            if newest.version >= version { return newest }
+            // Nodes do not announce new directories to clients. The deadline ends this loop.
+            try? await Task.sleep(for: .milliseconds(50))
+        }
+    }
+
+    /// Reads a page from the tablet of the request's first key. If the request has further keys,
+    /// the last page of the tablet leads to the next tablet.
+    ///
+    /// Digests come from one follower, and values from the other replicas, as long as they answer.
+    package func backupPage(_ request: BackupRequest, of keyspace: KeyspaceID)
+        async throws(TenonError) -> BackupPage
+    {
+        let deadline = deadline(after: nil)
+        while true {
+            let known = try await directory(deadline: deadline)
+            guard let tablet = known.tablet(of: keyspace, holding: request.keys.lower) else {
+                throw TenonError(.unavailable, .notApplied, "keyspace \(keyspace) has no tablet")
+            }
+            do throws(TenonError) {
+                return try await backupPage(request, from: tablet, deadline)
+            } catch {
+                guard error.kind == .moved else { throw error }
+            }
+        }
+    }
+
+    private func backupPage(
+        _ request: BackupRequest, from tablet: TabletDescriptor, _ deadline: Instant
+    ) async throws(TenonError) -> BackupPage {
+        var part = request
+        part.keys = request.keys.clipped(to: tablet.keys)
+        var call = Call(
+            work: .ask(.backup(part)), route: .part(tablet.id, tablet.generation),
+            deadline: deadline)
+        let copies = (tablet.voters + tablet.learners).withData.map(\.node)
+        let second = copies.last { $0 != tablet.leader }
+        call.avoided = copies.filter { ($0 == second) != (request.subject == .digest) }
+        var page: BackupPage = try await loop.perform(call).get().value()
+        if page.next == nil, part.keys != request.keys { page.next = tablet.upper }
+        return page
+    }
+}
+
+extension Keyspace {
+    /// Makes all tablets refuse the writes that were first issued before `version` (Rule S3).
+    package func expireSessions(before version: Timestamp) async throws(TenonError) {
+        try await following { () async throws(TenonError) in
+            for tablet in try await tablets(client.deadline(after: nil)) {
+                _ = try await commit(
+                    .raiseSessionFloor(to: version), .part(tablet.id, tablet.generation),
+                    client.deadline(after: nil))
+            }
+        }
+    }
+}

@@ -1,0 +1,54 @@
+package import TenonCore
+import TenonWire
+
+/// The records of backups (Rule B1).
+extension DirectoryState {
+    /// The number of intervals without an order after which another agent may take over.
+    private static let silentIntervalsMax = 5
+
+    /// Returns all records after an order.
+    func backups(after order: BackupOrder, at time: WallTime) throws(Refusal) -> [BackupRecord] {
+        var record: BackupRecord
+        switch order {
+        case .end(let name): return directory.backups.filter { $0.name != name }
+        case .begin(let new):
+            try requireVacancy(for: new, at: time)
+            record = new
+        case .progress(let new):
+            guard directory.backups.contains(where: { $0.name == new.name && $0.run == new.run })
+            else {
+                throw invalid(
+                    "another agent has taken over the backup \(new.name), or it was ended")
+            }
+            record = new
+        }
+        record.reportedAt = time
+        if !record.holds(at: time) { record.heldFrom = Timestamp(time) }
+        return (directory.backups.filter { $0.name != record.name } + [record])
+            .sorted { $0.name < $1.name }
+    }
+
+    private func requireVacancy(for new: BackupRecord, at time: WallTime) throws(Refusal) {
+        guard let old = directory.backups.first(where: { $0.name == new.name }) else {
+            guard Limits.isName(new.name), directory.backups.count < BackupRecord.keptMax else {
+                throw invalid(
+                    "the directory keeps \(BackupRecord.keptMax) backups with simple names")
+            }
+            return
+        }
+        let vacantAt = old.reportedAt.later(by: old.interval * DirectoryState.silentIntervalsMax)
+        guard old.agent == new.agent || time >= vacantAt else {
+            throw invalid(
+                "the backup \(old.name) has the agent \(old.agent): give another --name, or stop "
+                    + "that agent and run `tenon backup end \(old.name)`")
+        }
+    }
+
+    /// Whether the tablet of a dropped keyspace must stay, because a backup lacks its last changes.
+    package func isAwaitedByBackup(_ id: TabletID, at time: WallTime) -> Bool {
+        guard let tablet = tablet(id), let drop = version(of: .keyspace(tablet.keyspace)) else {
+            return false
+        }
+        return directory.backups.contains { $0.holds(at: time) && $0.heldFrom < drop }
+    }
+}

@@ -1,0 +1,116 @@
+import Foundation
+import TenonClient
+import TenonCore
+import TenonLocalCluster
+import TenonOperations
+import TenonWire
+
+/// A rolling upgrade from the program of the cluster to the program of this process (Rule U1).
+extension DrillFault {
+    private var client: TenonClient { session.probe.client }
+
+    func upgrade() async throws -> FaultObservation {
+        var seen = FaultObservation()
+        let (old, new) = (try cluster.executable(), try ProcessLauncher.ownExecutable())
+        let before = try await UpgradeState(of: client)
+        let (version, release) = (before.directory.logic.inForce, before.members[0].status?.release)
+        let nodes = try before.members.map { try cluster.node($0.node.name) }
+        for node in nodes.dropLast() { try await restart(node, with: new) }
+        if version < .newest { seen.problems += try await complaints(aboutEarly: version.next) }
+        try await Task.sleep(for: plan.duration / 2)
+        try await end([nodes[0]])
+        try launch(nodes[0], with: new)
+        try await Task.sleep(for: plan.duration / 2)
+        seen.problems += try await complaints(ofVerifyBy: old, "with mixed programs")
+        for node in nodes.suffix(1) { try await restart(node, with: new) }
+        for program in [old, new] {
+            for node in nodes { try await restart(node, with: program) }
+        }
+        if version < .newest {
+            try await client.direct(.raiseLogic(to: version.next))
+            try await awaitLogic(version.next)
+            seen.problems += try await complaints(aboutDowngradeOf: nodes[0], to: old, from: new)
+        }
+        seen.problems += try await complaints(ofVerifyBy: old, "after the upgrade")
+        seen.endedAt = DrillClock.now
+        seen.found =
+            "\(release ?? "?") to \(Release.version), back, and forth again; "
+            + "logic version \(version) to \(try await client.describe().logic.inForce)"
+        return seen
+    }
+
+    /// Replaces the program of a node by the steps of the guide.
+    private func restart(_ node: LocalCluster.Node, with program: String) async throws {
+        try await drainAndStop(node) { try launch(node, with: program) }
+    }
+
+    private func drainAndStop(_ node: LocalCluster.Node, then start: () async throws -> Void)
+        async throws
+    {
+        let number = session.number(of: node)
+        try await client.direct(.drain(node: node.name))
+        try await until("\(node.name) leads nothing") { !$0.show(leader: number) }
+        try await cluster.stop(node)
+        try await start()
+        try await client.direct(.undrain(node: node.name))
+        try await until("all nodes are ready") { $0.allSatisfy { $0?.unreadyReasons == [] } }
+    }
+
+    private func launch(_ node: LocalCluster.Node, with program: String) throws {
+        var installed = cluster
+        installed.program = program
+        try installed.launch(node)
+    }
+
+    /// Orders a logic version while a node has the old program. The directory must refuse.
+    private func complaints(aboutEarly version: LogicVersion) async throws -> [String] {
+        do throws(TenonError) {
+            try await client.direct(.raiseLogic(to: version))
+            return ["the logic version rose beside an old program"]
+        } catch {
+            guard error.kind == .invalid else { throw error }
+            return error.message.contains("is unknown to") ? [] : [error.message]
+        }
+    }
+
+    private func awaitLogic(_ version: LogicVersion) async throws {
+        let deadline = ContinuousClock.now + .seconds(DrillFault.refusalSecondsMax)
+        while try await client.describe().logic.inForce < version {
+            guard ContinuousClock.now < deadline else {
+                throw ClusterError.notServing(
+                    seconds: DrillFault.refusalSecondsMax,
+                    reason: "version \(version) is not in force")
+            }
+            try await Task.sleep(for: .milliseconds(20))
+        }
+    }
+
+    /// Starts the old program after the logic version has risen. The program must refuse its folder.
+    private func complaints(
+        aboutDowngradeOf node: LocalCluster.Node, to old: String, from new: String
+    ) async throws -> [String] {
+        let watch = RefusalWatch(cluster)
+        var hasEnded = false
+        try await drainAndStop(node) {
+            try launch(node, with: old)
+            hasEnded = try await cluster.ends(node, withinSeconds: DrillFault.refusalSecondsMax)
+            try await end([node])
+            try launch(node, with: new)
+        }
+        let hasRefused = hasEnded && watch.hasSeen("a finished upgrade cannot be undone")
+        return hasRefused ? [] : ["the old program has not refused the new folder"]
+    }
+
+    /// Compares all replicas with `tenon verify` of a program, which is also a test of its client.
+    private func complaints(ofVerifyBy program: String, _ when: String) async throws -> [String] {
+        let process = Process()
+        process.executableURL = URL(filePath: program)
+        process.arguments = ["verify"] + cluster.clientArguments
+        process.standardOutput = FileHandle.nullDevice
+        let status: Int32 = try await withCheckedThrowingContinuation { done in
+            process.terminationHandler = { done.resume(returning: $0.terminationStatus) }
+            do { try process.run() } catch { done.resume(throwing: error) }
+        }
+        return status == 0 ? [] : ["`tenon verify` of the old program has failed \(when)"]
+    }
+}

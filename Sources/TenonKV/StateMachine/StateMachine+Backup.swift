@@ -1,0 +1,139 @@
+package import TenonCore
+package import TenonStore
+
+/// The pages of a backup (Rule B1).
+///
+/// The caller waits until no open transaction can write at or below the version of the request.
+/// All replicas then have the same values and digests, although they may cut other pages.
+extension StateMachine {
+    /// The size at which a page ends, in bytes. Pages are small, because other requests wait while
+    /// the event loop builds a page (Rule S9).
+    private static let backupPageBytes = 128 << 10
+    /// The largest number of current values in a page.
+    private static let backupPageItems = 1_024
+
+    /// Returns the next page.
+    ///
+    /// - Throws: `damagedState` if the row of an expiry is not valid.
+    package func backupPage(_ request: BackupRequest, blocks: PinnedBlocks) throws(KVError)
+        -> StoreRead<Result<BackupPage, ReadError>>
+    {
+        if let refusal = refusal(of: request) { return .ready(.failure(refusal)) }
+        let found: StoreRead<BackupPage> =
+            switch request.subject {
+            case .present: .ready(BackupPage())
+            case .values, .digest:
+                request.after.map { changes(request, after: $0, blocks) } ?? values(request, blocks)
+            case .rangeDeletions: .ready(rangeDeletions(request))
+            case .expiries: try expiries(request, blocks)
+            }
+        switch found {
+        case .needs(let read): return .needs(read)
+        case .ready(var page):
+            if request.subject == .digest {
+                for item in page.items { page.digest.add(item) }
+                page.items = []
+            }
+            return .ready(.success(page))
+        }
+    }
+
+    private func refusal(of request: BackupRequest) -> ReadError? {
+        guard request.keys.clipped(to: bounds) == request.keys else { return .outsideTablet }
+        guard request.subject != .present else { return nil }
+        guard request.after ?? request.through >= readFloor else {
+            return .historyGone(floor: readFloor)
+        }
+        return request.through <= lastVersion ? nil : .ahead(last: lastVersion)
+    }
+
+    private func range(of request: BackupRequest) -> StoreRange {
+        StoreRange(
+            from: .user(request.keys.lower), to: request.keys.upper.map { .user($0) },
+            itemsMax: StateMachine.backupPageItems, bytesMax: StateMachine.backupPageBytes)
+    }
+
+    private func values(_ request: BackupRequest, _ blocks: PinnedBlocks) -> StoreRead<BackupPage> {
+        switch store.scan(range(of: request), at: request.through, blocks: blocks) {
+        case .needs(let read): return .needs(read)
+        case .ready(let found):
+            var page = BackupPage()
+            page.items = found.items.map {
+                BackupItem($0.key.bytes, at: $0.stored.version, .put($0.stored.bytes))
+            }
+            page.next = found.rest?.lower.bytes
+            return .ready(page)
+        }
+    }
+
+    private func changes(_ request: BackupRequest, after: Timestamp, _ blocks: PinnedBlocks)
+        -> StoreRead<BackupPage>
+    {
+        var walk = VersionWalk(range(of: request), at: request.position?.version ?? .newest)
+        switch store.changes(
+            &walk, in: after.next...request.through, bytesMax: StateMachine.backupPageBytes,
+            blocks: blocks)
+        {
+        case .needs(let read): return .needs(read)
+        case .ready(let found):
+            var page = BackupPage()
+            page.items = found.map(BackupItem.init)
+            if !walk.isFinished {
+                (page.next, page.position) = (walk.place.key, .init(version: walk.place.version))
+            }
+            return .ready(page)
+        }
+    }
+
+    /// Replicas divide a deletion into different parts, so a page ends at a version, not at a key.
+    private func rangeDeletions(_ request: BackupRequest) -> BackupPage {
+        var page = BackupPage()
+        guard let first = request.after else { return page }
+        let after = max(first, request.position?.version ?? first)
+        guard after < request.through else { return page }
+        let walk = VersionWalk(from: request.keys.lower, to: request.keys.upper)
+        var batch = ChangeBatch(
+            changes: store.rangeDeletions(in: walk, after.next...request.through)
+                .compactMap { $0.clipped(to: request.keys) }.sorted { $0.version < $1.version },
+            through: request.through)
+        batch.cut(at: StateMachine.backupPageBytes)
+        page.items = batch.changes.map(BackupItem.init)
+        if batch.isCut {
+            (page.next, page.position) = (request.keys.lower, .init(version: batch.through))
+        }
+        return page
+    }
+
+    /// A transaction over tablets records an expiry after the version of its value. So the walk
+    /// includes the rows above the version of the request.
+    private func expiries(_ request: BackupRequest, _ blocks: PinnedBlocks) throws(KVError)
+        -> StoreRead<BackupPage>
+    {
+        var rows = StateMachine.expiryRange(from: .zero, itemsMax: 1)
+        if let row = request.position?.row, StateMachine.isExpiryRow(row) {
+            rows.lower = .system(row)
+        }
+        var walk = VersionWalk(rows, at: request.position?.version ?? .newest)
+        switch store.changes(
+            &walk, in: (request.after ?? .zero).next...Timestamp.newest,
+            bytesMax: StateMachine.backupPageBytes, blocks: blocks)
+        {
+        case .needs(let read): return .needs(read)
+        case .ready(let found):
+            var page = BackupPage()
+            for case .put(_, let row) in found.map(\.change) {
+                let expiry = try StateMachine.expiry(in: row)
+                guard request.keys.contains(expiry.key), expiry.version <= request.through else {
+                    continue
+                }
+                page.items.append(
+                    BackupItem(expiry.key, at: expiry.version, .expiry(due: expiry.due)))
+            }
+            if !walk.isFinished {
+                page.next = request.keys.lower
+                page.position = .init(row: walk.place.key, version: walk.place.version)
+            }
+            return .ready(page)
+        }
+    }
+}

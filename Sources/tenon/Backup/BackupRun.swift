@@ -1,0 +1,129 @@
+import ArgumentParser
+import Foundation
+import Glibc
+import TenonBackup
+import TenonClient
+import TenonText
+import TenonWire
+
+extension BackupCommand {
+    struct Run: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Make a full backup, and then add the changes round after round.",
+            discussion: """
+                The command runs until it is stopped, and may be stopped at any moment. The next \
+                start continues the backup. The principal needs the verb export for all keyspaces. \
+                With the role auditor, the backup also contains the access rules.
+
+                EXAMPLES
+                  tenon backup run --to /srv/backup --keep 30d
+                  tenon backup run --to s3://bank/tenon --once
+                """)
+
+        @OptionGroup var connection: ConnectionOptions
+        @Option(help: ArgumentHelp("A folder, or s3://BUCKET/PATH.", valueName: "location"))
+        var to: String
+        @Option(
+            help: ArgumentHelp(
+                "The time between rounds, up to 10m (default: 60s).", valueName: "time"))
+        var every: TimeOption?
+        @Option(
+            help: ArgumentHelp("The time between full backups (default: 24h).", valueName: "time"))
+        var fullEvery: TimeOption?
+        @Option(
+            help: ArgumentHelp(
+                "Remove rounds that only older times need (default: keep all).", valueName: "time"))
+        var keep: TimeOption?
+        @Option(
+            help: ArgumentHelp(
+                "The data that is copied per second (default: 50MiB).", valueName: "size"))
+        var rate: SizeOption?
+        @Option(help: "The name of a new backup, for a cluster with several backups.")
+        var name = "main"
+        @Option(help: "The place of this machine, so that near replicas are read: city=…,dc=…")
+        var locality = ""
+        @Flag(help: "End as soon as the present can be restored, or after three failed rounds.")
+        var once = false
+        @Flag(help: "Print a line of JSON for each round.") var json = false
+
+        func validate() throws {
+            guard every?.span ?? .zero <= .seconds(600) else {
+                throw ValidationError("--every must be at most 10m. For rare backups, use --once.")
+            }
+        }
+
+        private var settings: BackupAgent.Settings {
+            var settings = BackupAgent.Settings()
+            (settings.name, settings.isOnce) = (name, once)
+            settings.host = ProcessInfo.processInfo.hostName
+            settings.every = every?.span ?? settings.every
+            settings.fullEvery = fullEvery?.span ?? settings.fullEvery
+            settings.keep = keep?.span
+            settings.bytesPerSecond = rate?.bytes ?? settings.bytesPerSecond
+            return settings
+        }
+
+        func run() async throws {
+            try Serve.plantRequestedFault()
+            // The agent often shares a machine with a node. Threads inherit the low priority.
+            _ = nice(10)
+            try await connection.withClient(defaultTimeout: .seconds(10), locality: locality) {
+                let target = try backupTarget(
+                    at: to, environment: ProcessInfo.processInfo.environment)
+                var agent = try await BackupAgent(from: $0, to: target, settings)
+                if !agent.copiesRules {
+                    Console.note(
+                        "warning: without the role auditor, the backup has no access rules")
+                }
+                guard once else {
+                    return try await agent.run {
+                        show($0)
+                        return true
+                    }
+                }
+                try await runOnce(&agent)
+            }
+        }
+
+        /// The number of failed rounds after which a single backup gives up.
+        private static let failuresMax = 3
+
+        /// Runs rounds until one is complete. Deletes the agent's record in any case.
+        private func runOnce(_ agent: inout BackupAgent) async throws {
+            var (failures, isComplete) = (0, false)
+            do {
+                try await agent.run { result in
+                    show(result)
+                    let report = try? result.get()
+                    isComplete = report?.isComplete ?? false
+                    if report?.isCut != true { failures += 1 }
+                    return !isComplete && failures < Run.failuresMax
+                }
+            } catch {
+                try? await agent.end()
+                throw error
+            }
+            try await agent.end()
+            guard isComplete else { throw Exit.negative }
+        }
+
+        /// Prints the result of a round.
+        private func show(_ result: Result<BackupAgent.Report, any Error>) {
+            switch result {
+            case .failure(let error):
+                Console.error("the round has failed: \(error)")
+            case .success(let report):
+                let fields: JSON = [
+                    "time": .string(report.through.text),
+                    "version": .integer(report.through.rawValue), "bytes": .integer(report.bytes),
+                    "complete": .bool(report.isComplete), "problems": .strings(report.problems),
+                ]
+                let state = report.isComplete ? "can be restored" : "is not complete"
+                let size = ByteSize.rounded(UInt64(report.bytes))
+                print(json ? fields.text : "\(report.through.text) \(state); copied \(size)")
+                _ = PrintedText.flush()
+                for problem in report.problems.prefix(10) { Console.error(problem) }
+            }
+        }
+    }
+}

@@ -1,0 +1,113 @@
+import ArgumentParser
+import TenonBackup
+import TenonClient
+import TenonText
+
+/// `tenon restore`: writes a second of a backup to a running cluster.
+struct RestoreCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "restore",
+        abstract: "Restore a backup into a new cluster, or beside a live keyspace.",
+        discussion: """
+            Without --keyspace, the cluster must be new and empty. It gets all keyspaces and the \
+            access rules. The command checks all files before its first write, and reads all data \
+            back. Restored values have new versions.
+
+            EXAMPLES
+              tenon restore --from /srv/backup
+              tenon restore --from /srv/backup --at 2026-11-23T09:14:59Z \\
+                --keyspace accounts --into accounts-before
+            """)
+
+    @OptionGroup var location: BackupLocation
+    @OptionGroup var connection: ConnectionOptions
+    @Option(
+        help: ArgumentHelp(
+            "A time with its zone, or a version (default: the last round).",
+            valueName: "time"))
+    var at: String?
+    @Option(help: "Restore only this keyspace.") var keyspace: String?
+    @Option(help: "The name of the restored keyspace (default: its old name).") var into: String?
+    @Flag(help: "Continue an interrupted restore.") var resume = false
+    @Flag(help: "Use the default placement, if the cluster lacks the cities of a policy.")
+    var withoutPolicies = false
+    @Flag(help: "Check the files and the cluster, but write nothing.") var dryRun = false
+    @Flag(help: "Print JSON.") var json = false
+
+    func validate() throws {
+        if let at, Timestamp(moment: at) == nil {
+            throw ValidationError(
+                "--at \(at): write a time with its zone, such as 2026-11-23T09:14:59Z or "
+                    + "2026-11-23T17:14:59+08:00.")
+        }
+        guard into == nil || keyspace != nil else {
+            throw ValidationError("--into needs --keyspace.")
+        }
+        guard into.map(Limits.isName) ?? true else {
+            throw ValidationError("--into needs a name of letters, digits, - and _.")
+        }
+    }
+
+    private var options: Restore.Options {
+        var options = Restore.Options()
+        options.version = at.flatMap(Timestamp.init(moment:))
+        options.keyspace = keyspace.map { ($0, into ?? $0) }
+        (options.resumes, options.keepsPolicies) = (resume, !withoutPolicies)
+        return options
+    }
+
+    func run() async throws {
+        try await connection.withClient(defaultTimeout: .seconds(60)) { client in
+            defer { Console.progressEnded() }
+            let watch = Stopwatch()
+            let restore = try await Restore(
+                from: location.target(), to: client, options, progress: Console.progress)
+            guard !dryRun else { return show([], of: restore, seconds: watch.seconds) }
+            do {
+                let (keyspaces, notes) = try await restore.run(progress: Console.progress)
+                show(keyspaces, of: restore, seconds: watch.seconds)
+                for note in notes { Console.note("note: " + note) }
+            } catch let error as BackupError where error.kind == .refused {
+                throw error
+            } catch {
+                Console.progressEnded()
+                Console.error("\(error)")
+                Console.note(
+                    "the restore is incomplete: repeat it with --resume --at \(restore.version)")
+                throw Exit.unknown
+            }
+        }
+    }
+
+    private func show(_ keyspaces: [Restore.Restored], of restore: Restore, seconds: Double) {
+        Console.progressEnded()
+        guard !json else { return print(fields(keyspaces, of: restore, seconds: seconds).text) }
+        guard !dryRun else { return print("\(restore.version.text) can be restored") }
+        let rows = keyspaces.map {
+            [
+                $0.name, "\($0.records)", ByteSize.rounded(UInt64($0.bytes)), "\($0.expired)",
+                "\($0.digest)",
+            ]
+        }
+        print(TextTable(header: ["keyspace", "records", "size", "expired", "digest"], rows: rows))
+        print(
+            "\nrestored \(restore.version.text) in \(JSON.decimal(seconds, digits: 1).text) s; "
+                + "the cluster and the backup have equal digests")
+    }
+
+    private func fields(_ keyspaces: [Restore.Restored], of restore: Restore, seconds: Double)
+        -> JSON
+    {
+        let rows = keyspaces.map { keyspace -> JSON in
+            [
+                "name": .string(keyspace.name), "records": .integer(keyspace.records),
+                "bytes": .integer(keyspace.bytes), "expired": .integer(keyspace.expired),
+                "digest": .string("\(keyspace.digest)"),
+            ]
+        }
+        return [
+            "time": .string(restore.version.text), "version": .integer(restore.version.rawValue),
+            "seconds": .decimal(seconds, digits: 3), "keyspaces": .array(rows),
+        ]
+    }
+}

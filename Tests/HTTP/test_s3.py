@@ -1,0 +1,118 @@
+"""Backups in the S3 server of the package moto, which checks the signature of each request."""
+
+import http.client
+import http.server
+import json
+import os
+import socket
+import ssl
+import subprocess
+import threading
+import time
+
+import boto3
+
+from cluster import TENON, ClusterTest, eventually, free_port
+
+
+class Proxy(http.server.BaseHTTPRequestHandler):
+    """Speaks TLS in front of moto. The faults in `server.faults` meet the next requests."""
+
+    def forward(self):
+        body = self.rfile.read(int(self.headers["content-length"]))
+        fault = self.server.faults.pop(0) if self.server.faults else None
+        if fault == "slow":
+            time.sleep(1)
+        elif isinstance(fault, int):
+            return self.send_error(fault)
+        connection = http.client.HTTPConnection("127.0.0.1", self.server.moto)
+        connection.request(self.command, self.path, body, self.headers)
+        answer = connection.getresponse()
+        content = answer.read()
+        connection.close()
+        self.send_response(answer.status)
+        self.send_header("content-length", len(content) + (fault == "cut"))
+        self.end_headers()
+        self.wfile.write(content)
+
+    do_GET = do_PUT = do_DELETE = forward
+
+    def log_message(self, *_):
+        pass
+
+
+class S3(ClusterTest):
+    options = ["--nodes", "1"]
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        folder, port = cls.cluster.folder, free_port()
+        moto = subprocess.Popen(
+            ["moto_server", "--port", str(port)], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL,
+            env=os.environ | {"INITIAL_NO_AUTH_ACTION_COUNT": "3", "MOTO_S3_DEFAULT_MAX_KEYS": "2"})
+        cls.addClassCleanup(moto.wait)
+        cls.addClassCleanup(moto.kill)
+
+        def listens():
+            with socket.socket() as probe:
+                return probe.connect_ex(("127.0.0.1", port)) == 0
+
+        def client(service, key):
+            return boto3.client(service, "us-east-1", endpoint_url=f"http://127.0.0.1:{port}",
+                                aws_access_key_id=key["AccessKeyId"], aws_secret_access_key=key["SecretAccessKey"])
+
+        eventually(listens, 60)
+        iam = client("iam", {"AccessKeyId": "none", "SecretAccessKey": "none"})
+        iam.create_user(UserName="agent")
+        iam.put_user_policy(UserName="agent", PolicyName="all", PolicyDocument=json.dumps(
+            {"Version": "2012-10-17", "Statement": [{"Effect": "Allow", "Action": "s3:*", "Resource": "*"}]}))
+        key = iam.create_access_key(UserName="agent")["AccessKey"]
+        cls.store = client("s3", key)
+        cls.store.create_bucket(Bucket="bank")
+        cls.store.put_object(Bucket="bank", Key="a/b/manifests/")  # A folder, as Amazon's console creates it.
+
+        subprocess.run(
+            ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=s3", "-keyout", folder / "s3.key",
+             "-addext", "subjectAltName=IP:127.0.0.1", "-out", folder / "s3.pem"], check=True, capture_output=True)
+        tls = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
+        tls.load_cert_chain(folder / "s3.pem", folder / "s3.key")
+        cls.proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy)
+        cls.proxy.socket = tls.wrap_socket(cls.proxy.socket, server_side=True)
+        cls.proxy.moto, cls.proxy.faults = port, []
+        threading.Thread(target=cls.proxy.serve_forever, daemon=True).start()
+        cls.addClassCleanup(cls.proxy.server_close)
+        cls.addClassCleanup(cls.proxy.shutdown)
+        cls.cluster.environment.update(
+            AWS_ACCESS_KEY_ID=key["AccessKeyId"], AWS_SECRET_ACCESS_KEY=key["SecretAccessKey"], AWS_REGION="us-east-1",
+            AWS_ENDPOINT_URL=f"https://127.0.0.1:{cls.proxy.server_port}", AWS_CA_BUNDLE=str(folder / "s3.pem"))
+
+    def failure(self, **variables):
+        done = subprocess.run([TENON, "backup", "run", "--to", "s3://bank/refused", "--once"],
+                              env=self.cluster.environment | variables, capture_output=True, text=True)
+        self.assertEqual(done.returncode, 2)
+        return done.stderr
+
+    def test_a_backup_outlasts_errors_and_has_the_files_of_a_folder(self):
+        tenon, location = self.cluster.tenon, "s3://bank/a/b"
+        for number in range(4):
+            tenon("put", f"key{number}", "x" * 1000)
+            self.proxy.faults += [503, None, "cut", None, "slow", 500]
+            tenon("backup", "run", "--to", location, "--once", "--full-every", "1ms" if number == 2 else "1h")
+        self.assertRegex(tenon("backup", "prune", "--from", location, "--keep", "1ms"), "removed 2 of 4")
+        tenon("backup", "verify", "--from", location)
+        folder = self.cluster.folder / "copy"
+        for page in self.store.get_paginator("list_objects_v2").paginate(Bucket="bank"):
+            for name in (entry["Key"] for entry in page["Contents"] if entry["Size"]):
+                (folder / name).parent.mkdir(parents=True, exist_ok=True)
+                (folder / name).write_bytes(self.store.get_object(Bucket="bank", Key=name)["Body"].read())
+        for name, source in ("s3", location), ("folder", folder / "a/b"):
+            tenon("restore", "--from", source, "--keyspace", "default", "--into", name)
+            self.assertEqual(*(tenon("export", "--format", "tsv", "--keyspace", each) for each in ("default", name)))
+
+    def test_a_wrong_secret_a_foreign_certificate_and_a_missing_server_are_errors(self):
+        self.assertIn("SignatureDoesNotMatch", self.failure(AWS_SECRET_ACCESS_KEY="wrong"))
+        self.assertIn("certificate verify failed", self.failure(AWS_CA_BUNDLE=""))
+        other_name = f"https://localhost:{self.proxy.server_port}"
+        self.assertIn("certificate verify failed", self.failure(AWS_ENDPOINT_URL=other_name))
+        self.assertIn("refused", self.failure(AWS_ENDPOINT_URL=f"http://127.0.0.1:{free_port()}").split(" at ")[1])

@@ -1,0 +1,258 @@
+import TenonClient
+import TenonCore
+import TenonWire
+import Testing
+
+@testable import TenonBackup
+
+/// Every version that a backup offers has the content that the cluster had (Rule B1).
+@Suite struct BackupTests {
+    private let target = MemoryTarget()
+
+    private func cluster(seed: UInt64 = 1) async throws -> ModelCluster {
+        let cluster = ModelCluster(seed: seed)
+        try await cluster.create("a")
+        try await cluster.write(300)
+        return cluster
+    }
+
+    /// Returns an agent with small files. If it is hasty, a full backup takes many rounds.
+    private func agent(of cluster: ModelCluster, isHasty: Bool = false) async throws -> BackupAgent
+    {
+        var settings = BackupAgent.Settings()
+        (settings.fileBytes, settings.chunkBytes, settings.bytesPerSecond) = (1, 2_000, 0)
+        (settings.every, settings.fullEvery) = (isHasty ? .zero : .seconds(600), .seconds(90))
+        return try await BackupAgent(from: cluster, to: target, settings)
+    }
+
+    private func records(_ plan: RestorePlan) async throws -> [StateReader.Record] {
+        let reader = StateReader(plan, in: target)
+        var records: [StateReader.Record] = []
+        while let record = try await reader.next() { records.append(record) }
+        return records
+    }
+
+    /// Restores the ends of all windows, and some versions between. Returns the windows.
+    @discardableResult
+    private func compare(with cluster: ModelCluster) async throws -> [ClosedRange<Timestamp>] {
+        let catalog = try await Catalog(of: target)
+        let versions = await cluster.history.map(\.version)
+        for window in catalog.windows() {
+            let inside = versions.filter(window.contains)
+            let samples = stride(from: 0, to: inside.count, by: inside.count / 6 + 1).map {
+                inside[$0]
+            }
+            for version in [window.lowerBound, window.upperBound] + samples {
+                let keyspaces = catalog.keyspaces(at: version)
+                let listed = keyspaces.map { $0.id }
+                try #require(await cluster.keyspaces(at: version).isSubset(of: listed))
+                for keyspace in keyspaces {
+                    let plan = try #require(RestorePlan(keyspace.id, at: version, in: catalog))
+                    let expected = await cluster.content(of: keyspace.id, at: version)
+                    try #require(try await records(plan) == expected, "\(keyspace) at \(version)")
+                }
+            }
+        }
+        return catalog.windows()
+    }
+
+    private func complete(_ agent: inout BackupAgent) async throws -> Timestamp {
+        for _ in 0..<200 {
+            let report = try await agent.runRound()
+            if report.isComplete { return report.through }
+        }
+        throw BackupError(.refused, "the backup never completes")
+    }
+
+    @Test(arguments: 1...8 as ClosedRange<UInt64>)
+    func `a backup through random faults restores what the cluster had`(seed: UInt64) async throws {
+        let cluster = try await cluster(seed: seed)
+        var agent = try await agent(of: cluster, isHasty: seed % 2 == 0)
+        var random = SeededGenerator(seed: seed)
+        var names = ["a"]
+        for _ in 0..<30 {
+            try await cluster.write(Int(random.below(40)))
+            switch random.below(14) {
+            case 0:
+                await cluster.stop(at: Bytes("k\(random.below(99))"), after: Int(random.below(6)))
+            case 1: try await cluster.forgetHistory()
+            case 2 where names.count > 1: await cluster.drop(names[names.count - 1])
+            case 6, 7:
+                names.append("b\(names.count)")
+                try await cluster.create(names[names.count - 1])
+            case 3:
+                await target.fail(after: Int(random.below(4)), losingAnswer: random.below(2) == 0)
+            case 4: agent = try await self.agent(of: cluster, isHasty: seed % 2 == 0)
+            case 5 where seed > 6: try await cluster.recover()
+            default: await cluster.stop(at: nil)
+            }
+            _ = try? await agent.runRound()
+            await target.fail(after: nil)
+        }
+        await cluster.stop(at: nil)
+        let end = try await complete(&agent)
+        #expect(try await compare(with: cluster).last?.upperBound == end)
+        #expect(try await Catalog(of: target).verify(in: target) == [])
+    }
+
+    @Test func `a full backup over many rounds leaves no gap after its end`() async throws {
+        let cluster = try await cluster()
+        var agent = try await agent(of: cluster, isHasty: true)
+        let start = try await complete(&agent)
+        #expect(try await Catalog(of: target).manifests.count > 3)
+        var end = start
+        for _ in 0..<25 {
+            try await cluster.write(50)
+            end = try await agent.runRound().through
+        }
+        #expect(try await compare(with: cluster) == [start...end])
+    }
+
+    @Test func `the agent may die at each step`() async throws {
+        let cluster = try await cluster()
+        var start: Timestamp?
+        for step in 0..<16 {
+            var agent = try await agent(of: cluster)
+            try await cluster.write(20)
+            await target.fail(after: step / 2, losingAnswer: step % 2 == 1)
+            _ = try? await agent.runRound()
+            await target.fail(after: nil)
+            start = try await compare(with: cluster).first?.lowerBound
+        }
+        var agent = try await agent(of: cluster)
+        let end = try await complete(&agent)
+        #expect(try await compare(with: cluster) == [try #require(start)...end])
+    }
+
+    @Test func `a tablet without a majority holds its history, and catches up`() async throws {
+        let cluster = try await cluster()
+        var agent = try await agent(of: cluster)
+        let start = try await complete(&agent)
+        try await cluster.write(50)
+        await cluster.stop(at: "k5", after: 2)
+        let partial = try await agent.runRound()
+        #expect(!partial.isComplete && partial.problems.count == 1)
+        agent = try await self.agent(of: cluster)
+        let record = try #require(await cluster.record)
+        #expect(record.heldFrom == start && record.completeThrough == start)
+        #expect(try await compare(with: cluster) == [start...start])
+        await cluster.stop(at: nil)
+        let end = try await agent.runRound().through
+        #expect(try await compare(with: cluster) == [start...end])
+    }
+
+    @Test func `lost history leaves a gap, and the error offers its edge`() async throws {
+        let cluster = try await cluster()
+        var agent = try await agent(of: cluster)
+        let start = try await complete(&agent)
+        try await cluster.write(200)
+        let inGap = await cluster.now
+        try await cluster.forgetHistory()
+        let end = try await complete(&agent)
+        #expect(try await compare(with: cluster) == [start...start, end...end])
+        let catalog = try await Catalog(of: target)
+        #expect(RestorePlan(.default, at: inGap, in: catalog) == nil)
+        #expect(catalog.missing(inGap, of: nil).description.hasSuffix("--at \(start)"))
+    }
+
+    @Test func `a keyspace with an old name has only its own data, from its first write`()
+        async throws
+    {
+        let cluster = try await cluster()
+        var agent = try await agent(of: cluster)
+        let start = try await complete(&agent)
+        try await cluster.create("b")
+        try await cluster.write(20)
+        let beforeDrop = await cluster.now
+        await cluster.drop("a")
+        // The directory lists the keyspace for long, because one of its nodes is down.
+        for _ in 0..<3 { #expect(try await agent.runRound().problems == []) }
+        let afterDrop = await cluster.now
+        await cluster.remove("a")
+        try await cluster.create("a")
+        try await cluster.write(20)
+        let end = try await agent.runRound().through
+        #expect(try await compare(with: cluster) == [start...end])
+        let catalog = try await Catalog(of: target)
+        let numbers = [
+            beforeDrop, Timestamp(beforeDrop.wallTime.later(by: .milliseconds(100))), afterDrop,
+            end,
+        ].map {
+            version in
+            catalog.keyspaces(at: version).map { $0.id.rawValue }
+        }
+        // A new keyspace is restored as empty from the previous round on.
+        #expect(numbers == [[1, 2], [2], [2, 3], [2, 3]])
+    }
+
+    @Test func `a keyspace that vanishes between two rounds leaves a gap`() async throws {
+        let cluster = try await cluster()
+        try await cluster.create("b")
+        var agent = try await agent(of: cluster)
+        let start = try await complete(&agent)
+        try await cluster.write(20)
+        await cluster.remove("b")
+        let end = try await complete(&agent)
+        #expect(try await compare(with: cluster) == [start...start, end...end])
+        #expect(try await Catalog(of: target).windows(of: "a") == [start...end])
+    }
+
+    @Test func `a second replica finds a skipped item`() async throws {
+        let cluster = try await cluster()
+        var agent = try await agent(of: cluster)
+        await cluster.skipAnItem(true)
+        let report = try await agent.runRound()
+        #expect(!report.isComplete && report.problems[0].contains("different values"))
+        #expect(try await compare(with: cluster).isEmpty)
+    }
+
+    @Test func `a removal keeps the wanted time, also if it is interrupted`() async throws {
+        let cluster = try await cluster()
+        var agent = try await agent(of: cluster, isHasty: true)
+        var end = Timestamp.zero
+        for _ in 0..<60 {
+            try await cluster.write(50)
+            end = try await agent.runRound().through
+        }
+        let before = await target.files.count
+        for failure in [3, nil] {
+            var catalog = try await Catalog(of: target)
+            await target.fail(after: failure)
+            try? await catalog.remove(
+                rounds: catalog.obsoleteRounds(keeping: .seconds(30)), from: target)
+            let last = try #require(try await compare(with: cluster).last)
+            #expect(last.contains(end.earlier(by: .seconds(30))) && last.upperBound == end)
+        }
+        #expect(await target.files.count < before * 2 / 3)
+        #expect(try await Catalog(of: target).verify(in: target) == [])
+    }
+
+    @Test func `verify finds each damaged, missing or foreign file`() async throws {
+        let (cluster, other) = (try await cluster(), MemoryTarget())
+        var agent = try await agent(of: cluster)
+        var stranger = try await BackupAgent(from: self.cluster(seed: 2), to: other, .init())
+        for _ in 0..<3 {
+            try await cluster.write(30)
+            _ = try await (agent.runRound(), stranger.runRound())
+        }
+        let foreign = await other.files.sorted { $0.key < $1.key }
+        let last = await target.list("manifests").last
+        for (name, bytes) in await target.files where name != BackupLabel.name {
+            var flipped = bytes.array
+            flipped[flipped.count / 2] ^= 1
+            // Without its manifest, the last round looks like a round that has not ended.
+            for damage in [Bytes(flipped), foreign[1].value] + (name == last ? [] : [nil]) {
+                try await target.set(name, to: damage)
+                #expect(try await Catalog(of: target).verify(in: target) != [], "\(name)")
+            }
+            try await target.set(name, to: bytes)
+        }
+        try await target.set(foreign[foreign.count - 1].key, to: foreign[foreign.count - 1].value)
+        #expect(try await Catalog(of: target).damaged.count == 1)
+    }
+
+    @Test func `an agent refuses the backup of another cluster`() async throws {
+        _ = try await agent(of: cluster())
+        await #expect(throws: BackupError.self) { try await agent(of: cluster(seed: 2)) }
+    }
+}

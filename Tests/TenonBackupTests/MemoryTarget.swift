@@ -1,0 +1,36 @@
+import TenonBackup
+import TenonCore
+
+/// A target in memory, which can fail.
+actor MemoryTarget: BackupTarget {
+    nonisolated let description = "memory"
+    private(set) var files: [String: Bytes] = [:]
+    /// The number of changes that still succeed; nil if all do.
+    private var changesLeft: Int?
+    /// Whether the first failed change takes effect, as if only its answer were lost.
+    private var losesAnswer = false
+
+    func fail(after changes: Int?, losingAnswer: Bool = false) {
+        (changesLeft, losesAnswer) = (changes, losingAnswer)
+    }
+
+    func set(_ name: String, to bytes: Bytes?) throws {
+        guard changesLeft != 0 else {
+            if losesAnswer { files[name] = bytes }
+            losesAnswer = false
+            throw BackupError(.target, "the target is full")
+        }
+        changesLeft = changesLeft.map { $0 - 1 }
+        files[name] = bytes
+    }
+
+    func write(_ name: String, _ bytes: Bytes) throws { try set(name, to: bytes) }
+    func remove(_ name: String) throws { try set(name, to: nil) }
+    func list(_ folder: String) -> [String] {
+        files.keys.filter { $0.hasPrefix(folder + "/") }.sorted()
+    }
+
+    func read(_ name: String, from offset: Int, count: Int) -> Bytes? {
+        files[name].map { $0[min(offset, $0.count)..<min(offset + count, $0.count)] }
+    }
+}

@@ -1,0 +1,231 @@
+import TenonClient
+import TenonCore
+import TenonKV
+import TenonSimulator
+import TenonStore
+import TenonWire
+
+@testable import TenonBackup
+
+/// A cluster with a real state machine for each keyspace, and plain dictionaries as the truth.
+actor ModelCluster: BackupSource {
+    typealias Content = [Bytes: StateReader.Record]
+
+    private struct Space {
+        var name: String
+        var store: Store
+        var machine: StateMachine
+        var borders: [Bytes] = [""]
+        var droppedAt: Timestamp?
+    }
+
+    private var random: SeededGenerator
+    private var spaces: [KeyspaceID: Space] = [:]
+    /// The versions at which the removed keyspaces were dropped.
+    private var ends: [KeyspaceID: Timestamp] = [:]
+    private var nextKeyspace = KeyspaceID.default
+    private var content: [KeyspaceID: Content] = [:]
+    private var cluster: ClusterID
+    private var epoch = Epoch.first
+    /// The content after each write.
+    private(set) var history: [(version: Timestamp, content: [KeyspaceID: Content])] = []
+    private(set) var now = Timestamp(WallTime(milliseconds: 1_700_000_000_000))
+    private(set) var record: BackupRecord?
+    /// A key whose tablet stops answering after a number of further pages.
+    private var outage: (key: Bytes, pages: Int)?
+    private var skipsItem = false
+
+    init(seed: UInt64) {
+        random = SeededGenerator(seed: seed)
+        cluster = ClusterID(high: 1, low: seed)
+    }
+
+    // MARK: Events
+
+    func create(_ name: String) throws {
+        var configuration = StoreConfiguration()
+        // Small steps, so that a few keys need many pages.
+        (configuration.blockBytes, configuration.scanStepsMax) = (512, 16)
+        let store = try Store.open(
+            fileSystem: SimulatedDisk(seed: 1), directory: "/data/tablet",
+            configuration: configuration, cache: BlockCache(bytesMax: 1 << 10))
+        let machine = try StateMachine(store: store, tablet: TabletID(2), bounds: .everything)
+        spaces[nextKeyspace] = Space(name: name, store: store, machine: machine)
+        nextKeyspace = nextKeyspace.next
+    }
+
+    /// Drops a keyspace, which stays in the directory until ``remove(_:)``.
+    func drop(_ name: String) {
+        wait(.milliseconds(100))
+        for (id, space) in spaces where space.name == name {
+            spaces[id]?.droppedAt = space.droppedAt ?? now
+        }
+    }
+
+    func remove(_ name: String) {
+        drop(name)
+        for (id, space) in spaces where space.name == name { ends[id] = space.droppedAt }
+        spaces = spaces.filter { $0.value.name != name }
+    }
+
+    /// Returns the keyspaces that had data at a version.
+    func keyspaces(at version: Timestamp) -> Set<KeyspaceID> {
+        let used = history.last { $0.version <= version }?.content ?? [:]
+        return Set(used.keys).filter { version < ends[$0] ?? spaces[$0]?.droppedAt ?? .newest }
+    }
+
+    func stop(at key: Bytes?, after pages: Int = 0) { outage = key.map { ($0, pages) } }
+    func skipAnItem(_ skips: Bool) { skipsItem = skips }
+    func wait(_ span: TimeSpan) { now = Timestamp(now.wallTime.later(by: span)) }
+
+    /// Begins a new epoch, as after `tenon recover`.
+    func recover() throws {
+        epoch = epoch.next
+        try write(5)
+    }
+
+    func forgetHistory() throws {
+        for id in spaces.keys { try apply(.raiseHistoryFloor(to: now), to: id) }
+    }
+
+    func write(_ count: Int) throws {
+        for _ in 0..<count {
+            guard let id = spaces.keys.sorted().randomElement(using: &random) else { return }
+            var steps = (0...random.below(3)).map { _ in operation() }
+            // A write must survive a deletion of its own version.
+            if case .deleteRange(let key, _) = steps.last {
+                steps.append(.put(key: key, value: "survivor", condition: .none))
+            }
+            try apply(.transaction(Transaction(conditions: [], then: steps)), to: id)
+            for step in steps { follow(step, in: &content[id, default: [:]]) }
+            history.append((now, content))
+            if random.below(150) == 0, spaces[id]?.borders.count ?? 0 < 6 { split(id) }
+        }
+    }
+
+    private func key() -> Bytes { Bytes("k\(random.below(120))") }
+
+    private func operation() -> Operation {
+        let (key, value) = (key(), Bytes(String(repeating: "\(random.next())", count: 8)))
+        switch random.below(40) {
+        case 0: return .deleteRange(from: key, to: random.below(9) == 0 ? nil : key.prefixSuccessor)
+        case 1...6: return .delete(key: key, condition: .none)
+        case 7...14: return .putExpiring(key: key, value: value, lifetime: .days(9))
+        default: return .put(key: key, value: value, condition: .none)
+        }
+    }
+
+    private func follow(_ step: Operation, in content: inout Content) {
+        switch step {
+        case .put(let key, let value, _): content[key] = .init(key: key, value: value)
+        case .putExpiring(let key, let value, let lifetime):
+            content[key] = .init(
+                key: key, value: value, due: Timestamp(now.wallTime.later(by: lifetime)))
+        case .deleteRange(let from, let to):
+            content = content.filter { !KeyInterval(lower: from, upper: to).contains($0.key) }
+        default: step.key.map { content[$0] = nil }
+        }
+    }
+
+    private func split(_ id: KeyspaceID) {
+        let borders = Set((spaces[id]?.borders ?? []) + [key()])
+        spaces[id]?.borders = borders.sorted()
+    }
+
+    private func apply(_ operation: Operation, to id: KeyspaceID) throws {
+        guard let machine = spaces[id]?.machine else { return }
+        wait(.milliseconds(100))
+        var batch = CommandBatchBuilder()
+        batch.append(Bytes(Command(operation: operation).encoded()))
+        let entry = Entry(
+            index: machine.appliedIndex.next, term: Term(1), kind: .commands,
+            payload: batch.finish(base: now))
+        let blocks = PinnedBlocks()
+        while case .needs(let read) = machine.prepare(entry, blocks: blocks) {
+            blocks.add(try read.run())
+        }
+        _ = try machine.apply(entry, blocks: blocks)
+    }
+
+    func content(of id: KeyspaceID, at version: Timestamp) -> [StateReader.Record] {
+        (history.last { $0.version <= version }?.content[id] ?? [:]).values.sorted {
+            $0.key < $1.key
+        }
+    }
+
+    // MARK: BackupSource
+
+    func describe(notBefore version: Timestamp) -> Directory {
+        let ids = spaces.keys.sorted()
+        var directory = Directory(
+            version: now, nodes: [],
+            keyspaces: ids.map { Directory.Keyspace(id: $0, name: spaces[$0]?.name ?? "") },
+            tablets: ids.flatMap(tablets))
+        (directory.cluster, directory.epoch, directory.logic) = (
+            cluster, epoch, ClusterLogic(.newest)
+        )
+        directory.drops = ids.compactMap { id in
+            spaces[id]?.droppedAt.map { KeyspaceDrop(of: id, at: $0) }
+        }
+        return directory
+    }
+
+    private func tablets(of id: KeyspaceID) -> [TabletDescriptor] {
+        let borders = spaces[id]?.borders ?? []
+        return borders.indices.map { place in
+            TabletDescriptor(
+                id: TabletID(UInt64(id.rawValue) * 100 + UInt64(place)), keyspace: id,
+                generation: .first, lower: borders[place], upper: borders.dropFirst(place + 1).first
+            )
+        }
+    }
+
+    func accessRules() -> AccessRules? { .founding }
+
+    func send(_ order: BackupOrder) -> Timestamp {
+        switch order {
+        case .begin(let new), .progress(let new): record = new
+        case .end: record = nil
+        }
+        return now
+    }
+
+    func backupPage(_ request: BackupRequest, of id: KeyspaceID) throws(TenonError) -> BackupPage {
+        do {
+            // Clients write and tablets split between any two pages.
+            if request.subject != .present, random.below(8) == 0 { try write(1) }
+            return try page(request, of: id)
+        } catch {
+            throw error as? TenonError ?? TenonError(.invalid, .notApplied, "\(error)")
+        }
+    }
+
+    private func page(_ request: BackupRequest, of id: KeyspaceID) throws -> BackupPage {
+        guard let machine = spaces[id]?.machine,
+            spaces[id]?.droppedAt ?? .newest > record?.heldFrom ?? .zero,
+            let tablet = tablets(of: id).last(where: { $0.lower <= request.keys.lower })
+        else { throw TenonError(.unavailable, .notApplied, "no tablet") }
+        if let (key, pages) = outage, tablet.keys.contains(key) {
+            guard pages > 0 else { throw TenonError(.unavailable, .notApplied, "no majority") }
+            outage?.pages -= 1
+        }
+        if request.subject == .present || request.through > machine.lastVersion {
+            try apply(.raiseHistoryFloor(to: .zero), to: id)
+        }
+        var part = request
+        part.keys = request.keys.clipped(to: tablet.keys)
+        let blocks = PinnedBlocks()
+        while true {
+            switch try machine.backupPage(part, blocks: blocks) {
+            case .needs(let read): blocks.add(try read.run())
+            case .ready(.failure(let error)):
+                throw TenonError(.historyGone, .notApplied, "\(error)")
+            case .ready(.success(var page)):
+                if page.next == nil, part.keys != request.keys { page.next = tablet.upper }
+                if skipsItem, request.subject == .values { page.items = page.items.dropLast() }
+                page.present = now
+                return try BackupPage(decoding: page.encoded())
+            }
+        }
+    }
+}

@@ -1,0 +1,143 @@
+import TenonCore
+import TenonSimulator
+import TenonWire
+import Testing
+
+@testable import TenonNode
+
+/// The logic version rises only by an order, and only after all folders name it (Rule U1).
+@Suite struct UpgradeTests {
+    private let old = LogicVersion(LogicVersion.newest.rawValue - 1)
+    private let new = LogicVersion.newest
+
+    /// Returns a cluster that the previous release has founded.
+    private func oldCluster(seed: UInt64, spares: Int = 0) -> SimulatedCluster {
+        var options = ClusterOptions(seed: seed)
+        options.spareCount = spares
+        let cluster = SimulatedCluster(options)
+        for host in cluster.hosts { host.adjust = { [old] in $0.logicVersions = old...old } }
+        #expect(cluster.form())
+        #expect(cluster.put("a", "old") != nil)
+        return cluster
+    }
+
+    /// Restarts a node with a program that knows the versions up to `newest`.
+    @discardableResult
+    private func install(_ newest: LogicVersion, on node: Int, _ cluster: SimulatedCluster) -> Bool
+    {
+        if cluster.host(node).isRunning { cluster.crash(node) }
+        cluster.host(node).adjust = { [old] in $0.logicVersions = old...newest }
+        defer { cluster.run(for: .seconds(2)) }
+        return cluster.start(node)
+    }
+
+    private func versions(_ cluster: SimulatedCluster) -> Set<LogicVersion> {
+        Set(cluster.hosts.compactMap { $0.node?.logicInForce })
+    }
+
+    private func finish(_ cluster: SimulatedCluster) -> String {
+        cluster.direct(.raiseLogic(to: new)).map { "\($0)" } ?? "accepted"
+    }
+
+    @Test func `new programs keep the old version, so the old program can return`() {
+        let cluster = oldCluster(seed: 1)
+        for node in 1...3 { #expect(install(new, on: node, cluster)) }
+        #expect(cluster.put("a", "new") != nil)
+        cluster.run(for: .seconds(10))
+        #expect(versions(cluster) == [old])
+        for node in 1...3 { #expect(install(old, on: node, cluster)) }
+        #expect(cluster.text(of: "a") == "new")
+    }
+
+    @Test func `the order names the members that are old or silent`() {
+        let cluster = oldCluster(seed: 2)
+        for node in 1...2 { install(new, on: node, cluster) }
+        #expect(finish(cluster).contains("unknown to n3"))
+        install(new, on: 3, cluster)
+        cluster.crash(3)
+        cluster.run(for: .seconds(2))
+        #expect(finish(cluster).contains("no answer from n3"))
+        #expect("\(cluster.direct(.raiseLogic(to: new.next)) as Any)".contains("cannot skip"))
+        #expect(versions(cluster) == [old])
+    }
+
+    @Test func `after the order, the old program refuses its folder and loses nothing`() {
+        let cluster = oldCluster(seed: 3)
+        for node in 1...3 { install(new, on: node, cluster) }
+        #expect(finish(cluster) == "accepted")
+        #expect(cluster.run(within: .seconds(5)) { versions(cluster) == [new] })
+        #expect(finish(cluster) == "accepted", "the order can be repeated")
+        #expect(!install(old, on: 2, cluster))
+        #expect(cluster.host(2).endReason?.contains("install a newer release") == true)
+        #expect(install(new, on: 2, cluster))
+        #expect(cluster.put("a", "new") != nil)
+        #expect(cluster.awaitEqualReplicas())
+    }
+
+    @Test func `the version waits for a member that is downgraded before it has saved`() throws {
+        let cluster = oldCluster(seed: 4)
+        for node in 1...3 { install(new, on: node, cluster) }
+        let late = try #require(cluster.leader(of: .directory)) % 3 + 1
+        cluster.pause(late)
+        #expect(finish(cluster) == "accepted")
+        cluster.run(for: .seconds(3))
+        #expect(install(old, on: late, cluster))
+        cluster.run(for: .seconds(10))
+        #expect(versions(cluster) == [old])
+        let other = try #require(cluster.host(late % 3 + 1).node).status(now: cluster.now)
+        #expect(other.peers.contains { $0.problem.contains("install a newer release") })
+        #expect(cluster.put("a", "half way") != nil)
+        install(new, on: late, cluster)
+        #expect(cluster.run(within: .seconds(10)) { versions(cluster) == [new] })
+    }
+
+    @Test(arguments: 1...12 as ClosedRange<UInt64>)
+    func `no power cut leaves a folder behind the version in force`(seed: UInt64) {
+        let cluster = oldCluster(seed: seed)
+        var random = SeededGenerator(seed: seed)
+        for node in 1...3 { install(new, on: node, cluster) }
+        #expect(finish(cluster) == "accepted")
+        for _ in 0..<6 {
+            cluster.run(for: .milliseconds(Int(random.below(700))))
+            let (node, isInForce) = (Int(random.below(3)) + 1, versions(cluster).contains(new))
+            cluster.cutPower(node)
+            #expect(cluster.start(node))
+            if isInForce { #expect(cluster.host(node).node?.identity.logicVersion == new) }
+        }
+        #expect(cluster.run(within: .seconds(20)) { versions(cluster) == [new] })
+    }
+
+    @Test func `the requests of a new version are refused until it is in force`() {
+        let cluster = oldCluster(seed: 7)
+        for node in 1...3 { install(new, on: node, cluster) }
+        let record = BackupRecord(name: "main", agent: "a", run: 1, interval: .seconds(60))
+        let floor = Operation.raiseSessionFloor(to: .zero)
+        #expect(cluster.direct(.backup(.begin(record)))?.contains("needs logic version") == true)
+        #expect(cluster.write(floor, tablet: TabletID(2)).lastRefusal?.reason == .invalid)
+        #expect(finish(cluster) == "accepted")
+        #expect(cluster.run(within: .seconds(5)) { versions(cluster) == [new] })
+        #expect(cluster.direct(.backup(.begin(record))) == nil)
+        #expect(cluster.write(floor, tablet: TabletID(2)).isAnswered)
+    }
+
+    @Test func `a directory that is behind a folder catches up`() {
+        let cluster = oldCluster(seed: 8)
+        for node in 1...3 { install(new, on: node, cluster) }
+        cluster.host(2).node?.identity.logicVersion = new
+        #expect(cluster.run(within: .seconds(10)) { versions(cluster) == [new] })
+    }
+
+    @Test func `a node that joins takes the version of the cluster, not of its program`() {
+        let cluster = oldCluster(seed: 5, spares: 1)
+        cluster.host(4).adjust = { [old, new] in $0.logicVersions = old...new }
+        #expect(cluster.join(4) == nil)
+        cluster.run(for: .seconds(3))
+        #expect(cluster.host(4).node?.identity.logicVersion == old)
+    }
+
+    @Test func `a new cluster begins with the newest version`() {
+        let cluster = SimulatedCluster(ClusterOptions(seed: 6))
+        #expect(cluster.form())
+        #expect(cluster.run(within: .seconds(5)) { versions(cluster) == [new] })
+    }
+}
