@@ -35,12 +35,27 @@ import Testing
         let socket = try await ClientBootstrap(group: MultiThreadedEventLoopGroup.singleton)
             .connect(host: "127.0.0.1", port: port) { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try Socket(wrappingChannelSynchronously: channel)
+                    try channel.pipeline.syncOperations.addHandler(Sender(text))
+                    return try Socket(wrappingChannelSynchronously: channel)
                 }
             }
-        return try await socket.executeThenClose { input, output in
-            try await output.write(ByteBuffer(string: text))
-            return try await input.reduce("") { $0 + String(buffer: $1) }
+        return try await socket.executeThenClose { input, _ in
+            try await input.reduce("") { $0 + String(buffer: $1) }
+        }
+    }
+
+    /// Sends a text as soon as the connection is open. Beside other tests, a task can wait for a
+    /// thread until the server's deadline has passed.
+    private final class Sender: ChannelInboundHandler {
+        typealias InboundIn = ByteBuffer
+        typealias OutboundOut = ByteBuffer
+        private let text: String
+
+        init(_ text: String) { self.text = text }
+
+        func channelActive(context: ChannelHandlerContext) {
+            context.writeAndFlush(wrapOutboundOut(ByteBuffer(string: text)), promise: nil)
+            context.fireChannelActive()
         }
     }
 
