@@ -145,11 +145,14 @@ struct ClockTests {
         let cluster = SimulatedCluster(ClusterOptions(seed: 4))
         #expect(cluster.form())
         #expect(cluster.put("a", "1") != nil)
-        let leader = try #require(cluster.leader())
-        let other = leader % 3 + 1
-        jump(cluster, [leader, other], ClockTests.hour)
+        let first = try #require(cluster.leader())
+        let ahead = [first, first % 3 + 1]
+        jump(cluster, ahead, ClockTests.hour)
         cluster.run(for: .seconds(3))
-        #expect(cluster.leader() == leader)
+        // A node can notice its own step before the other's, and then hands over.
+        let leader = try #require(cluster.leader())
+        try #require(ahead.contains(leader))
+        let other = try #require(ahead.first { $0 != leader })
         // The leader accepts what is the time of a majority no more; the others know.
         cluster.isolate(leader, fromClients: false)
         jump(cluster, [other], -ClockTests.hour)

@@ -19,13 +19,13 @@ import Testing
     }
 
     private static let golden =
-        "31544e4e02000000020000006e310100000008070605040302011"
+        "31544e4e03000000020000006e310100000008070605040302011"
         + "00f0e0d0c0b0a0907000000000000000800000000000000"
         + "01000000000000008877665544332211"
         + "0100000000000000bbaa000000000000"
-        + "0900000000000000" + "02000000" + "02000000" + "03000000"
+        + "0900000000000000" + "02000000" + "02000000" + "03000000" + "0200"
 
-    @Test func `the identity's bytes are those of format 2`() {
+    @Test func `the identity's bytes are those of format 3`() {
         let bytes = identity.encoded()
         let text = bytes.dropLast(4).map { hexadecimal($0) }.joined()
         #expect(text == IdentityFormatTests.golden)
