@@ -11,7 +11,7 @@ extension BackupCommand {
         static let configuration = CommandConfiguration(
             abstract: "Make a full backup, and then add the changes round after round.",
             discussion: """
-                The command runs until it is stopped, and may be stopped at any moment. The next \
+                The agent runs until you stop it. You can stop the agent at any moment. The next \
                 start continues the backup. The principal needs the verb export for all keyspaces. \
                 With the role auditor, the backup also contains the access rules.
 

@@ -9,9 +9,9 @@ struct RestoreCommand: AsyncParsableCommand {
         commandName: "restore",
         abstract: "Restore a backup into a new cluster, or beside a live keyspace.",
         discussion: """
-            Without --keyspace, the cluster must be new and empty. It gets all keyspaces and the \
-            access rules. The command checks all files before its first write, and reads all data \
-            back. Restored values have new versions.
+            Without --keyspace, the cluster must be new and empty. The command then restores all \
+            keyspaces and the access rules. The command checks the files before its first write. \
+            At the end, the command reads all data back. Restored values have new versions.
 
             EXAMPLES
               tenon restore --from /srv/backup
