@@ -18,9 +18,9 @@ package struct StoreConfiguration: Sendable, Hashable {
     /// Number of level 0 tables at which writes begin to slow down, up to 255. The value must
     /// exceed ``levelZeroTablesToCompact``.
     package var levelZeroTablesSlow = 24
-    /// Number of level 0 tables at which writes stop, up to 256. The value must exceed
-    /// ``levelZeroTablesSlow``. A larger distance between both limits slows writes down more
-    /// gently, but reads may have to search more tables.
+    /// Number of level 0 tables at which writes are slowest, up to 256: they add one table while a
+    /// merge removes four. The value must exceed ``levelZeroTablesSlow``. A larger distance between
+    /// both limits slows writes down more gently, but reads may have to search more tables.
     package var levelZeroTablesStall = 48
     /// Size above which tables of level 1 move to level 2: 4 KiB to 1 TiB. The default is larger
     /// than a tablet gets before its split.

@@ -340,7 +340,8 @@ struct StoreBehaviourTests {
     @Test func `a merge skips the keys of another tablet unread`() throws {
         let rig = try StoreRig(SimulatedDisk(seed: 1), .small)
         var generator = SeededGenerator(seed: 1)
-        for index in UInt64(1)...3 {
+        // The first flush goes to level 1, and three more start a merge.
+        for index in UInt64(1)...4 {
             for key in 0..<1_000 {
                 let value = (0..<1_000).map { _ in UInt8(truncatingIfNeeded: generator.next()) }
                 rig.store.put(.user(Bytes("\(1_000 + key)")), Bytes(value), at: Timestamp(index))

@@ -95,9 +95,11 @@ protocol MergePlan: Sendable {
     var runs: [[Table]] { get }
     /// Whether the tables can move to the output level without being rewritten.
     var isMove: Bool { get }
+    /// The tables of level 0 that the merge reads.
+    var levelZeroInputs: [Table] { get }
 }
 
-/// Writes a frozen memtable to level 0.
+/// Writes a frozen memtable to level 0, except for its ``AppendedKeys``.
 struct FlushPlan: MergePlan {
     let frozen: Memtable
     let flushRecord: FlushRecord
@@ -113,6 +115,7 @@ struct FlushPlan: MergePlan {
     var memtable: Memtable? { frozen }
     var runs: [[Table]] { [] }
     var isMove: Bool { false }
+    var levelZeroInputs: [Table] { [] }
 }
 
 /// Drops tables that contain only keys of other tablets. A split leaves such tables behind.
@@ -132,6 +135,7 @@ struct DropPlan: MergePlan {
     var record: FlushRecord? { nil }
     var memtable: Memtable? { nil }
     var isMove: Bool { true }
+    var levelZeroInputs: [Table] { [] }
 }
 
 /// Merges tables of a level into the next level, or merges the newest tables of level 0.
@@ -142,6 +146,7 @@ struct CompactionPlan: MergePlan {
     let upperBytes: Int
     let runs: [[Table]]
     let isMove: Bool
+    let levelZeroInputs: [Table]
 
     /// - Parameters:
     ///   - upper: Runs of `level`, newest first.
@@ -151,6 +156,7 @@ struct CompactionPlan: MergePlan {
         outputLevel = level + 1
         upperBytes = Levels.bytes(of: upper.joined())
         runs = below.isEmpty ? upper : upper + [Array(below)]
+        levelZeroInputs = level == 0 ? Array(upper.joined()) : []
         isMove = below.isEmpty && CompactionPlan.canMove(Array(upper.joined()))
     }
 
@@ -161,6 +167,7 @@ struct CompactionPlan: MergePlan {
         upperBytes = Levels.bytes(of: tables)
         runs = tables.map { [$0] }
         isMove = false
+        levelZeroInputs = Array(tables)
     }
 
     /// Whether a merge of `tables` would write the same entries again. Such tables move down

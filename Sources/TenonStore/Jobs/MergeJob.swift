@@ -37,6 +37,8 @@ final class MergeJob: StoreJob, @unchecked Sendable {
     /// The range tombstones to keep, not yet divided among the output tables.
     private var tombstones = RangeTombstones()
     private let output: MergeOutput
+    /// The key from which a flush writes to level 1 (``AppendedKeys``); nil if there is none.
+    private var appendedFrom: [UInt8]?
     private var result: StoreJobResult
     private var entriesTaken = 0
     /// The work that ``takeProgress()`` has reported so far.
@@ -132,7 +134,12 @@ final class MergeJob: StoreJob, @unchecked Sendable {
         guard !isMove, !isDrop else { return }
         mergeTombstones()
         var cursors: [EntryCursor] = []
-        if let memtable = plan.memtable { cursors.append(MemtableCursor(memtable)) }
+        if let memtable = plan.memtable {
+            cursors.append(MemtableCursor(memtable))
+            appendedFrom = AppendedKeys.border(
+                of: memtable, behind: context.levels, context.configuration)
+            if let appendedFrom { output.divide(at: appendedFrom) }
+        }
         for run in plan.runs {
             let supply = FileSupply()
             supplies.append(supply)
@@ -193,13 +200,19 @@ final class MergeJob: StoreJob, @unchecked Sendable {
         return true
     }
 
-    /// Returns the work done since the last call, and the work that was left at the last call. The
-    /// unit is an entry for a flush, and a byte for a compaction.
-    func takeProgress() -> (done: Int, left: Int) {
+    /// Bytes that writers need to fill the places in level 0 that this job frees.
+    var levelZeroBytesFreed: Int {
+        let tableBytesMax = context.configuration.memtableBytesMax
+        return plan.levelZeroInputs.reduce(0) { $0 + min($1.entry.bytes, tableBytesMax) }
+    }
+
+    /// Returns the work done since the last call, the work that was left at the last call, and all
+    /// work. The unit is an entry for a flush, and a byte for a compaction.
+    func takeProgress() -> (done: Int, left: Int, total: Int) {
         let total = plan.memtable?.entryCount ?? result.bytesRead
         let done = plan.memtable == nil ? supplies.reduce(0) { $0 + $1.bytesRead } : entriesTaken
         defer { workTold = done }
-        return (done - workTold, total - workTold)
+        return (done - workTold, total - workTold, total)
     }
 
     private func take(_ cursor: EntryCursor) throws(StoreError) {
@@ -221,7 +234,9 @@ final class MergeJob: StoreJob, @unchecked Sendable {
     private func switchManifest() throws(StoreError) {
         let inputs = Array(plan.runs.joined())
         let tables = isMove ? inputs : output.tables
-        let levels = context.levels.replacing(inputs, by: tables, in: plan.outputLevel)
+        let levels = context.levels
+            .replacing(inputs, by: tables.filter { !isAppended($0) }, in: plan.outputLevel)
+            .replacing([], by: tables.filter(isAppended), in: 1)
         var manifest = context.manifest
         manifest.number += 1
         manifest.historyFloor = max(manifest.historyFloor, context.floor)
@@ -235,95 +250,10 @@ final class MergeJob: StoreJob, @unchecked Sendable {
         result.replaced = inputs
         result.bytesWritten = tables.reduce(0) { $0 + $1.entry.bytes }
     }
-}
 
-/// The tables that a merge writes, in key order.
-///
-/// Tables with user keys have no system keys. Every flush contains session records, whose keys are
-/// system keys. In a table with user keys, the session records would extend the key range over all
-/// tables below. Each compaction would then rewrite the whole tablet.
-final class MergeOutput {
-    private let context: JobContext
-    /// Whether the output is divided into tables of about `tableBytesMax` bytes.
-    private let isSplit: Bool
-    /// Whether all keys so far were system keys.
-    private var isInSystemSpace = true
-    private let tableBytesMax: Int
-    private var writer: TableWriter?
-    private var entries: [TableDescription] = []
-    /// The open tables, in the order of `entries`.
-    private(set) var tables: [Table] = []
-    /// The lower end of the current table's key range; nil for the first table.
-    private var lower: [UInt8]?
-    /// The first free table number.
-    private(set) var nextTable: TableNumber
-
-    init(_ context: JobContext, isSplit: Bool) {
-        self.context = context
-        self.isSplit = isSplit
-        tableBytesMax = context.configuration.tableBytesMax
-        nextTable = context.firstTable
-    }
-
-    /// Adds the cursor's entry.
-    func add(_ cursor: EntryCursor) throws(StoreError) {
-        if writer == nil { writer = try makeWriter() }
-        try writer?.add(
-            cursor.key, cursor.version, isTombstone: cursor.isTombstone, cursor.value)
-    }
-
-    /// Ends the current table if it is large enough, or if `key` is the first user key. The next
-    /// table begins with `key`.
-    func endTableIfDue(before key: [UInt8], _ tombstones: RangeTombstones) throws(StoreError) {
-        if isInSystemSpace, key.first == KeySpaceTag.user.rawValue {
-            isInSystemSpace = false
-            if writer != nil { try endTable(at: [KeySpaceTag.user.rawValue], tombstones) }
-        }
-        guard isSplit, writer?.bytes ?? 0 >= tableBytesMax else { return }
-        try endTable(at: key, tombstones)
-    }
-
-    /// Ends the current table, with the range tombstones up to `border`.
-    private func endTable(
-        at border: [UInt8], _ tombstones: RangeTombstones
-    ) throws(StoreError) {
-        try endTable(tombstones.clipped(from: lower, to: border))
-        lower = border
-    }
-
-    /// Ends the last table. Creates a table if only range tombstones are left.
-    func finish(_ tombstones: RangeTombstones) throws(StoreError) {
-        let rest = tombstones.clipped(from: lower, to: nil)
-        if writer == nil, !rest.isEmpty { writer = try makeWriter() }
-        try endTable(rest)
-    }
-
-    private func makeWriter() throws(StoreError) -> TableWriter {
-        let number = nextTable
-        nextTable = nextTable.next
-        return try TableWriter(
-            number, in: context.folder, configuration: context.configuration)
-    }
-
-    private func endTable(_ tombstones: RangeTombstones) throws(StoreError) {
-        guard var writer else { return }
-        self.writer = nil
-        entries.append(try writer.finish(tombstones))
-    }
-
-    /// Opens the next table from its file, so that a table that cannot be read is never installed.
-    /// Returns true when all tables are open.
-    func openNext() throws(StoreError) -> Bool {
-        if tables.count < entries.count {
-            tables.append(try Table(entries[tables.count], in: context.folder))
-        }
-        return tables.count == entries.count
-    }
-
-    /// Removes all files that the merge has created.
-    func removeFiles() {
-        writer = nil
-        let numbers = context.firstTable.rawValue..<nextTable.rawValue
-        context.folder.discard(numbers.map { TableNumber($0).fileName })
+    /// Whether a table of a flush lies behind all older tables. Compactions beside the flush do not
+    /// change the answer, because they write no key that their inputs lack.
+    private func isAppended(_ table: Table) -> Bool {
+        appendedFrom.map { compareKeys(table.lower, $0) >= 0 } ?? false
     }
 }

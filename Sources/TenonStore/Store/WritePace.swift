@@ -19,20 +19,16 @@ struct WritePace {
 
     mutating func wrote(_ bytes: Int) { allowance -= bytes }
 
-    /// Whether a write may begin. Writes that did not wait can use up the space, so an allowance
-    /// alone is not enough.
-    ///
-    /// - Parameter room: Bytes that may be written before the limit is reached; nil while the limit
-    ///   is far away.
-    func allowsWrite(room: Int?) -> Bool { room.map { $0 > 0 && allowance > 0 } ?? true }
+    var hasAllowance: Bool { allowance > 0 }
 }
 
 extension Store {
     /// Whether a leader may propose a write now. If not, the answer can change after each slice of
     /// a flush or compaction.
     package var mayWrite: Bool {
-        memtablePace.allowsWrite(room: memtableSpace)
-            && levelZeroPace.allowsWrite(room: levelZeroSpace)
+        // Writes that did not wait can use up the memtable, so an allowance alone is not enough.
+        let hasMemory = memtableSpace.map { $0 > 0 && memtablePace.hasAllowance } ?? true
+        return hasMemory && (levelZeroSpace == nil || levelZeroPace.hasAllowance)
     }
 
     /// Records a proposed write. While a limit is far away, writes do not count towards it.
@@ -76,11 +72,15 @@ extension Store {
     /// Records the progress of a job after a slice.
     package func noteProgress(of job: any StoreJob) {
         guard let merge = job as? MergeJob else { return }
-        let (done, left) = merge.takeProgress()
+        let (done, left, total) = merge.takeProgress()
         if merge.kind == .flush {
             memtablePace.merged(done, of: left, room: memtableSpace ?? 0)
-        } else {
-            levelZeroPace.merged(done, of: left, room: levelZeroSpace ?? 0)
+        } else if let space = levelZeroSpace, total > 0 {
+            // A follower cannot slow its leader down, so a new leader may find no space in level 0.
+            // Its writers then get a quarter of the space that the merge frees, instead of waiting
+            // for the end of the merge.
+            let promised = merge.levelZeroBytesFreed / 2 * (left * 1_000 / total + 1) / 1_000
+            levelZeroPace.merged(done, of: left, room: max(space, promised))
         }
     }
 }

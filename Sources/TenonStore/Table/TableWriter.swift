@@ -41,19 +41,19 @@ struct TableWriter {
         bloomBitsPerKey = configuration.bloomBitsPerKey
     }
 
-    /// Size of the file so far in bytes, including the unfinished block.
-    var bytes: Int { writtenBytes + pending.count + block.bytes }
     /// Whether the table has no entries yet.
     var isEmpty: Bool { properties.entryCount == 0 }
 
     /// Adds an entry, which must come after all entries added before.
     ///
+    /// - Returns: The new size of the file in bytes, including the unfinished block.
     /// - Throws: `damaged` if the entry is out of order. Then an input table of the merge has
     ///   blocks in the wrong order. For example, a peer with bad memory may have written this
     ///   table. Also `noSpace` and `file`.
+    @discardableResult
     mutating func add(
         _ key: [UInt8], _ version: Timestamp, isTombstone: Bool, _ value: Bytes
-    ) throws(StoreError) {
+    ) throws(StoreError) -> Int {
         let isNewKey = isEmpty || key != lastKey
         guard isEmpty || compareEntries(lastKey, lastVersion, key, version) < 0 else {
             throw .damaged(
@@ -71,6 +71,7 @@ struct TableWriter {
         properties.tombstoneCount += isTombstone ? 1 : 0
         properties.includeVersion(version)
         if block.bytes >= blockBytes { try endBlock() }
+        return writtenBytes + pending.count + block.bytes
     }
 
     private mutating func endBlock() throws(StoreError) {

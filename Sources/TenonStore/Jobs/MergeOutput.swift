@@ -1,0 +1,99 @@
+internal import TenonCore
+
+/// The tables that a merge writes, in key order.
+///
+/// Tables with user keys have no system keys. Every flush contains session records, whose keys are
+/// system keys. In a table with user keys, the session records would extend the key range over all
+/// tables below. Each compaction would then rewrite the whole tablet.
+final class MergeOutput {
+    private let context: JobContext
+    /// Whether the output is divided into tables of about `tableBytesMax` bytes.
+    private let isSplit: Bool
+    /// The keys ahead at which a new table must begin, in ascending order.
+    private var borders = [[KeySpaceTag.user.rawValue]]
+    private let tableBytesMax: Int
+    private var writer: TableWriter?
+    /// Size of the current table so far; nil without a writer. Asking the writer would copy it.
+    private var writerBytes: Int?
+    private var entries: [TableDescription] = []
+    /// The open tables, in the order of `entries`.
+    private(set) var tables: [Table] = []
+    /// The lower end of the current table's key range; nil for the first table.
+    private var lower: [UInt8]?
+    /// The first free table number.
+    private(set) var nextTable: TableNumber
+
+    init(_ context: JobContext, isSplit: Bool) {
+        self.context = context
+        self.isSplit = isSplit
+        tableBytesMax = context.configuration.tableBytesMax
+        nextTable = context.firstTable
+    }
+
+    /// Makes sure that no table has keys on both sides of `border`. Call this method before the
+    /// first entry, with a border in the space of user keys.
+    func divide(at border: [UInt8]) { borders.append(border) }
+
+    /// Adds the cursor's entry.
+    func add(_ cursor: EntryCursor) throws(StoreError) {
+        if writerBytes == nil { writer = try makeWriter() }
+        writerBytes = try writer?.add(
+            cursor.key, cursor.version, isTombstone: cursor.isTombstone, cursor.value)
+    }
+
+    /// Ends the current table if it is large enough, or if `key` is the first key behind a border.
+    /// The next table begins with `key`.
+    func endTableIfDue(before key: [UInt8], _ tombstones: RangeTombstones) throws(StoreError) {
+        while let border = borders.first, compareKeys(key, border) >= 0 {
+            borders.removeFirst()
+            if writerBytes != nil { try endTable(at: border, tombstones) }
+        }
+        guard isSplit, writerBytes ?? 0 >= tableBytesMax else { return }
+        try endTable(at: key, tombstones)
+    }
+
+    /// Ends the current table, with the range tombstones up to `border`.
+    private func endTable(
+        at border: [UInt8], _ tombstones: RangeTombstones
+    ) throws(StoreError) {
+        try endTable(tombstones.clipped(from: lower, to: border))
+        lower = border
+    }
+
+    /// Ends the last table. Creates a table if only range tombstones are left.
+    func finish(_ tombstones: RangeTombstones) throws(StoreError) {
+        let rest = tombstones.clipped(from: lower, to: nil)
+        if writer == nil, !rest.isEmpty { writer = try makeWriter() }
+        try endTable(rest)
+    }
+
+    private func makeWriter() throws(StoreError) -> TableWriter {
+        let number = nextTable
+        nextTable = nextTable.next
+        return try TableWriter(
+            number, in: context.folder, configuration: context.configuration)
+    }
+
+    private func endTable(_ tombstones: RangeTombstones) throws(StoreError) {
+        guard var writer else { return }
+        self.writer = nil
+        writerBytes = nil
+        entries.append(try writer.finish(tombstones))
+    }
+
+    /// Opens the next table from its file, so that a table that cannot be read is never installed.
+    /// Returns true when all tables are open.
+    func openNext() throws(StoreError) -> Bool {
+        if tables.count < entries.count {
+            tables.append(try Table(entries[tables.count], in: context.folder))
+        }
+        return tables.count == entries.count
+    }
+
+    /// Removes all files that the merge has created.
+    func removeFiles() {
+        writer = nil
+        let numbers = context.firstTable.rawValue..<nextTable.rawValue
+        context.folder.discard(numbers.map { TableNumber($0).fileName })
+    }
+}
