@@ -110,6 +110,23 @@ struct Splits {
         }
     }
 
+    @Test func `a tablet without further writes drops the tables of its upper keys`() throws {
+        var options = ClusterOptions(seed: 4)
+        options.store.memtableBytesMax = 16 << 10
+        let cluster = SimulatedCluster(options)
+        #expect(cluster.form())
+        var generator = SeededGenerator(seed: 1)
+        for number in 100..<200 {
+            let value = Bytes((0..<1_000).map { _ in UInt8(generator.below(256)) })
+            #expect(cluster.put(Bytes("k\(number)"), value) != nil)
+        }
+        split(cluster, at: "k110")
+        for node in 1...3 {
+            let store = try #require(replica(node, Splits.whole, cluster)).store
+            #expect(comes(cluster, within: .seconds(2)) { store.status.diskBytes < 40_000 })
+        }
+    }
+
     @Test func `both parts can be split again, and a restart of all finds all of them`() throws {
         let cluster = formed(2)
         fill(cluster)

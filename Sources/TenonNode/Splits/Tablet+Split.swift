@@ -221,6 +221,9 @@ extension Tablet {
         split.proposed = nil
         split.trimBound = committed.index.previous
         digests.content.giveUp()
+        // The store drops the upper keys only after a flush has recorded the new key range. Without
+        // this flush, a tablet that gets no more writes would keep these keys forever.
+        if !isWitness { storeWork.wantFlush() }
         output.isReportDue = true
         output.isSplitDone = true
         output.notices.append(
