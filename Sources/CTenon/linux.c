@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <signal.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/statfs.h>
@@ -34,6 +35,14 @@ int ctenon_await_writeback(int descriptor, int64_t offset, int64_t length) {
     unsigned flags =
         SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE | SYNC_FILE_RANGE_WAIT_AFTER;
     return sync_file_range(descriptor, offset, length, flags) == 0 ? 0 : -errno;
+}
+
+int ctenon_is_only_descriptor(int descriptor) {
+    // The kernel grants a write lease only to the single opener of a file. An open during the lease
+    // would send SIGIO, which ends a process. SIGURG is ignored.
+    if (fcntl(descriptor, F_SETSIG, SIGURG) != 0) return 0;
+    if (fcntl(descriptor, F_SETLEASE, F_WRLCK) != 0) return 0;
+    return fcntl(descriptor, F_SETLEASE, F_UNLCK) == 0;
 }
 
 int64_t ctenon_free_bytes(const char *path) {

@@ -12,6 +12,10 @@ uint32_t ctenon_crc32c(uint32_t crc, const void *bytes, size_t length);
 /// The same value by the table method, whatever the processor has. For tests and as the fallback.
 uint32_t ctenon_crc32c_portable(uint32_t crc, const void *bytes, size_t length);
 
+/// 1 if no process has opened the file of `descriptor` a second time. 0 otherwise, and if the file
+/// system cannot tell.
+int ctenon_is_only_descriptor(int descriptor);
+
 /// fallocate(2) with mode 0: reserves blocks and extends the file. 0, or a negated errno.
 int ctenon_allocate(int descriptor, int64_t offset, int64_t length);
 
