@@ -1,4 +1,5 @@
 /// The reason why bytes cannot be decoded. The caller discards the whole message.
+@usableFromInline
 package enum DecodingError: Error, Equatable, Sendable {
     /// A field reaches past the end of the bytes.
     case truncated
@@ -16,6 +17,7 @@ package enum DecodingError: Error, Equatable, Sendable {
 ///
 /// Decoders use this type instead of raw memory loads. The exceptions are ``Digest`` and the hot
 /// paths of the store.
+@usableFromInline
 package struct ByteReader: Sendable {
     private let bytes: [UInt8]
     private var offset: Int
@@ -77,10 +79,24 @@ package struct ByteReader: Sendable {
         return byte == 1
     }
 
+    /// Inlinable, because a generic call from another module looks up metadata for each field.
+    @inlinable
     package mutating func identifier<Identifier: NumericIdentifier>(
         _ type: Identifier.Type
     ) throws(DecodingError) -> Identifier where Identifier.RawValue: BitwiseCopyable {
-        Identifier(try integer(Identifier.RawValue.self))
+        Identifier(.init(try unsigned(width: MemoryLayout<Identifier.RawValue>.size)))
+    }
+
+    /// Reads a number of 1, 2, 4 or 8 bytes.
+    @usableFromInline
+    mutating func unsigned(width: Int) throws(DecodingError) -> UInt64 {
+        switch width {
+        case 1: UInt64(try uint8())
+        case 2: UInt64(try uint16())
+        case 4: UInt64(try uint32())
+        case 8: try uint64()
+        default: preconditionFailure("a number of \(width) B")
+        }
     }
 
     package mutating func identifier<Identifier: RandomIdentifier>(

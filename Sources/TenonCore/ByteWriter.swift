@@ -1,4 +1,5 @@
 /// Appends little-endian fields to a buffer, in the format that ``ByteReader`` reads.
+@usableFromInline
 package struct ByteWriter: Sendable {
     /// The bytes written so far.
     package private(set) var bytes: [UInt8]
@@ -26,9 +27,19 @@ package struct ByteWriter: Sendable {
     package mutating func uint64(_ value: UInt64) { integer(value) }
     package mutating func flag(_ value: Bool) { bytes.append(value ? 1 : 0) }
 
+    /// Inlinable, because a generic call from another module looks up metadata for each field.
+    @inlinable
     package mutating func identifier<Identifier: NumericIdentifier>(_ value: Identifier)
     where Identifier.RawValue: BitwiseCopyable {
-        integer(value.rawValue)
+        unsigned(UInt64(value.rawValue), width: MemoryLayout<Identifier.RawValue>.size)
+    }
+
+    /// Appends the lowest `width` bytes of `value`.
+    @usableFromInline
+    mutating func unsigned(_ value: UInt64, width: Int) {
+        unsafe Swift.withUnsafeBytes(of: value.littleEndian) {
+            unsafe bytes.append(contentsOf: UnsafeRawBufferPointer(rebasing: $0[..<width]))
+        }
     }
 
     package mutating func identifier<Identifier: RandomIdentifier>(_ value: Identifier) {

@@ -11,11 +11,12 @@ public protocol NumericIdentifier: Hashable, Comparable, Sendable, CustomStringC
 
 extension NumericIdentifier {
     /// Compares the numbers.
+    @inlinable
     public static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
     /// The number in decimal.
     public var description: String { String(rawValue) }
     /// The next number. Traps at the end of the number's range.
-    package var next: Self { Self(rawValue + 1) }
+    @inlinable package var next: Self { Self(rawValue + 1) }
 }
 
 /// A node of a cluster. A joining node gets its number from the directory, which never reuses a

@@ -27,6 +27,7 @@ struct LogWriter: Sendable {
     private var previousDirectory: Bytes
     /// The buffer of the last planned write. The next plan reuses the memory.
     private var buffer = ByteWriter()
+    private var compression = CompressionTrials()
 
     /// Creates a writer whose next batch is `nextBatch`. The caller must start a segment first.
     init(
@@ -122,9 +123,12 @@ struct LogWriter: Sendable {
 
     /// Replaces the body by its compressed form if this saves enough bytes.
     private mutating func compressBody() -> BatchHeader.Algorithm {
-        guard buffer.count - headerBytes >= compressionThresholdBytes,
-            let compressed = LZ4.compress(Array(buffer.bytes[headerBytes...]))
-        else { return .none }
+        let bytes = buffer.count - headerBytes
+        guard bytes >= compressionThresholdBytes else { return .none }
+        let compressed =
+            compression.isWorthTrying ? LZ4.compress(Array(buffer.bytes[headerBytes...])) : nil
+        compression.note(bytes: bytes, stored: compressed?.count ?? bytes)
+        guard let compressed else { return .none }
         beginBatch()
         buffer.raw(compressed)
         return .lz4

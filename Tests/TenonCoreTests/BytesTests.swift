@@ -77,6 +77,18 @@ struct ChecksumTests {
         }
     }
 
+    /// The processor reads long inputs in three lanes, and single bytes in one.
+    @Test func `a long input has the same checksum at once as byte by byte`() {
+        var generator = SeededGenerator(seed: 1)
+        let whole = (0..<5_000).map { _ in UInt8(generator.below(256)) }
+        var expected = CRC32C([])
+        for end in 1...whole.count {
+            expected = CRC32C([whole[end - 1]], continuing: expected)
+            #expect(CRC32C(whole, in: 0..<end) == expected, "\(end) B")
+        }
+        #expect(CRC32C(Array(whole[3...]), continuing: CRC32C(whole, in: 0..<3)) == expected)
+    }
+
     @Test("Every flipped bit changes the checksum and the digest")
     func flips() {
         let bytes = (0..<40).map { UInt8(truncatingIfNeeded: $0 &* 37) }

@@ -1,9 +1,9 @@
-/// Decides which blocks of a table are compressed.
+/// Decides which blocks of a table, or which batches of the log, are compressed.
 ///
 /// Some values do not get smaller, for example encrypted values and pictures. Trying to compress
 /// every block would take a fifth of a merge's time. So after four vain trials in a row, only every
 /// sixteenth block is tried.
-struct CompressionTrials {
+package struct CompressionTrials: Sendable {
     private static let vainTrialsMax = 4
     private static let restBlocks = 15
 
@@ -11,10 +11,13 @@ struct CompressionTrials {
     /// Number of blocks to store without a trial, before the next trial.
     private var restingBlocks = 0
 
-    var isWorthTrying: Bool { restingBlocks == 0 }
+    package init() {}
+
+    /// Whether to try to compress the next block.
+    package var isWorthTrying: Bool { restingBlocks == 0 }
 
     /// Records the size of the last block, and its size in the file including the frame.
-    mutating func note(bytes: Int, stored: Int) {
+    package mutating func note(bytes: Int, stored: Int) {
         if restingBlocks > 0 {
             restingBlocks -= 1
         } else if stored < bytes {
