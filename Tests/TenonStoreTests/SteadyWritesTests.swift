@@ -62,6 +62,7 @@ struct AppendedKeysTests {
         put(60..<128)
         try rig.flush(index: version)
         try rig.runJob(compaction)
+        #expect(rig.store.levels.bytes(of: 0) < 8_000, "only four keys are in level 0")
         try rig.reopen()
         for number in 60..<128 {
             #expect(try rig.get(Self.key(number))?.version == Timestamp(UInt64(197 + number)))
