@@ -11,7 +11,7 @@ enum FileCloser {
     private static let queue = DispatchQueue(label: "tenon.close-files")
     /// The largest rate at which closed files free space: 400 MB/s.
     private static let bytesPerMicrosecond = 400
-    /// The space that one step frees. A step delays a sync by 1 to 3 ms.
+    /// The space that one step frees. Larger steps delay syncs of the log longer.
     static let stepBytes = 4 << 20
 
     /// Closes `descriptor` soon. Errors are ignored, because they concern only bytes that were
