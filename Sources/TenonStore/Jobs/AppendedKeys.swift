@@ -9,7 +9,7 @@ enum AppendedKeys {
     /// Returns the prefixed key from which the flush writes to level 1; nil if all keys go to level
     /// 0.
     ///
-    /// A merge may never rewrite a table of level 1. So the newest versions of the keys must fill a
+    /// A table of level 1 can stay unmerged forever. So the newest versions of the keys must fill a
     /// quarter of a memtable, and the keys must not have tombstones.
     ///
     /// - Complexity: O(tables + entries behind all tables).
