@@ -80,6 +80,8 @@ struct Planner {
 
     func node(_ id: NodeID) -> Placement.Node? { index(of: id).map { nodes[$0] } }
 
+    private func isAlive(_ member: Member) -> Bool { node(member.node)?.isAlive ?? false }
+
     mutating func count(_ node: NodeID, _ change: Int) {
         if let place = index(of: node) { replicaCounts[place] += change }
     }
@@ -89,7 +91,6 @@ struct Planner {
     /// Otherwise, the tablet waits until its nodes return, or until the operator recovers the
     /// tablet. Meanwhile, it must not delay the repair of other tablets.
     private func canChangeMembers(_ tablet: Placement.Tablet) -> Bool {
-        func isAlive(_ member: Member) -> Bool { node(member.node)?.isAlive ?? false }
         let alive = tablet.voters.count { isAlive($0) }
         // A joint configuration lists its old and its new voters together. Half of them can contain
         // both majorities.
@@ -383,14 +384,18 @@ struct Planner {
 
     /// Returns the best exchange for balance: from a voter's node to a node without a voter, with
     /// the largest difference in replicas. The exchange must not raise the cost under the policy.
+    ///
+    /// While a voter is down, the live voters stay. The repair may soon need both their copies and
+    /// the free node, so their move would have to be undone.
     private func unevenPair(
         for tablet: Placement.Tablet, _ view: PolicyLayout
     ) -> (from: NodeID, to: NodeID)? {
         let voters = tablet.voters
         guard tablet.isSettled, places(voters).count == voters.count else { return nil }
         let before = view.cost(of: places(voters))
+        let down = voters.filter { !isAlive($0) }
         var best: (rank: (Int, Int, UInt64), from: NodeID, to: NodeID)?
-        for member in voters {
+        for member in down.isEmpty ? voters : down {
             for place in ableToTake where !voters.contains(where: { $0.node == nodes[place].id }) {
                 let difference = load(member.node) - replicaCounts[place]
                 let rank = (

@@ -144,6 +144,17 @@ private func tablet(
         #expect(steps(all, [tablet(on: [1, 2, 3])]).isEmpty)
     }
 
+    /// Node 4 has joined to replace node 1, but the operator has not said so yet.
+    @Test func `while a voter is down, no live voter moves for balance`() {
+        let all = nodes(1...4) { $0.isAlive = $0.id != NodeID(1) }
+        let tablets = (2...4).map { tablet($0, on: [1, 2, 3], leader: 2) }
+        let targets = steps(all, tablets).compactMap { step -> [UInt32]? in
+            guard case .retarget(_, let target, _, _) = step else { return nil }
+            return target.map(\.node.rawValue)
+        }
+        #expect(targets == [[2, 3, 4]])
+    }
+
     /// The target was the voters that an older directory knew; replica 3 has a tombstone.
     @Test func `a target that names a replica of before is given up`() {
         var moved = tablet(on: [1, 2, 4])
