@@ -47,12 +47,18 @@ package struct WorkloadMoment: Sendable {
     package var isClosing: Bool
     /// The number of starts of all nodes until now.
     package var startCount: Int
+    /// The latest time of a clock that an operator has accepted; zero if there is none.
+    package var acceptedTime: Timestamp
 
-    package init(now: Instant, wallTime: WallTime, isClosing: Bool, startCount: Int = 0) {
+    package init(
+        now: Instant, wallTime: WallTime, isClosing: Bool, startCount: Int = 0,
+        acceptedTime: Timestamp = .zero
+    ) {
         self.now = now
         self.wallTime = wallTime
         self.isClosing = isClosing
         self.startCount = startCount
+        self.acceptedTime = acceptedTime
     }
 }
 

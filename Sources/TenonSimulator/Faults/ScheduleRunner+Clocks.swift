@@ -25,6 +25,7 @@ extension ScheduleRunner {
         cluster.schedule(after: span) { [self] in
             guard let host = cluster.hosts.first(where: \.isRunning) else { return }
             checker.noteClockAccepted()
+            cluster.acceptedTime = max(cluster.acceptedTime, Timestamp(cluster.wallTime(of: host)))
             cluster.send(.acceptClock, to: Int(host.id.rawValue))
         }
     }

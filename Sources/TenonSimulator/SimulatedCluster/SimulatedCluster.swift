@@ -53,6 +53,8 @@ package final class SimulatedCluster {
     package var areDisksFast = false
     /// The number of starts of nodes so far.
     package internal(set) var startCount = 0
+    /// The latest time of a clock that an operator has accepted; zero if there is none.
+    var acceptedTime = Timestamp.zero
     /// The number of events so far.
     package private(set) var eventCount = 0
     private var clientCount = 0

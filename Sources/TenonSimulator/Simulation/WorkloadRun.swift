@@ -58,7 +58,7 @@ final class WorkloadRun {
     private var moment: WorkloadMoment {
         WorkloadMoment(
             now: cluster.now, wallTime: cluster.wallTime, isClosing: isClosing,
-            startCount: cluster.startCount)
+            startCount: cluster.startCount, acceptedTime: cluster.acceptedTime)
     }
 
     private func start(_ place: Int) {

@@ -189,6 +189,10 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
         guard underWay.scan?.page != nil, case .notApplied(let refusal?) = result,
             refusal.reason == .historyGone, moment.startCount - underWay.startCount < 2
         else { return }
+        // A hold lasts for at most an hour of the cluster's time, so an accepted jump can end the
+        // hold. Such jumps have at least an hour, and all other errors of clocks have seconds.
+        let jumpedOver = moment.acceptedTime.earlier(by: .seconds(1_800))
+        if let version = underWay.operation.asOf, version < jumpedOver { return }
         unanswered.append(
             CheckFailure(
                 .scanGoesOn,
