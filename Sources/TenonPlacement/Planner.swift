@@ -385,8 +385,8 @@ struct Planner {
     /// Returns the best exchange for balance: from a voter's node to a node without a voter, with
     /// the largest difference in replicas. The exchange must not raise the cost under the policy.
     ///
-    /// While a voter is down, the live voters stay. The repair may soon need both their copies and
-    /// the free node, so their move would have to be undone.
+    /// While a voter is down, the live voters stay. Otherwise, the replacement of the absent voter
+    /// would copy the tablet back to the node that has just deleted it (Docs/Decisions/0053).
     private func unevenPair(
         for tablet: Placement.Tablet, _ view: PolicyLayout
     ) -> (from: NodeID, to: NodeID)? {

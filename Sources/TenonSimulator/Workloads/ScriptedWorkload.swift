@@ -190,7 +190,8 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
             refusal.reason == .historyGone, moment.startCount - underWay.startCount < 2
         else { return }
         // A hold lasts for at most an hour of the cluster's time, so an accepted jump can end the
-        // hold. Such jumps have at least an hour, and all other errors of clocks have seconds.
+        // hold. The simulator's accepted jumps are an hour or more, and a run lasts for much less.
+        // So a distance of half an hour means that the scan began before such a jump.
         let jumpedOver = moment.acceptedTime.earlier(by: .seconds(1_800))
         if let version = underWay.operation.asOf, version < jumpedOver { return }
         unanswered.append(
