@@ -33,6 +33,8 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
     package var tablets: Int?
     /// Additional arguments for each `tenon serve`, in the form of a command line.
     package var serveOptions: [String]
+    /// Whether the cluster has chosen its own ports, as with `--base-port 0`. Nil means no.
+    var choosesPorts: Bool?
 
     static let newestFormat = 1
     /// The largest number of nodes. Local clusters serve for trials and tests, which need no more.

@@ -47,11 +47,7 @@ extension LocalCluster {
     private func portAfterTheOthers(on host: LoopbackHost) throws(ClusterError) -> Int {
         let ports = layout.nodes.compactMap { $0.address.split(separator: ":").last }
             .compactMap { Int($0) }
-        if let last = ports.max(), last < Int(UInt16.max),
-            try LoopbackPorts.isFree(last + 1, on: host)
-        {
-            return last + 1
-        }
+        if let last = ports.max(), try layout.claim(last + 1, on: host) { return last + 1 }
         return try LoopbackPorts.free(1, on: host)[0]
     }
 

@@ -230,10 +230,19 @@ extension ClusterLayout {
         self.init(
             addresses: ports.map { host.address(port: $0) }, tablets: request.tablets,
             serveOptions: request.serveOptions)
+        if request.basePort == nil { choosesPorts = true }
         if let topology = request.topology { spread(over: topology) }
         for place in nodes.indices {
             nodes[place].http = try freeHTTPAddress(beside: ports[place], on: host)
         }
+    }
+
+    /// Whether a new node may use `port`. A cluster that chooses its own ports also reserves the
+    /// port, because other clusters may be searching at the same time.
+    func claim(_ port: Int, on host: LoopbackHost) throws(ClusterError) -> Bool {
+        guard port <= Int(UInt16.max) else { return false }
+        if choosesPorts == true { return try LoopbackPorts.reserve(port, on: host) }
+        return try LoopbackPorts.isFree(port, on: host)
     }
 
     /// Returns a free HTTP address for the node that listens on `port`: the default port of
@@ -241,15 +250,12 @@ extension ClusterLayout {
     func freeHTTPAddress(beside port: Int, on host: LoopbackHost) throws(ClusterError) -> String {
         let planned = Set(nodes.flatMap { [$0.address, $0.http] } + [host.address(port: port)])
         var candidate = port + HTTPSettings.portDistance
-        while true {
-            let address = host.address(port: candidate)
-            if candidate <= Int(UInt16.max), !planned.contains(address),
-                try LoopbackPorts.isFree(candidate, on: host)
-            {
-                return address
-            }
+        var isClaimed = try claim(candidate, on: host)
+        while !isClaimed || planned.contains(host.address(port: candidate)) {
             candidate = try LoopbackPorts.free(1, on: host)[0]
+            isClaimed = true
         }
+        return host.address(port: candidate)
     }
 
     /// Returns this layout with the serve options of the request. Each option replaces the saved

@@ -33,9 +33,6 @@ package enum LoopbackHost: String, CaseIterable, Sendable {
             }
         return start + rest
     }
-
-    /// Returns the port in a socket address of either kind.
-    static func port(inSocketAddress bytes: [UInt8]) -> Int { Int(bytes[2]) << 8 | Int(bytes[3]) }
 }
 
 /// TCP ports of the loopback addresses.
@@ -45,68 +42,101 @@ package enum LoopbackPorts {
     private static let range = 10_000..<32_000
     private static let attemptsMax = 1_000
 
-    /// Returns `count` different ports on which no process listens.
-    ///
-    /// The method keeps each port bound until the last port is found. Another process can still
-    /// take a port before a node listens there. The node then reports the conflict, and the start
-    /// fails.
+    /// Reserves and returns `count` different ports on which no process listens.
     package static func free(
         _ count: Int, on host: LoopbackHost = .version4
     ) throws(ClusterError) -> [Int] {
-        var sockets: [Int32] = []
-        defer { for descriptor in sockets { close(descriptor) } }
         var ports: [Int] = []
         var attemptsLeft = attemptsMax
         while ports.count < count {
             guard attemptsLeft > 0 else { throw systemError("bind", host) }
             attemptsLeft -= 1
-            let descriptor = try makeSocket(host)
-            sockets.append(descriptor)
-            if let port = try bind(descriptor, to: Int.random(in: range), on: host) {
-                ports.append(port)
-            }
+            let port = Int.random(in: range)
+            if !ports.contains(port), try reserve(port, on: host) { ports.append(port) }
         }
         return ports
     }
 
-    /// Whether a node could listen on `port` now.
+    /// Reserves `port` for a node that starts soon. Returns false if the port is in use or reserved.
+    ///
+    /// The reservation is a closed connection, which Linux remembers for 60 s (TIME_WAIT). A node
+    /// can still listen on the port, because the node sets `SO_REUSEADDR`. Other reservations fail
+    /// in every process, because they bind without this option.
+    static func reserve(_ port: Int, on host: LoopbackHost) throws(ClusterError) -> Bool {
+        let listener = try makeSocket(host)
+        defer { close(listener) }
+        guard try bind(listener, to: port, on: host) else { return false }
+        // The connection inherits the option. Otherwise, the reservation would also block the node.
+        try allowReuse(of: listener, host)
+        guard try listen(listener, on: host) else { return false }
+        let caller = try makeSocket(host)
+        defer { close(caller) }
+        guard unsafe withAddress(host, port, { unsafe connect(caller, $0, $1) }) == 0 else {
+            throw systemError("connect", host)
+        }
+        let accepted = accept(listener, nil, nil)
+        guard accepted >= 0 else { throw systemError("accept", host) }
+        // Linux remembers the end that closes first.
+        close(accepted)
+        return true
+    }
+
+    /// Whether a node could listen on `port` now. A reserved port counts as free.
     static func isFree(
         _ port: Int, on host: LoopbackHost = .version4
     ) throws(ClusterError) -> Bool {
         let descriptor = try makeSocket(host)
         defer { close(descriptor) }
-        // The server sets the same option, so a port with only closed connections (TIME_WAIT) is
-        // free.
-        var yes: Int32 = 1
-        _ = unsafe setsockopt(
-            descriptor, SOL_SOCKET, SO_REUSEADDR, &yes, socklen_t(MemoryLayout<Int32>.size))
-        guard try bind(descriptor, to: port, on: host) != nil else { return false }
-        if listen(descriptor, 1) == 0 { return true }
-        guard errno == EADDRINUSE else { throw systemError("listen", host) }
-        return false
+        try allowReuse(of: descriptor, host)
+        guard try bind(descriptor, to: port, on: host) else { return false }
+        return try listen(descriptor, on: host)
     }
 
     private static func makeSocket(_ host: LoopbackHost) throws(ClusterError) -> Int32 {
-        let descriptor = socket(host.family, Int32(SOCK_STREAM.rawValue), 0)
+        let descriptor = socket(host.family, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw systemError("socket", host) }
         return descriptor
     }
 
-    /// Binds a socket to the loopback address, and returns the port; nil if the port is in use.
+    /// Sets `SO_REUSEADDR` like a node, so that closed connections do not block the port.
+    private static func allowReuse(of descriptor: Int32, _ host: LoopbackHost) throws(ClusterError)
+    {
+        var yes: Int32 = 1
+        let size = socklen_t(MemoryLayout<Int32>.size)
+        guard unsafe setsockopt(descriptor, SOL_SOCKET, SO_REUSEADDR, &yes, size) == 0 else {
+            throw systemError("setsockopt", host)
+        }
+    }
+
+    /// Binds a socket to the loopback address. Returns false if the port is in use.
     private static func bind(
         _ descriptor: Int32, to port: Int, on host: LoopbackHost
-    ) throws(ClusterError) -> Int? {
-        var address = host.socketAddress(port: port)
-        var length = socklen_t(address.count)
-        let isBound = unsafe address.withUnsafeMutableBytes { bytes in
-            let generic = unsafe bytes.baseAddress?.assumingMemoryBound(to: sockaddr.self)
-            return unsafe Glibc.bind(descriptor, generic, length) == 0
-                && getsockname(descriptor, generic, &length) == 0
+    ) throws(ClusterError) -> Bool {
+        if unsafe withAddress(host, port, { unsafe Glibc.bind(descriptor, $0, $1) }) == 0 {
+            return true
         }
-        if isBound { return LoopbackHost.port(inSocketAddress: address) }
         // Other errors do not depend on the port. For example, the machine may have no IPv6.
         guard errno == EADDRINUSE else { throw systemError("bind", host) }
-        return nil
+        return false
+    }
+
+    /// Lets a bound socket listen. Returns false if another socket listens on the same port.
+    private static func listen(
+        _ descriptor: Int32, on host: LoopbackHost
+    ) throws(ClusterError) -> Bool {
+        if Glibc.listen(descriptor, SOMAXCONN) == 0 { return true }
+        guard errno == EADDRINUSE else { throw systemError("listen", host) }
+        return false
+    }
+
+    /// Runs a system call with the socket address of `port`, and returns the result of the call.
+    private static func withAddress(
+        _ host: LoopbackHost, _ port: Int, _ call: (UnsafePointer<sockaddr>?, socklen_t) -> Int32
+    ) -> Int32 {
+        unsafe host.socketAddress(port: port).withUnsafeBytes { bytes in
+            unsafe call(
+                bytes.baseAddress?.assumingMemoryBound(to: sockaddr.self), socklen_t(bytes.count))
+        }
     }
 
     private static func systemError(_ call: String, _ host: LoopbackHost) -> ClusterError {

@@ -132,6 +132,18 @@ struct LocalClusterTests {
         #expect(try !LoopbackPorts.isFree(try taken.localPort))
     }
 
+    /// Without reservations, about ten of these 720 random ports would occur twice.
+    @Test func `clusters whose nodes do not listen yet get different ports`() throws {
+        let folder = NSTemporaryDirectory() + "tenon-ports-\(UUID().uuidString)"
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let addresses = try (0..<40).flatMap { number in
+            try LocalCluster.make(in: "\(folder)/\(number)", as: .init(nodes: 9))
+                .layout.nodes.flatMap { [$0.address, $0.http] }
+        }
+        let repeats = addresses.count - Set(addresses).count
+        #expect(repeats == 0)
+    }
+
     @Test("Free ports are below those of outgoing connections, on both loopback addresses")
     func portRange() throws {
         for host in LoopbackHost.allCases {
@@ -148,7 +160,7 @@ struct LocalClusterTests {
         for host in LoopbackHost.allCases {
             #expect(LoopbackHost(ofAddress: host.address(port: 1)) == host)
             let bytes = host.socketAddress(port: 0x1234)
-            #expect(LoopbackHost.port(inSocketAddress: bytes) == 0x1234)
+            #expect(bytes[2...3] == [0x12, 0x34])
             #expect(bytes.count == (host == .version6 ? 28 : 16))
         }
     }
