@@ -10,9 +10,10 @@ import Testing
 
 /// Cuts between some nodes, and messages that go around them (Rule C8).
 @Suite struct `Relayed messages` {
-    private func formed(_ seed: UInt64, nodes: Int = 5) -> SimulatedCluster {
+    private func formed(_ seed: UInt64, nodes: Int = 5, tablets: Int = 1) -> SimulatedCluster {
         var options = ClusterOptions(seed: seed)
         options.nodeCount = nodes
+        options.tabletCount = tablets
         let cluster = SimulatedCluster(options)
         #expect(cluster.form())
         return cluster
@@ -42,16 +43,21 @@ import Testing
         cluster.cut(from: other, to: one, isBreaking: true)
     }
 
-    @Test func `when all nodes see only one, the leader stays and writes go on`() throws {
-        let cluster = formed(1)
-        let leader = try #require(cluster.leader())
-        let hub = leader % 5 + 1
-        let before = term(cluster)
+    /// Cuts each link between five nodes, except the links of `hub`.
+    private func cutAllPairs(except hub: Int, _ cluster: SimulatedCluster) {
         for one in 1...5 {
             for other in 1...5 where one < other && one != hub && other != hub {
                 cutPair(one, other, cluster)
             }
         }
+    }
+
+    @Test func `when all nodes see only one, the leader stays and writes go on`() throws {
+        let cluster = formed(1)
+        let leader = try #require(cluster.leader())
+        let hub = leader % 5 + 1
+        let before = term(cluster)
+        cutAllPairs(except: hub, cluster)
         let done = writes(cluster)
         #expect(done >= 57, "\(done) of 60 writes")
         #expect(term(cluster) - before <= 2)
@@ -71,15 +77,33 @@ import Testing
         let before = term(cluster)
         cluster.heal()
         let alone = (1...5).first { $0 != hub && $0 != leader } ?? 0
-        for one in 1...5 {
-            for other in 1...5 where one < other && one != hub && other != hub {
-                cutPair(one, other, cluster)
-            }
-        }
+        cutAllPairs(except: hub, cluster)
         cutPair(hub, alone, cluster)
         let done = writes(cluster)
         #expect(done >= 54, "\(done) of 60 writes")
         #expect(term(cluster) - before <= 2)
+    }
+
+    @Test func `balance moves no leader to a node that needs a relay for a quorum`() throws {
+        let cluster = formed(9, tablets: 2)
+        let tablets = [TabletID.directory, TabletID(2), TabletID(3)]
+        let hub = try #require(cluster.leader(of: .directory))
+        func isAllAtHub() -> Bool { tablets.allSatisfy { cluster.leader(of: $0) == hub } }
+        cutAllPairs(except: hub, cluster)
+        cluster.run(for: .seconds(2))
+        for tablet in tablets.dropFirst() {
+            _ = cluster.call(.transferLeadership(to: NodeID(UInt32(hub))), tablet: tablet)
+        }
+        let isGathered = cluster.run(
+            within: .seconds(2), every: .milliseconds(5), until: isAllAtHub)
+        try #require(isGathered)
+        let hasMoved = cluster.run(within: .seconds(30), every: .milliseconds(50)) { !isAllAtHub() }
+        #expect(!hasMoved)
+        cluster.heal()
+        let isBalanced = cluster.run(within: .seconds(90), every: .milliseconds(50)) {
+            Set(tablets.compactMap { cluster.leader(of: $0) }).count == tablets.count
+        }
+        #expect(isBalanced)
     }
 
     @Test func `in a chain whose end leads, the leader stays`() throws {

@@ -57,6 +57,11 @@ struct NodeHeartbeats {
         index(of: node).map { peers[$0].pulse.isFresh(now: now, bound: bound) } ?? false
     }
 
+    /// Whether the last heartbeat of `peer` reported a direct route to `node`.
+    func isLinked(_ peer: NodeID, to node: NodeID) -> Bool {
+        index(of: peer).map { peers[$0].pulse.reaches.contains(node) } ?? false
+    }
+
     /// Returns the node that relays messages to `node`; nil for the direct route.
     func via(_ node: NodeID) -> NodeID? { index(of: node).flatMap { peers[$0].via } }
     /// Whether messages to any peer are relayed.

@@ -122,6 +122,7 @@ extension Node {
         if isServing, isAiling(node), !isAiling(self.id) { return }
         // A node with a wrong clock would hand the leadership back at once (Rule S2).
         if isServing, isClockDoubtful(on: node) { return }
+        if isServing, wouldLoseDirectQuorum(tablet, under: node, now: now) { return }
         if isServing || tablet.raft.lateTarget != target.replica {
             do throws(TransferError) {
                 try tablet.raft.transferLeadership(to: target.replica, now: now)

@@ -49,6 +49,18 @@ extension Node {
         tablet.raft.noteRelays { heartbeats.via($0) != nil }
     }
 
+    /// Whether this leader reaches a quorum directly, and `successor` would need a relay for that.
+    /// Relays carry few bytes, so the followers of such a successor would fall behind.
+    func wouldLoseDirectQuorum(_ tablet: Tablet, under successor: NodeID, now: Instant) -> Bool {
+        func hasDirectQuorum(_ leader: NodeID, reaches: (NodeID) -> Bool) -> Bool {
+            tablet.raft.membership.hasQuorum { voter in
+                tablet.node(of: voter).map { $0 == leader || reaches($0) } ?? false
+            }
+        }
+        return hasDirectQuorum(id) { heartbeats.isFresh($0, now: now, bound: relayAfter) }
+            && !hasDirectQuorum(successor) { heartbeats.isLinked(successor, to: $0) }
+    }
+
     /// Returns the nodes that this node reaches directly. Heartbeats carry this list to the peers.
     func reachedNodes(now: Instant) -> [NodeID] { heartbeats.fresh(now: now, bound: relayAfter) }
 
