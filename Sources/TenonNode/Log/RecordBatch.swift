@@ -131,6 +131,7 @@ struct RecordBatch {
     ///   its replica, a log that begins with a reset has no owner after a crash.
     /// - Later hard states of the reset replica also go with the reset. So the replica's log never
     ///   starts after an entry with a newer term than the replica's own term.
+    /// - A removal counts as a reset. No trim frees the entries of a removed replica.
     /// - The record of a new tablet is the only waiting record of that tablet.
     mutating func takeSpaceMakers() -> RecordBatch {
         let newTablets = newTabletPlaces
@@ -141,10 +142,10 @@ struct RecordBatch {
         var keptBefore: [Int] = [0]
         for (place, record) in records.enumerated() {
             switch record {
-            case .trim, .reset: spaceMakers.append([record])
+            case .trim, .reset, .remove: spaceMakers.append([record])
             case .entries(let tablet, _, _), .repaired(let tablet, _, _):
                 if place >= resets[tablet]?.place ?? 0 { kept.append(record) }
-            case .hardState, .remove, .metadata:
+            case .hardState, .metadata:
                 if let completion = newTablets[place] {
                     spaceMakers.append(
                         [record], completing: [(completion.tablet, completion.event)])
@@ -171,12 +172,15 @@ struct RecordBatch {
         return spaceMakers
     }
 
-    /// The last reset of each tablet.
+    /// The last reset or removal of each tablet.
     private var lastResets: [TabletID: Reset] {
         var resets: [TabletID: Reset] = [:]
         for (place, record) in records.enumerated() {
-            guard case .reset(let tablet, let replica, _, _) = record else { continue }
-            resets[tablet] = Reset(place: place, replica: replica)
+            switch record {
+            case .reset(let tablet, let replica, _, _), .remove(let tablet, let replica):
+                resets[tablet] = Reset(place: place, replica: replica)
+            case .entries, .repaired, .hardState, .trim, .metadata: break
+            }
         }
         return resets
     }
@@ -191,8 +195,8 @@ struct RecordBatch {
         func takesAlong(_ record: LogRecord, at other: Int) -> Bool {
             switch record {
             case .hardState(_, let replica, _): other < place || replica == self.replica
-            case .remove, .metadata: other < place && !isPlanted(.resetBeforeRecord)
-            case .entries, .repaired, .trim, .reset: false
+            case .metadata: other < place && !isPlanted(.resetBeforeRecord)
+            case .entries, .repaired, .trim, .reset, .remove: false
             }
         }
     }
@@ -265,8 +269,8 @@ extension LogRecord {
     /// Whether the record frees space in the log.
     fileprivate var freesSpace: Bool {
         switch self {
-        case .trim, .reset: true
-        case .entries, .repaired, .hardState, .remove, .metadata: false
+        case .trim, .reset, .remove: true
+        case .entries, .repaired, .hardState, .metadata: false
         }
     }
 
