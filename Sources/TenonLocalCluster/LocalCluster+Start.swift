@@ -249,13 +249,14 @@ extension ClusterLayout {
     /// `tenon serve` if possible.
     func freeHTTPAddress(beside port: Int, on host: LoopbackHost) throws(ClusterError) -> String {
         let planned = Set(nodes.flatMap { [$0.address, $0.http] } + [host.address(port: port)])
-        var candidate = port + HTTPSettings.portDistance
-        var isClaimed = try claim(candidate, on: host)
-        while !isClaimed || planned.contains(host.address(port: candidate)) {
-            candidate = try LoopbackPorts.free(1, on: host)[0]
-            isClaimed = true
+        let usual = port + HTTPSettings.portDistance
+        if !planned.contains(host.address(port: usual)), try claim(usual, on: host) {
+            return host.address(port: usual)
         }
-        return host.address(port: candidate)
+        while true {
+            let address = host.address(port: try LoopbackPorts.free(1, on: host)[0])
+            if !planned.contains(address) { return address }
+        }
     }
 
     /// Returns this layout with the serve options of the request. Each option replaces the saved

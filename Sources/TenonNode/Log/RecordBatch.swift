@@ -131,7 +131,7 @@ struct RecordBatch {
     ///   its replica, a log that begins with a reset has no owner after a crash.
     /// - Later hard states of the reset replica also go with the reset. So the replica's log never
     ///   starts after an entry with a newer term than the replica's own term.
-    /// - A removal counts as a reset. No trim frees the entries of a removed replica.
+    /// - A removal overtakes like a reset, because no trim frees the entries of a removed replica.
     /// - The record of a new tablet is the only waiting record of that tablet.
     mutating func takeSpaceMakers() -> RecordBatch {
         let newTablets = newTabletPlaces
