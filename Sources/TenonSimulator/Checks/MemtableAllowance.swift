@@ -23,6 +23,8 @@ struct MemtableAllowance {
     /// The last entry that did not have to wait. An earlier leader proposed it, or the store was
     /// not behind.
     private var lastUnpaced = LogIndex.zero
+    /// The last entry that the replica had applied after the last step.
+    private var applied = LogIndex.zero
     private var excused = 0
     /// The size of the memtables after the last step, in bytes.
     private var bytes = 0
@@ -50,7 +52,10 @@ struct MemtableAllowance {
         let isBehind =
             probe.frozenBytes > 0 && probe.memtableBytes - probe.frozenBytes >= memtableBytesMax
         if isNewTerm || !isBehind { lastUnpaced = probe.last }
-        let isPaced = term != nil && probe.applied > lastUnpaced && !probe.isStoreFailing
+        // One step can apply the last entries that did not wait, and later entries with them.
+        let hasUnpaced = applied < lastUnpaced || probe.applied <= lastUnpaced
+        applied = probe.applied
+        let isPaced = term != nil && !hasUnpaced && !probe.isStoreFailing
         let isLargeWrite = probe.memtableBytes - bytes > memtableBytesMax
         bytes = probe.memtableBytes
         if !isPaced || isLargeWrite || bytes < excused { excused = bytes }

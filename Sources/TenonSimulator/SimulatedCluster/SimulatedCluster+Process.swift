@@ -189,9 +189,28 @@ extension SimulatedCluster {
         let slowDelay = isWriting && !areDisksFast ? options.bulkDelay : nil
         let end = begin + draw(slowDelay ?? options.jobDelay)
         process.laneFree[job.lane] = end
+        if slowDelay != nil { process.slowJobs.append(job) }
         schedule(at: end, for: process) { [unowned self] in
+            if slowDelay != nil {
+                guard !areDisksFast else { return }  // `makeDisksFast` has started the job again.
+                process.slowJobs.removeAll { $0.id == job.id }
+            }
             guard isWriting, process.heldWritingJobs != nil else { return run(job, process) }
             process.heldWritingJobs?.append { [unowned self] in run(job, process) }
+        }
+    }
+
+    /// Ends the slowness of all disks, also for the jobs that already wait in their lanes.
+    ///
+    /// A slow disk is a fault. With many tablets, the waiting jobs would extend this fault by many
+    /// seconds.
+    package func makeDisksFast() {
+        areDisksFast = true
+        for process in hosts.compactMap(\.process) {
+            let jobs = process.slowJobs
+            process.slowJobs = []
+            for job in jobs { process.laneFree[job.lane] = nil }
+            for job in jobs { start(job, process) }
         }
     }
 

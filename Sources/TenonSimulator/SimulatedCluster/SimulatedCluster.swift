@@ -49,8 +49,8 @@ package final class SimulatedCluster {
     /// Whether every client retries, whatever its manners are. Set after all faults are healed,
     /// because every request must succeed then.
     package var areClientsPatient = false
-    /// Whether the disks are fast. Set after all faults are healed, because a slow disk is a fault.
-    package var areDisksFast = false
+    /// Whether ``makeDisksFast()`` has ended the slowness of all disks.
+    var areDisksFast = false
     /// The number of starts of nodes so far.
     package internal(set) var startCount = 0
     /// The latest time of a clock that an operator has accepted; zero if there is none.

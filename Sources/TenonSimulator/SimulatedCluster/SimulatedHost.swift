@@ -77,6 +77,8 @@ package final class SimulatedProcess {
     var logWork: LogWork?
     /// The time at which the thread of each lane is free again.
     var laneFree: [BackgroundJob.Lane: Instant] = [:]
+    /// The jobs that wait for a slow disk, in the order in which the node started them.
+    var slowJobs: [BackgroundJob] = []
     /// Jobs that write files and that a test holds back; nil if no test holds back jobs.
     var heldWritingJobs: [() -> Void]?
     var clientLinks: [ConnectionID: ClientLink] = [:]

@@ -128,7 +128,7 @@ package final class Simulation {
         injector.end()
         revoker?.end()
         cluster.areClientsPatient = true
-        cluster.areDisksFast = true
+        cluster.makeDisksFast()
         checkLiveness()
         if let revoker, !pass(atMost: Simulation.closingBound, until: { revoker.isSettled }) {
             fail(.liveness, "a revocation is not confirmed: \(everyReplica)")
