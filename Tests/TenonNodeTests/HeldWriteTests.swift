@@ -121,6 +121,28 @@ import Testing
         for _ in 0..<100 { try #require(cluster.put(Bytes([0xF0]), value) != nil) }
     }
 
+    @Test func `if all nodes flush too slowly, writes get overloaded and never diskFull`() throws {
+        var options = ClusterOptions(seed: 23)
+        options.store.memtableBytesMax = 64 << 20
+        let cluster = SimulatedCluster(options)
+        #expect(cluster.form())
+        let leader = try #require(cluster.leader().flatMap { cluster.host($0).node })
+        for node in 1...3 { cluster.holdWritingJobs(of: node) }
+        let writers = Writers(cluster)
+        #expect(cluster.run(within: .seconds(20)) { leader.allowance.shortage.isLasting })
+        cluster.run(for: .seconds(12))
+        let reasons = writers.failures.compactMap { failure -> Refusal.Reason? in
+            switch failure {
+            case .notApplied(let refusal), .unknown(let refusal): refusal?.reason
+            default: nil
+            }
+        }
+        #expect(reasons.contains(.overloaded) && !reasons.contains(.diskFull))
+        for node in 1...3 { cluster.releaseWritingJobs(of: node) }
+        let written = writers.written
+        #expect(cluster.run(within: .seconds(5)) { writers.written > written + 100 })
+    }
+
     @Test func `a log that is short gets room, and one whose node cannot write tables does not`() {
         var shortage = LogShortage()
         func noteRefusal(isShort: Bool, canFlush: Bool, second: Int) -> Bool {

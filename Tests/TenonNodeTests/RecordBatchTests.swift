@@ -150,6 +150,23 @@ import Testing
         #expect(batch.completions.map(\.recordCount) == [0, 1, 1, 2])
     }
 
+    @Test func `a removal overtakes the entries of other tablets, and voids its own entries`() {
+        let removed = TabletID(3)
+        let removal: [LogRecord] = [
+            .metadata(key: ReplicaRecord.metadataKey(of: removed), value: []),
+            .remove(tablet: removed, replica: replica),
+        ]
+        let entry = Entry(index: LogIndex(1), term: Term(1), kind: .commands, payload: [1])
+        var batch = RecordBatch()
+        batch.append([
+            entries(1...2), .entries(tablet: removed, replica: replica, entries: [entry]),
+        ])
+        batch.append(removal, completing: [(removed, .replicaRemoved)])
+        #expect(batch.hasSpaceMakers)
+        #expect(batch.takeSpaceMakers().records == removal)
+        #expect(batch.records == [entries(1...2)])
+    }
+
     @Test func `a reset never overtakes the record of its replica`() {
         let successor = ReplicaID(4)
         let key = ReplicaRecord.metadataKey(of: tablet)

@@ -106,6 +106,18 @@ import Testing
         #expect(isBalanced)
     }
 
+    @Test func `a drained leader hands over, even to a node that needs a relay`() throws {
+        let cluster = formed(10)
+        let hub = try #require(cluster.leader())
+        cutAllPairs(except: hub, cluster)
+        cluster.run(for: .seconds(2))
+        #expect(cluster.direct(.drain(node: "n\(hub)")) == nil)
+        let hasMoved = cluster.run(within: .seconds(10), every: .milliseconds(50)) {
+            cluster.leader().map { $0 != hub } ?? false
+        }
+        #expect(hasMoved)
+    }
+
     @Test func `in a chain whose end leads, the leader stays`() throws {
         let cluster = formed(3, nodes: 3)
         let leader = try #require(cluster.leader())

@@ -11,6 +11,8 @@ struct LogShortage {
     /// Whether waiting will not help, because the node cannot write tables, or has been short of
     /// log space for too long.
     private(set) var isLasting = false
+    /// Whether the log is short although the node writes tables. The disk is then slow, not full.
+    private(set) var isBacklog = false
     private var since = Instant.zero
 
     /// The time that a log may be short while its node writes tables.
@@ -28,10 +30,11 @@ struct LogShortage {
     /// - Parameter canFlush: whether the node's stores can write their files.
     /// - Returns: whether the shortage has changed.
     mutating func note(isShort: Bool, canFlush: Bool, now: Instant) -> Bool {
-        let before = (self.isShort, isLasting)
+        let before = (self.isShort, isLasting, isBacklog)
         if isShort, !self.isShort { since = now }
         self.isShort = isShort
         isLasting = isShort && (!canFlush || now.since(since) >= LogShortage.patience)
-        return before != (self.isShort, isLasting)
+        isBacklog = isShort && canFlush
+        return before != (self.isShort, isLasting, isBacklog)
     }
 }

@@ -141,6 +141,7 @@ extension Node {
         }
         for tablet in tablets.all {
             tablet.logShare.isShort = shortage.isShort
+            tablet.logShare.isBacklog = shortage.isBacklog
             noteSpace(of: tablet)
         }
         tablets.touchAll()

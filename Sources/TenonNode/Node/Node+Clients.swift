@@ -268,7 +268,7 @@ extension Node {
         switch tablet.raft.logSpace {
         case .here: return hasShare(for: command.count, of: tablet) ? nil : Tablet.overloaded
         case .elsewhere: return Node.spaceElsewhere
-        case .nowhere: return Tablet.diskFull
+        case .nowhere: return tablet.noLogSpace
         }
     }
 

@@ -59,13 +59,22 @@ extension Tablet {
             + "written: free space on their disks; deletes and reads go on",
         retryAfterMilliseconds: 1_000)
 
+    private static let flushesBehind = Refusal(
+        .overloaded,
+        "the logs of this node and of others are full, because their disks write tables too "
+            + "slowly: write less, or use faster disks; deletes and reads go on",
+        retryAfterMilliseconds: 1_000)
+
+    /// The refusal for a write for which too few logs have space. A slow disk is not a full disk.
+    var noLogSpace: Refusal { logShare.isBacklog ? Tablet.flushesBehind : Tablet.diskFull }
+
     /// Answers proposed writes that have waited too long for space in the logs (Rule L6). These
     /// writes may still be committed, so their outcome is unknown.
     func giveUpStuckProposals(now: Instant, into output: inout TabletOutput) {
         let stuck = proposals.takeStuck(
             hasSpace: raft.role != .leader || raft.logSpace == .here, last: raft.lastPosition.index,
             now: now, bound: configuration.timers.stallBound)
-        var refusal = Tablet.diskFull
+        var refusal = noLogSpace
         refusal.isOutcomeUnknown = true
         for waiter in stuck.flatMap(\.waiters) {
             answer(waiter, .refusal(refusal), into: &output)

@@ -192,6 +192,8 @@ struct TabletTimes {
 struct LogShare {
     /// Whether the log accepts only records that free space (Rule L6).
     var isShort = false
+    /// Whether the log is short although the node writes tables.
+    var isBacklog = false
     /// Bytes of this tablet's uncommitted entries and pending writes, as counted in the node's sum.
     var uncommittedBytes = 0
     /// Bytes of this tablet's memtables and entries, as counted in the node's ``WriteMemory``.
