@@ -65,11 +65,18 @@ extension SimulatedCluster {
                 span = span + draw(.zero...disturbance.delayMax)
             }
             if disturbance.bytesPerSecond > 0 {
-                let nanoseconds = bytes * 1_000_000 / disturbance.bytesPerSecond * 1_000
-                span = span + TimeSpan(nanoseconds: UInt64(nanoseconds))
+                span = span + sendingTime(of: bytes, perSecond: disturbance.bytesPerSecond)
             }
         }
         return span
+    }
+
+    /// Returns the time that a narrow link needs for a frame, but at most the time until
+    /// ``faultsEnd``. Otherwise, one large frame could block its link for minutes after the fault.
+    private func sendingTime(of bytes: Int, perSecond bytesPerSecond: Int) -> TimeSpan {
+        let span = TimeSpan(nanoseconds: UInt64(bytes * 1_000_000 / bytesPerSecond * 1_000))
+        guard let faultsEnd else { return span }
+        return min(span, faultsEnd.since(now))
     }
 }
 

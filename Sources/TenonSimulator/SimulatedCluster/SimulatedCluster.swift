@@ -39,6 +39,9 @@ package final class SimulatedCluster {
     /// The present disturbances of the network.
     var disturbances: [(number: Int, disturbance: Disturbance)] = []
     var disturbanceCount = 0
+    /// The time at which all faults will have ended; nil if that time is unknown. A limit on the
+    /// bandwidth holds no frame beyond this time.
+    package var faultsEnd: Instant?
     /// The keyspaces of tablets that were created during the run. All other tablets belong to the
     /// default keyspace.
     package var keyspaces: [TabletID: KeyspaceID] = [:]

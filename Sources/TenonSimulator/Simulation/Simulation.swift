@@ -122,8 +122,9 @@ package final class Simulation {
         if scenario.hasLocalReads { injector.askForLocalReads() }
         if scenario.hasRevocations { revoker = Revoker(cluster, seed: report.seed) }
         revoker?.begin()
-        injector.begin()
         // Every fault ends with the load at the latest.
+        cluster.faultsEnd = cluster.now + scenario.span
+        injector.begin()
         pass(scenario.span + .milliseconds(1))
         injector.end()
         revoker?.end()
@@ -305,7 +306,7 @@ package final class Simulation {
                 && ($0.isWitness || $0.logDigest == first.logDigest)
                 && $0.applied == $0.last
         }
-        return isEqual ? nil : "tablet \(tablet) differs: \(everyReplica)"
+        return isEqual ? nil : "tablet \(tablet) differs: \(state(of: tablet))"
     }
 
     /// Returns the state of all logs and of the tablet's replicas, for messages.
