@@ -74,6 +74,7 @@ package struct MoveHistory: Sendable {
     private var copies = Budget(movesPerTabletMax)
     /// The start of the absence, for each node that is away.
     private var absences: [NodeID: Instant] = [:]
+    private var newNodes = NewNodes()
     /// The transfers of leadership that are under way.
     private var wanted: [TabletID: Handover] = [:]
     /// The leader of each tablet, and the time at which the planner first saw this leader.
@@ -115,8 +116,9 @@ package struct MoveHistory: Sendable {
         copies.take(tablet, now: now)
     }
 
-    /// Records which nodes are away.
+    /// Records which nodes are away, and which are new.
     mutating func note(_ nodes: [Placement.Node], now: Instant) {
+        newNodes.note(nodes, now: now)
         var absences: [NodeID: Instant] = [:]
         for node in nodes where !node.isAlive {
             absences[node.id] = self.absences[node.id] ?? now
@@ -154,6 +156,7 @@ package struct MoveHistory: Sendable {
     package mutating func beginBalanceTransfer(of tablet: TabletID, to node: NodeID, now: Instant)
         -> Bool
     {
+        guard !newNodes.contains(node) else { return false }
         if let isDue = isDue(tablet, to: node, now: now) { return isDue }
         guard balance.take(tablet, now: now) else { return false }
         wanted[tablet] = Handover(node: node, since: now)

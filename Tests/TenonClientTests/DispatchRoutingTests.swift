@@ -202,6 +202,33 @@ import Testing
         #expect(stage.opened.contains(link))
     }
 
+    @Test func `The client connects to a new node before a call needs the node`() throws {
+        var stage = try Stage()
+        try stage.settle()
+        #expect(stage.opened.isEmpty, "the nodes of the first directory are not new")
+        var directory = Stage.directory()
+        for number: UInt32 in [4, 5] {
+            directory.nodes.append(
+                Directory.Node(
+                    id: NodeID(number), name: "n\(number)", address: "10.0.0.\(number):1",
+                    locality: ""))
+        }
+        directory.nodes[4].isWitness = true
+        func linksOpenedByDirectory() -> [Int] {
+            stage.pass(.seconds(1))
+            stage.opened = []
+            stage.dispatch.install(directory, at: stage.now)
+            stage.act()
+            return stage.opened
+        }
+        #expect(linksOpenedByDirectory() == [3], "a witness serves no calls")
+        stage.lose(3, "connection refused")
+        #expect(linksOpenedByDirectory() == [3], "the node did not listen yet")
+        try stage.openAll()
+        stage.lose(3)
+        #expect(linksOpenedByDirectory().isEmpty, "after a welcome, only a call opens the link")
+    }
+
     @Test func `A refresh that nobody answers is made again`() throws {
         var stage = try Stage()
         try stage.settle()

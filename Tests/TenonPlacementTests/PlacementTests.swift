@@ -251,6 +251,35 @@ private func tablet(
         #expect(count.values.sorted() == [2, 2, 2])
     }
 
+    @Test func `a new node gets leadership for balance after it has answered for six seconds`() {
+        var history = MoveHistory()
+        var all = nodes(1...4)
+        let tablets = [
+            tablet(2, on: [1, 2, 4], leader: 1), tablet(3, on: [1, 3, 4], leader: 1),
+            tablet(4, on: [1, 2, 3], leader: 2), tablet(5, on: [2, 3, 4], leader: 3),
+        ]
+        func transfers(atSecond second: Int) -> [Placement.Step] {
+            Placement(nodes: all, tablets: tablets).steps(&history, now: .zero + .seconds(second))
+                .filter { if case .transfer = $0 { true } else { false } }
+        }
+        _ = Placement(nodes: nodes(1...3), tablets: []).steps(&history, now: .zero)
+        all[3].isAlive = false
+        #expect(transfers(atSecond: 1).isEmpty)
+        all[3].isAlive = true
+        #expect(transfers(atSecond: 10).isEmpty)
+        #expect(transfers(atSecond: 15).isEmpty)
+        #expect(transfers(atSecond: 16) == [.transfer(TabletID(2), to: NodeID(4))])
+    }
+
+    @Test func `a new node takes over at once from a node that may not lead`() {
+        var history = MoveHistory()
+        _ = Placement(nodes: nodes(1...2), tablets: []).steps(&history, now: .zero)
+        let all = nodes(1...3) { $0.mayLead = $0.id == NodeID(3) }
+        let steps = Placement(nodes: all, tablets: [tablet(on: [1, 2, 3], leader: 1)])
+            .steps(&history, now: .zero + .seconds(1))
+        #expect(steps == [.transfer(TabletID(2), to: NodeID(3))])
+    }
+
     /// Random clusters: whatever is ordered is carried out at once, and it comes to rest.
     @Test(arguments: 0..<40)
     func `every cluster comes to rest, even, with all voters where they may be`(seed: Int) {

@@ -138,10 +138,21 @@ extension Dispatch {
         if let known = routes.directory, directory.isOlder(than: known) { return }
         adopt(directory)
         closeDistrustedLinks(at: now)
+        openLinksToNewNodes(at: now)
         setRefresh(at: now)
     }
 
+    /// Connects to the nodes that have joined. They will soon lead tablets, and no call should wait
+    /// for a handshake then (Decision 0054). After a failure, the next directory causes another
+    /// attempt.
+    private mutating func openLinksToNewNodes(at now: Instant) {
+        for link in links.indices where links[link].isNew && links[link].isMember {
+            open(link, at: now)
+        }
+    }
+
     private mutating func adopt(_ directory: Directory) {
+        let highestKnown = routes.directory == nil ? nil : routes.highestNode
         routes.install(directory, near: settings.locality)
         effects.hasNewDirectory = true
         for link in links.indices { links[link].isMember = false }
@@ -155,6 +166,7 @@ extension Dispatch {
             if known == nil { links.append(Link(endpoint: endpoint)) }
             links[link].node = node.id
             links[link].isMember = true
+            if let highestKnown, node.id > highestKnown { links[link].isNew = !node.isWitness }
         }
     }
 

@@ -43,6 +43,9 @@ struct Link {
     var node: NodeID?
     /// Whether the client's newest directory contains the node; false before the first directory.
     var isMember = false
+    /// Whether the node joined after the client's first directory, and has never welcomed the
+    /// client.
+    var isNew = false
     /// The state of the connection. Only the methods of this type change it.
     private(set) var state = State.idle
     /// Identifies the current connection. The client ignores events of earlier connections, which
@@ -109,6 +112,7 @@ struct Link {
         failures = 0
         problem = ""
         isDenied = false
+        isNew = false
     }
 
     /// Stores the reason that a node gives before it closes the connection.
