@@ -50,13 +50,13 @@ extension DrillFault {
         return node
     }
 
-    /// Kills a node, deletes its files, and replaces it by a new node. Before that, an empty node
-    /// starts under the old name. This node has forgotten its votes, so the cluster must refuse it
-    /// (Rule I1).
+    /// Kills a node, takes its files away, and replaces it by a new node. Before that, an empty
+    /// node starts under the old name. This node has forgotten its votes, so the cluster must
+    /// refuse it (Rule I1).
     private func destroy(_ node: LocalCluster.Node) async throws -> FaultObservation {
         var seen = FaultObservation()
         try await end([node])
-        try LocalFile.remove(cluster.dataPath(of: node))
+        try takeAwayDisk(of: node)
         let refused = try await refuses(emptied: node)
         if !refused { seen.problems = ["\(node.name) without its files was not refused"] }
         let begin = DrillClock.now
@@ -73,7 +73,7 @@ extension DrillFault {
     }
 
     /// Starts a node without files, and returns whether the cluster refuses the node. Afterwards,
-    /// kills the node and deletes its files.
+    /// kills the node and takes its files away.
     private func refuses(emptied node: LocalCluster.Node) async throws -> Bool {
         let watch = RefusalWatch(cluster, of: [cluster.logPath(of: node)])
         try start([node])
@@ -88,9 +88,25 @@ extension DrillFault {
             try await Task.sleep(for: .milliseconds(50))
         }
         try await end([node])
-        try LocalFile.remove(cluster.dataPath(of: node))
+        try takeAwayDisk(of: node)
         return isRefused
     }
+
+    /// The folder that holds the files of destroyed nodes until the end of the round.
+    private var lostDisks: String { cluster.directory + "/lost-disks" }
+
+    /// Moves the files of a node out of its reach.
+    ///
+    /// A deletion would delay the syncs of the other nodes, because all nodes share one disk here.
+    /// The loss of a real machine has no such effect.
+    private func takeAwayDisk(of node: LocalCluster.Node) throws {
+        try LocalFile.makeFolder(lostDisks)
+        try FileManager.default.moveItem(
+            atPath: cluster.dataPath(of: node), toPath: lostDisks + "/" + UUID().uuidString)
+    }
+
+    /// Deletes the files of destroyed nodes. Call this after the load has ended.
+    func deleteLostDisks() throws { try LocalFile.remove(lostDisks) }
 
     // MARK: Draining
 

@@ -115,7 +115,9 @@ struct DrillRunner {
             let isCompared = RoundJudgement.comparesPuts(plan)
             try await Task.sleep(
                 for: phase + (isCompared ? DrillRunner.comparedTime : DrillRunner.leadTime))
-            try await DrillRunner.awaitWritesInFlight(session.load)
+            // The rate of a compared round does not rise. Only a stall would bring enough writes in
+            // flight, and the rest of this stall would count for the fault.
+            if !isCompared { try await DrillRunner.awaitWritesInFlight(session.load) }
             // Choose the nodes only now, because leadership can move under load.
             nodes = try await fault.targets()
             wallTime = Date()
@@ -141,6 +143,7 @@ struct DrillRunner {
         watch.stop()
         await loading
         await watching
+        try fault.deleteLostDisks()
         return try await evaluate(
             Evidence(
                 plan: plan, number: number, nodes: nodes.map(\.name), wallTime: wallTime,

@@ -17,13 +17,20 @@ final class LeaderWatch: Sendable {
     private let isStopped = Atomic(false)
     /// The pause between two requests to the same node.
     private static let pause = Duration.milliseconds(20)
+    /// The pause between two looks at the list of nodes.
+    private static let pauseForNewNodes = Duration.milliseconds(100)
 
-    /// Watches the current nodes until ``stop()``. Each node has its own task, so a node that does
-    /// not answer delays no other node.
+    /// Watches all nodes until ``stop()``, including nodes that join meanwhile. Each node has its
+    /// own task, so a node that does not answer delays no other node.
     func run(_ session: DrillSession) async {
         await withDiscardingTaskGroup { group in
-            for node in session.cluster.layout.nodes {
-                group.addTask { await self.ask(session.number(of: node), session.probe) }
+            var watched: Set<NodeID> = []
+            while !isStopped.load(ordering: .relaxed) {
+                for node in session.cluster.numbers where watched.insert(node).inserted {
+                    group.addTask { await self.ask(node, session.probe) }
+                }
+                // The polling interval.
+                _ = try? await Task.sleep(for: LeaderWatch.pauseForNewNodes)
             }
         }
     }
