@@ -169,11 +169,12 @@ extension LocalCluster {
     /// Waits until a leader serves every tablet of the keyspace `default`.
     ///
     /// - Parameter launched: The nodes that the caller has just started. Their processes may
-    ///   already have ended.
-    /// - Throws: ``ClusterError/nodeEnded(name:log:)`` as soon as the process of a node has ended,
-    ///   and ``ClusterError/notServing(seconds:reason:)`` after `seconds`.
+    ///   already have ended. The method watches only these nodes, because another node may end
+    ///   after its removal. If the list is empty, the method watches all running nodes.
+    /// - Throws: ``ClusterError/nodeEnded(name:log:)`` as soon as a watched node has ended, and
+    ///   ``ClusterError/notServing(seconds:reason:)`` after `seconds`.
     package func awaitServing(launched: [Node] = [], seconds: Int = startSecondsMax) async throws {
-        let watched = runningNodes + launched
+        let watched = launched.isEmpty ? runningNodes : launched
         var reason = "not asked yet"
         let deadline = ContinuousClock.now + .seconds(seconds)
         try await ClusterProbe.with(self) { probe in
