@@ -55,6 +55,7 @@ private final class RecordingFile: File {
     func readWithoutWaiting(at offset: Int, count: Int) -> [UInt8]? { nil }
     func write(_ bytes: [UInt8], at offset: Int) throws(FileError) {}
     func sync() throws(FileError) {}
+    func dropFromCache(_ part: Range<Int>) throws(FileError) {}
     func size() throws(FileError) -> Int { 0 }
     func truncate(to size: Int) throws(FileError) {}
 }

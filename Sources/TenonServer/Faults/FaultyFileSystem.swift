@@ -82,6 +82,8 @@ private final class FaultyFile: File {
         try base.awaitWriteback(part)
     }
 
+    func dropFromCache(_ part: Range<Int>) throws(FileError) { try base.dropFromCache(part) }
+
     /// Writes `bytes`. On a full disk, writes only the part that fits into the file's present size,
     /// as the kernel would.
     func write(_ bytes: [UInt8], at offset: Int) throws(FileError) {

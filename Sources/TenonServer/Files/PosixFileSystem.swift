@@ -185,6 +185,14 @@ private final class PosixFile: File {
         guard result == 0 else { throw fileError(-result, "sync_file_range", path) }
     }
 
+    func dropFromCache(_ part: Range<Int>) throws(FileError) {
+        // For the kernel, a length of 0 means the rest of the file.
+        guard !part.isEmpty else { return }
+        let failure = posix_fadvise(
+            descriptor, off_t(part.lowerBound), off_t(part.count), POSIX_FADV_DONTNEED)
+        guard failure == 0 else { throw fileError(failure, "posix_fadvise", path) }
+    }
+
     func write(_ bytes: [UInt8], at offset: Int) throws(FileError) {
         precondition(offset >= 0, "writing at \(offset) of \(path)")
         var done = 0

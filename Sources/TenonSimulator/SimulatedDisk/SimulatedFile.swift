@@ -52,6 +52,9 @@ final class SimulatedFile: File, @unchecked Sendable {
     func beginWriteback(_ part: Range<Int>) throws(FileError) {}
     func awaitWriteback(_ part: Range<Int>) throws(FileError) {}
 
+    /// Has no effect, because the simulated page cache takes no memory from other files.
+    func dropFromCache(_ part: Range<Int>) throws(FileError) {}
+
     func write(_ bytes: [UInt8], at offset: Int) throws(FileError) {
         try requireAlive("pwrite")
         try requireWritable("pwrite")
