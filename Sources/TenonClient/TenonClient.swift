@@ -43,7 +43,6 @@
 
 internal import TenonSecurity
 package import NIOCore
-internal import NIOPosix
 internal import Synchronization
 internal import TenonCore
 internal import TenonWire
@@ -70,8 +69,8 @@ public final class TenonClient: Sendable {
     let transactionSessions = TransactionSessions()
     private let endpoints: [Endpoint]
     private let timeout: TimeSpan
-    /// The thread of the event loop; nil if the loop belongs to the creator of the client.
-    private let group: MultiThreadedEventLoopGroup?
+    /// Whether the event loop comes from ``ClientThreads``, not from the creator of the client.
+    private let isLoopBorrowed: Bool
     /// The shutdown, once it has begun. All callers of ``shutdown()`` wait for the same one.
     private let ending = Mutex<Task<Void, Never>?>(nil)
 
@@ -102,17 +101,11 @@ public final class TenonClient: Sendable {
         self.configuration = configuration
         timeout = TimeSpan(configuration.timeout)
         let certificates = try configuration.certificateFolder.map(ClientCertificates.init)
-        let eventLoop: any EventLoop
-        if let shared {
-            (group, eventLoop) = (nil, shared)
-        } else {
-            let own = MultiThreadedEventLoopGroup(numberOfThreads: 1)
-            (group, eventLoop) = (own, own.next())
-        }
+        isLoopBorrowed = shared == nil
         var random = SystemRandomNumberGenerator()
         loop = try ClientLoop(
             endpoints: endpoints, configuration: configuration, certificates: certificates,
-            eventLoop: eventLoop, seed: random.next())
+            eventLoop: shared ?? ClientThreads.borrow(), seed: random.next())
     }
 
     /// Returns a new client of the same cluster, with the same settings and its own connections.
@@ -124,15 +117,14 @@ public final class TenonClient: Sendable {
     public func keyspace(_ name: String) -> Keyspace { Keyspace(name: name, client: self) }
 
     /// Closes the client. Calls that are still running fail with ``TenonError/Kind/unavailable``.
-    /// A second call has no effect.
+    /// A second call has no effect. The thread of the client stays, and serves the next new client.
     public func shutdown() async {
         let task = ending.withLock { ending in
             let task =
                 ending
-                ?? Task { [loop, group] in
+                ?? Task { [loop, isLoopBorrowed] in
                     await loop.shutdown()
-                    // The group fails to shut down only if it is already shut down.
-                    try? await group?.shutdownGracefully()
+                    if isLoopBorrowed { ClientThreads.giveBack(loop.eventLoop) }
                 }
             ending = task
             return task

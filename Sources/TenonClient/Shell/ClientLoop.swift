@@ -108,13 +108,15 @@ final class ClientLoop: @unchecked Sendable {
         if inbox.cancel(token) { eventLoop.execute { self.drain() } }
     }
 
-    /// Ends all calls and closes all connections.
+    /// Ends all calls and closes all connections. The event loop keeps running, so a connection
+    /// that is still being made is closed when the attempt ends.
     func shutdown() async {
         inbox.close()
         await withCheckedContinuation { (done: CheckedContinuation<Void, Never>) in
             eventLoop.execute {
                 self.drain()
                 self.isShutDown = true
+                self.timer?.cancel()
                 self.dispatch.shutdown()
                 self.act(ClientLoop.now)
                 done.resume()

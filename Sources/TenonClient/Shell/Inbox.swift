@@ -70,7 +70,7 @@ final class Inbox: Sendable {
     /// Adds a cancellation. Returns whether the event loop needs a task that empties the inbox.
     func cancel(_ token: UInt64) -> Bool {
         state.withLock { state in
-            // The shutdown ends all calls, and a closed event loop accepts no tasks.
+            // The shutdown ends all calls.
             guard !state.isClosed else { return false }
             state.batch.cancelled.insert(token)
             if case .takenCallLoop = Inbox.admission(&state) { return true }

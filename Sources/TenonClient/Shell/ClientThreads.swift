@@ -1,0 +1,20 @@
+internal import NIOCore
+internal import NIOPosix
+internal import Synchronization
+
+/// The threads of all clients in this process. Each thread runs an event loop for one client.
+///
+/// An event loop never stops, because tasks can reach it after the shutdown of its client
+/// (Docs/Decisions/0056). The next client reuses the loop. So the number of threads is the largest
+/// number of clients that were open at the same time.
+enum ClientThreads {
+    private static let idle = Mutex<[any EventLoop]>([])
+
+    /// Returns an event loop that no open client uses.
+    static func borrow() -> any EventLoop {
+        idle.withLock { $0.popLast() } ?? MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
+    }
+
+    /// Takes back the event loop of a client that has shut down.
+    static func giveBack(_ loop: any EventLoop) { idle.withLock { $0.append(loop) } }
+}
