@@ -1,5 +1,6 @@
 import TenonCore
 import TenonLog
+import TenonRaft
 import Testing
 
 @testable import TenonSimulator
@@ -68,5 +69,28 @@ import Testing
         shadow.apply(.reset(tablet: tablet, replica: replica, at: LogIndex(9), term: Term(4)))
         #expect(shadow.last == LogIndex(9))
         #expect(!shadow.holds(LogIndex(10), Term(4)))
+    }
+
+    @Test(arguments: [
+        (snapshotEnd: 1, isEntryFirst: true, isOwed: true),
+        (snapshotEnd: 1, isEntryFirst: false, isOwed: false),
+        (snapshotEnd: 0, isEntryFirst: false, isOwed: true),
+    ])
+    func `a replica owes a split unless a snapshot with the split came first`(
+        snapshotEnd: UInt64, isEntryFirst: Bool, isOwed: Bool
+    ) {
+        let split = Entry(index: LogIndex(1), term: Term(1), kind: .split, payload: [])
+        let position = LogPosition(index: split.index, term: split.term)
+        let record = LogRecord.entries(tablet: TabletID(2), replica: ReplicaID(1), entries: [split])
+        var shadow = DiskShadow.Replica(replica: ReplicaID(1))
+        if isEntryFirst { shadow.apply(record) }
+        shadow.snapshotEnd = LogIndex(snapshotEnd)
+        if !isEntryFirst { shadow.apply(record) }
+        #expect(shadow.splits.contains(position) == isOwed)
+
+        var restarted = DiskShadow.Replica(splits: [position])
+        restarted.keepSplits(of: shadow)
+        #expect(restarted.splits.contains(position) == isOwed)
+        #expect(restarted.snapshotEnd == shadow.snapshotEnd)
     }
 }

@@ -19,6 +19,8 @@ package struct TabletProbe: Hashable, Sendable {
     package var durable: LogIndex
     /// The last entry that the store's files include (Rule L5).
     package var flushed: LogIndex
+    /// The last entry of the snapshot that the store is installing; nil without an installation.
+    package var installing: LogIndex?
     /// The digest of all applied entries (Rule S5).
     package var logDigest: UInt64
     /// The version of the last applied command.
@@ -118,12 +120,16 @@ extension Node {
     /// Returns the state of the tablet at `place`. - Complexity: O(1).
     package func probe(_ place: Int) -> TabletProbe {
         let tablet = tablets.all[place]
+        let snapshot = snapshots.incoming.first {
+            $0.key.tablet == tablet.id && $0.isInstallStarted
+        }
         return TabletProbe(
             tablet: tablet.id, replica: tablet.replica, role: tablet.raft.role,
             term: tablet.raft.term, commit: tablet.raft.commit,
             applied: tablet.machine.appliedIndex,
             last: tablet.raft.lastPosition.index, durable: tablet.raft.durableIndex,
             flushed: tablet.store.flushed?.index ?? .zero,
+            installing: snapshot?.manifest.flush.index,
             logDigest: tablet.machine.logDigest.value,
             lastVersion: tablet.machine.lastVersion,
             closedSince: tablet.raft.closedSince(applied: tablet.machine.appliedIndex),

@@ -72,7 +72,8 @@ extension Check {
     /// Leader and follower agree on the groups in a numbered set of idle groups (Rule C9).
     package static let quietSets = Check("quiet sets agree")
     /// A voter with a split entry in its log creates its replica of the new tablet from its own
-    /// store. This voter's acknowledgement may have committed the split.
+    /// store. This voter's acknowledgement may have committed the split. A voter is exempt if it
+    /// began to install a snapshot with the split before the entry was durable.
     package static let splitReplicas = Check("voters keep their halves")
     /// Answers that a client does not read take a bounded part of a node's memory.
     package static let boundedAnswers = Check("bounded answers")

@@ -23,8 +23,13 @@ final class DiskShadow {
         var aside: [LogPosition] = []
         /// The end of the durable log before entries were lost; zero if none were lost.
         var promised = LogPosition.zero
-        /// The durable split entries.
+        /// The durable split entries that the replica must apply itself.
         var splits: Set<LogPosition> = []
+        /// The last entry of the newest snapshot whose installation has begun.
+        ///
+        /// A split entry up to here that arrives later does not join `splits`. The snapshot proves
+        /// that the split was committed without this replica.
+        var snapshotEnd = LogIndex.zero
         /// The entries that the last start found in a damaged log, by index.
         var entriesFound: [LogPosition] = []
 
@@ -71,7 +76,7 @@ final class DiskShadow {
 
         private mutating func noteSplits(_ entries: [Entry]) {
             if !splits.isEmpty { splits = splits.filter { $0.index < entries[0].index } }
-            for entry in entries where entry.kind == .split {
+            for entry in entries where entry.kind == .split && entry.index > snapshotEnd {
                 splits.insert(LogPosition(index: entry.index, term: entry.term))
             }
         }

@@ -227,8 +227,11 @@ extension DiskShadow.Replica {
         for entry in found.entries where entry.kind == .split { splits.insert(entry.position) }
     }
 
-    /// Keeps the split entries of `earlier` that the log has trimmed since.
+    /// Keeps the split entries of `earlier` that the log has trimmed since. Drops the split entries
+    /// that reached the log after a snapshot with these splits.
     mutating func keepSplits(of earlier: Self) {
+        snapshotEnd = earlier.snapshotEnd
+        splits = splits.filter { $0.index > earlier.snapshotEnd || earlier.splits.contains($0) }
         splits.formUnion(earlier.splits.filter { $0.index <= base.index })
     }
 }

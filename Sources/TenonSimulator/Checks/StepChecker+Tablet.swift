@@ -22,6 +22,7 @@ extension StepChecker {
             checkSplitReplica(probe, host, tablet)
         }
         lastProbes[rank][tablet] = probe
+        if let end = probe.installing { shadow(of: host.disk).replicas[tablet].snapshotEnd = end }
         if probe.isQuarantined {
             if !damaged.contains(host.id) {
                 fail(
@@ -114,7 +115,7 @@ extension StepChecker {
     /// - The new tablet has committed no entry of its own yet, so no other replica could have
     ///   filled this replica.
     /// - The node's log had the split entry, so the node had to create the replica from its own
-    ///   store.
+    ///   store. The entry does not count if the node was already installing a snapshot with it.
     private func checkSplitReplica(_ probe: TabletProbe, _ host: SimulatedHost, _ tablet: Int) {
         guard probe.birth > .zero, probe.applied < probe.birth.index,
             truths[tablet].lastCommitted == probe.birth.index, !damaged.contains(host.id),
