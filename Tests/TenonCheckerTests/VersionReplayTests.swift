@@ -88,6 +88,30 @@ struct VersionReplayTests {
         #expect(outcome(false).isViolation)
     }
 
+    /// Seed 51001625 of the simulator's `damage`: the search placed a transaction that never ran,
+    /// and noticed the mistake only at the last read.
+    @Test("The search skips lost transactions whose receipts are missing")
+    func missingReceipts() {
+        let receipts = (0..<8).map { Bytes("receipt \($0)") }
+        let verdict = { (isDeleteSent: Bool) -> Verdict in
+            var history = HistoryBuilder()
+            history.put("a", "1", 0...1, at: 1_000)
+            for receipt in receipts {
+                history.unknownTransaction(then: [.delete("a"), .put(receipt, "ran")], 2...3)
+            }
+            if isDeleteSent {
+                history.unknownTransaction(then: [.delete("a"), .delete("b")], 2...3)
+            }
+            history.get("a", nil, 4...5, at: 2_000)
+            history.getMany(receipts, receipts.map { _ in nil }, 6...7, at: 3_000)
+            var replay = VersionReplay()
+            replay.placementsMax = 1
+            return replay.verdict(of: history.operations)
+        }
+        #expect(verdict(true) == .holds)
+        #expect(verdict(false).isViolation)
+    }
+
     @Test("Two answers that need different results of one lost transaction are found")
     func contradictoryResults() {
         let outcome = { (isSecondSeen: Bool) -> Verdict in

@@ -32,7 +32,7 @@ import Testing
         }
     }
 
-    @Test func `a waiting write may take space that earlier entries then fill`() throws {
+    @Test func `a write that takes the space of earlier entries fails the check`() throws {
         var leader = try Leader()
         let verdicts = [
             leader.isAccepted(last: 8, applied: 1, kib: 0),
@@ -40,9 +40,8 @@ import Testing
             leader.isAccepted(last: 9, applied: 2, kib: 290),
             leader.isAccepted(last: 9, applied: 8, kib: 512),
             leader.isAccepted(last: 9, applied: 9, kib: 640),
-            leader.isAccepted(last: 10, applied: 10, kib: 800),
         ]
-        #expect(verdicts == [true, true, true, true, true, false])
+        #expect(verdicts == [true, true, true, true, false])
     }
 
     @Test func `a write that is proposed into a full memtable fails the check`() throws {

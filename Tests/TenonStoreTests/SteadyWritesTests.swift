@@ -105,13 +105,13 @@ struct OverfullLevelZeroTests {
             }
             try rig.flush(index: index)
         }
-        #expect(!rig.store.mayWrite)
+        #expect(!rig.store.mayWrite())
         let merge = try #require(rig.store.nextJob())
         var writtenAfterSlices: [Int] = []
         var written = 0
         while try rig.runSlice(of: merge) == nil {
             rig.store.noteProgress(of: merge)
-            while rig.store.mayWrite {
+            while rig.store.mayWrite() {
                 rig.store.noteWrite(bytes: 16)
                 written += 16
             }

@@ -192,9 +192,9 @@ struct StoreBehaviourTests {
             rig.store.put(.user("z"), Bytes(noise), at: version)
             try rig.flush(index: version.rawValue)
         }
-        #expect(!rig.store.mayWrite)
+        #expect(!rig.store.mayWrite())
         try rig.settle()
-        #expect(rig.store.mayWrite)
+        #expect(rig.store.mayWrite())
     }
 
     @Test func `a compaction without room on the disk writes nothing`() throws {
@@ -392,20 +392,20 @@ struct StoreBehaviourTests {
         let rig = try StoreRig(SimulatedDisk(seed: 1), .small)
         let value = Bytes([UInt8](repeating: 1, count: 1_000))
         for key in 0..<5 { rig.store.put(.user(Bytes("\(key)")), value, at: Timestamp(1)) }
-        #expect(rig.store.wantsFlush && rig.store.mayWrite)
+        #expect(rig.store.wantsFlush && rig.store.mayWrite())
         rig.store.freezeMemtable(
             flush: FlushRecord(index: LogIndex(1), term: Term(1), payload: ""))
-        #expect(rig.store.mayWrite, "the next memtable is empty")
+        #expect(rig.store.mayWrite(), "the next memtable is empty")
         for key in 0..<4 { rig.store.put(.user(Bytes("\(key)")), value, at: Timestamp(2)) }
-        #expect(!rig.store.mayWrite)
+        #expect(!rig.store.mayWrite())
         let flush = try #require(rig.store.nextJob())
         for _ in 0..<2 { #expect(try rig.runSlice(of: flush) == nil) }
         rig.store.noteProgress(of: flush)
-        #expect(rig.store.mayWrite)
+        #expect(rig.store.mayWrite())
         rig.store.noteWrite(bytes: 2_048)
-        #expect(!rig.store.mayWrite, "half of the room is used")
+        #expect(!rig.store.mayWrite(), "half of the room is used")
         try rig.runJob(flush)
-        #expect(rig.store.mayWrite)
+        #expect(rig.store.mayWrite())
     }
 
     @Test func `an allowance is void when earlier writes have used up the room`() throws {
@@ -423,9 +423,11 @@ struct StoreBehaviourTests {
         let flush = try #require(rig.store.nextJob())
         for _ in 0..<2 { #expect(try rig.runSlice(of: flush) == nil) }
         rig.store.noteProgress(of: flush)
-        #expect(rig.store.mayWrite)
+        #expect(rig.store.mayWrite())
+        #expect(rig.store.mayWrite(after: 1_000))
+        #expect(!rig.store.mayWrite(after: 5_000), "writes under way will use up the room")
         fill(5, at: 3)
-        #expect(!rig.store.mayWrite)
+        #expect(!rig.store.mayWrite())
     }
 
     @Test func `after a write beyond the allowance the flush makes up for it first`() throws {
@@ -438,13 +440,13 @@ struct StoreBehaviourTests {
         let flush = try #require(rig.store.nextJob())
         for _ in 0..<2 { #expect(try rig.runSlice(of: flush) == nil) }
         rig.store.noteProgress(of: flush)
-        #expect(rig.store.mayWrite)
+        #expect(rig.store.mayWrite())
         rig.store.noteWrite(bytes: 1_000_000)
         #expect(try rig.runSlice(of: flush) == nil)
         rig.store.noteProgress(of: flush)
-        #expect(!rig.store.mayWrite, "the slice made up for a part of the write")
+        #expect(!rig.store.mayWrite(), "the slice made up for a part of the write")
         try rig.runJob(flush)
-        #expect(rig.store.mayWrite, "the flush has ended")
+        #expect(rig.store.mayWrite(), "the flush has ended")
     }
 
     @Test func `with many tables in level 0 writes wait for the compaction`() throws {
@@ -452,13 +454,13 @@ struct StoreBehaviourTests {
         configuration.levelZeroTablesSlow = 4
         let rig = try StoreRig(SimulatedDisk(seed: 1), configuration)
         for index in 1..<5 {
-            #expect(rig.store.mayWrite)
+            #expect(rig.store.mayWrite())
             rig.store.put(.user("a"), "1", at: Timestamp(UInt64(index)))
             try rig.flush(index: UInt64(index))
         }
-        #expect(!rig.store.mayWrite)
+        #expect(!rig.store.mayWrite())
         try rig.settle()
-        #expect(rig.store.mayWrite)
+        #expect(rig.store.mayWrite())
     }
 
     @Test("reads that wait for blocks go on while a compaction replaces their tables")

@@ -40,7 +40,7 @@ final class StoreDriver {
 
     func put(_ key: Bytes, _ value: Bytes) throws {
         try takeOutcomes()
-        while !store.mayWrite { try awaitOutcome() }
+        while !store.mayWrite() { try awaitOutcome() }
         written += 1
         store.put(.user(key), value, at: Timestamp(written))
         store.noteWrite(bytes: key.count + value.count)

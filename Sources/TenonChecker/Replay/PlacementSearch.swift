@@ -7,7 +7,7 @@ internal import TenonCore
 /// 2. The search takes the failed check of the lowest version. Only an unknown write can correct
 ///    this check. The write must change a key of the check, at a lower version.
 /// 3. The search tries each such write at each version that makes a difference, depth first.
-///    ``FreeVersions`` finds these versions.
+///    ``FreeVersions`` finds these versions. The search skips a write that an answer refutes.
 /// 4. If no write helps, the search returns to the last choice that can be a cause of the failed
 ///    check, and skips all other choices. This is conflict-directed backjumping (Prosser, "Hybrid
 ///    algorithms for the constraint satisfaction problem", 1993).
@@ -286,7 +286,9 @@ struct PlacementSearch {
         for key in check.keys {
             for way in waysByKey[key] where !isPlaced.contains(ways[way].source) {
                 for version in slots(for: ways[way], key, check)
-                where mayHelp(ways[way], key, at: version, check) {
+                where mayHelp(ways[way], key, at: version, check)
+                    && !isRefuted(ways[way], at: version)
+                {
                     options.append(Option(way: way, version: version))
                 }
             }
@@ -307,6 +309,23 @@ struct PlacementSearch {
         case .look(_, let sight): return sight.matches(stored)
         case .unmet(let conditions):
             return conditions.contains { $0.key == key && !$0.condition.holds(of: stored) }
+        }
+    }
+
+    /// Whether an answer shows that `way` did not happen at `version`, whatever versions the other
+    /// writes have. Such an answer concerns a key that no other unknown write changes.
+    ///
+    /// The answer can come at the end of the history. The search would then try many combinations
+    /// of later choices before it undoes this choice.
+    private func isRefuted(_ way: Way, at version: Timestamp) -> Bool {
+        let values = Dictionary(way.net.map { ($0.key, $0.value) }) { _, later in later }
+        return values.contains { key, value in
+            guard waysByKey[key].allSatisfy({ ways[$0].source == way.source }) else { return false }
+            let stored = replay.write(value, at: version, by: way.source).value
+            return exactChecks(seeing: key, at: version).contains { place in
+                guard case .look(_, let sight) = replay.checks[place].question else { return false }
+                return !sight.matches(stored)
+            }
         }
     }
 
@@ -370,13 +389,16 @@ struct PlacementSearch {
 
     /// Repeats all checks that can see the write of `key` at `version`.
     private mutating func recheck(_ key: Int, from version: Timestamp) {
+        for place in exactChecks(seeing: key, at: version) { update(place) }
+        for place in replay.timelines[key].looseChecks { update(place) }
+    }
+
+    /// Returns the indexes of the exact checks that see a write of `key` at `version`.
+    private func exactChecks(seeing key: Int, at version: Timestamp) -> ArraySlice<Int> {
         let timeline = replay.timelines[key]
-        let end = timeline.next(after: version)?.version
-        for place in timeline.checks[timeline.firstCheck(from: version, in: replay.checks)...] {
-            if let end, replay.checks[place].high >= end { break }
-            update(place)
-        }
-        for place in timeline.looseChecks { update(place) }
+        let first = timeline.firstCheck(from: version, in: replay.checks)
+        guard let next = timeline.next(after: version) else { return timeline.checks[first...] }
+        return timeline.checks[first..<timeline.firstCheck(from: next.version, in: replay.checks)]
     }
 
     /// Adds the check to the failed checks, or removes it, according to the current state.

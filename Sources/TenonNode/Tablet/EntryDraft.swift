@@ -131,7 +131,10 @@ struct PendingWrites {
 
     /// Bytes of the commands of all writes. They count towards the node's share of the logs,
     /// because the tablet proposes them without a further check of the share.
-    var bytes: Int { held.bytes + fetching.commandBytes + draft.bytes }
+    var bytes: Int { held.bytes + acceptedBytes }
+
+    /// Bytes of the commands of the writes that no longer wait for space.
+    var acceptedBytes: Int { fetching.commandBytes + draft.bytes }
 
     /// Drops all writes, and returns their waiters. None of the writes has run.
     mutating func removeAll() -> [RequestWaiter] {

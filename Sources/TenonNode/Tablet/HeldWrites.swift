@@ -67,7 +67,8 @@ extension Tablet {
     private var mayWrite: Bool {
         // Only a flush frees memory, so writes wait for memory only during a flush.
         let hasMemory = !logShare.isMemoryFull || store.canFreeze
-        return (storeWork.isFailing || store.mayWrite && hasMemory) && !logShare.isShort
+        let hasStore = store.mayWrite(after: pending.acceptedBytes + raft.unappliedBytes)
+        return (storeWork.isFailing || hasStore && hasMemory) && !logShare.isShort
             || isPlanted(.writesUnpaced)
     }
 

@@ -249,9 +249,15 @@ extension Raft {
 
     /// Payload bytes of the entries after the commit index.
     /// - Complexity: O(number of these entries).
-    var uncommittedBytes: Int {
-        guard commit < log.lastIndex else { return 0 }
-        return (commit.next.rawValue...log.lastIndex.rawValue).reduce(0) {
+    var uncommittedBytes: Int { payloadBytes(after: commit) }
+
+    /// Payload bytes of the entries that the state machine has not applied yet.
+    /// - Complexity: O(number of these entries).
+    package var unappliedBytes: Int { payloadBytes(after: max(applied, log.base.index)) }
+
+    private func payloadBytes(after index: LogIndex) -> Int {
+        guard index < log.lastIndex else { return 0 }
+        return (index.next.rawValue...log.lastIndex.rawValue).reduce(0) {
             $0 + log[LogIndex($1)].payload.count
         }
     }

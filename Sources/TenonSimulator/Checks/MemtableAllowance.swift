@@ -17,9 +17,6 @@ struct ReplicaPlace: Hashable {
 /// - writes that were proposed before the store fell behind,
 /// - writes that are larger than a memtable,
 /// - all writes while flushes fail.
-///
-/// The store measures its free space without the entries that are not applied yet. Waiting writes
-/// can thus get space that such entries then fill, and the allowance includes this space.
 struct MemtableAllowance {
     /// The term in which the replica leads; nil while it follows.
     private var term: Term?
@@ -29,9 +26,6 @@ struct MemtableAllowance {
     /// The last entry that the replica had applied after the last step.
     private var applied = LogIndex.zero
     private var excused = 0
-    /// The memtable's free space when the first waiting write was proposed, if entries that did not
-    /// wait were still to be applied then. Zero otherwise.
-    private var spaceGivenTwice = 0
     /// The size of the memtables after the last step, in bytes.
     private var bytes = 0
 
@@ -57,13 +51,7 @@ struct MemtableAllowance {
         // As in the store: writes wait while the memtable is full and the previous one is flushed.
         let isBehind =
             probe.frozenBytes > 0 && probe.memtableBytes - probe.frozenBytes >= memtableBytesMax
-        if isNewTerm || !isBehind {
-            lastUnpaced = probe.last
-            spaceGivenTwice = 0
-        } else if spaceGivenTwice == 0, applied < lastUnpaced, lastUnpaced < probe.last {
-            let space = 2 * memtableBytesMax - (bytes - probe.frozenBytes)
-            spaceGivenTwice = min(max(0, space), memtableBytesMax)
-        }
+        if isNewTerm || !isBehind { lastUnpaced = probe.last }
         // One step can apply the last entries that did not wait, and later entries with them.
         let hasUnpaced = applied < lastUnpaced || probe.applied <= lastUnpaced
         applied = probe.applied
@@ -73,7 +61,7 @@ struct MemtableAllowance {
         if !isPaced || isLargeWrite || bytes < excused { excused = bytes }
         // Excused bytes that are being flushed take no space from the next memtable.
         let allowed = max(
-            excused + spaceGivenTwice, MemtableAllowance.memtablesMax * memtableBytesMax,
+            excused, MemtableAllowance.memtablesMax * memtableBytesMax,
             min(excused, probe.frozenBytes) + 2 * memtableBytesMax)
         let slack =
             MemtableAllowance.deletesMax * (MemtableAllowance.recordBytes + longest)

@@ -25,9 +25,12 @@ struct WritePace {
 extension Store {
     /// Whether a leader may propose a write now. If not, the answer can change after each slice of
     /// a flush or compaction.
-    package var mayWrite: Bool {
-        // Writes that did not wait can use up the memtable, so an allowance alone is not enough.
-        let hasMemory = memtableSpace.map { $0 > 0 && memtablePace.hasAllowance } ?? true
+    ///
+    /// - Parameter underWay: bytes of the accepted writes that are not applied yet. The store asks
+    ///   for them only while its memtable waits for a flush.
+    package func mayWrite(after underWay: @autoclosure () -> Int = 0) -> Bool {
+        // Earlier writes can use up the memtable, so an allowance alone is not enough.
+        let hasMemory = memtableSpace.map { memtablePace.hasAllowance && $0 > underWay() } ?? true
         return hasMemory && (levelZeroSpace == nil || levelZeroPace.hasAllowance)
     }
 
