@@ -14,6 +14,8 @@ package struct TabletProbe: Hashable, Sendable {
     package var term: Term
     package var commit: LogIndex
     package var applied: LogIndex
+    /// The last entry that the replica has dropped from its log.
+    package var trimmed: LogIndex
     package var last: LogIndex
     /// The last entry that the replica itself counts as durable (Rule L4).
     package var durable: LogIndex
@@ -126,7 +128,7 @@ extension Node {
         return TabletProbe(
             tablet: tablet.id, replica: tablet.replica, role: tablet.raft.role,
             term: tablet.raft.term, commit: tablet.raft.commit,
-            applied: tablet.machine.appliedIndex,
+            applied: tablet.machine.appliedIndex, trimmed: tablet.raft.basePosition.index,
             last: tablet.raft.lastPosition.index, durable: tablet.raft.durableIndex,
             flushed: tablet.store.flushed?.index ?? .zero,
             installing: snapshot?.manifest.flush.index,

@@ -22,6 +22,7 @@ extension StepChecker {
             checkSplitReplica(probe, host, tablet)
         }
         lastProbes[rank][tablet] = probe
+        noteForcedDrop(probe, before: before, host, tablet)
         if let end = probe.installing { shadow(of: host.disk).replicas[tablet].snapshotEnd = end }
         if probe.isQuarantined {
             if !damaged.contains(host.id) {

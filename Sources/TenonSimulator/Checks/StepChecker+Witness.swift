@@ -4,13 +4,26 @@ internal import TenonRaft
 
 /// The check of the entries that a witness drops (Rule C7).
 extension StepChecker {
+    /// Notes the entries that a witness has dropped while its node's log was short of space.
+    ///
+    /// Rule C7 allows such a trim. The shortage can end before the log writes the trim's record.
+    func noteForcedDrop(
+        _ probe: TabletProbe, before: TabletProbe, _ host: SimulatedHost, _ tablet: Int
+    ) {
+        guard probe.isWitness, probe.trimmed > before.trimmed, probe.isLogShort || before.isLogShort
+        else { return }
+        let place = ReplicaPlace(node: host.id, tablet: tablet, replica: probe.replica)
+        forcedDrops[place] = probe.trimmed
+    }
+
     /// Checks that entries up to `through` are on disks in two cities before a witness trims them.
     ///
     /// The check uses the localities of the machines, not the sites in the configuration. It suits
     /// only scenarios in which the keyspace must survive the loss of a city during the whole run.
     func checkDroppedByWitness(_ through: LogIndex, _ host: SimulatedHost, _ tablet: Int) {
-        guard let probe = lastProbes[rank(of: host)][tablet], probe.isWitness, !probe.isLogShort
-        else { return }
+        guard let probe = lastProbes[rank(of: host)][tablet], probe.isWitness else { return }
+        let replica = ReplicaPlace(node: host.id, tablet: tablet, replica: probe.replica)
+        guard through > forcedDrops[replica, default: .zero] else { return }
         guard let term = truths[tablet].committedTerm(at: through) else {
             return fail(
                 .keptByWitness,

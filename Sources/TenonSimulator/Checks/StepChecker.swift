@@ -42,6 +42,8 @@ package final class StepChecker: ClusterObserver {
     package private(set) var steps = 0
     var logReopenCount = 0
     private var clockAllowance = ClockAllowance()
+    /// For each witness, the last entry that it has dropped because its log was short of space.
+    var forcedDrops: [ReplicaPlace: LogIndex] = [:]
     private var memtableAllowances: [ReplicaPlace: MemtableAllowance] = [:]
 
     package init(_ cluster: SimulatedCluster) {
