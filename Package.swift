@@ -244,6 +244,8 @@ let package = Package(
             dependencies: [
                 "TenonServer", "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode",
                 "TenonDirectory", "TenonAuthority", .product(name: "Logging", package: "swift-log"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
             ], swiftSettings: strict),
         .testTarget(
             name: "TenonClientTests",

@@ -33,7 +33,7 @@ final class NodeDriver: @unchecked Sendable {
     private var refusalsTold: Set<String> = []
     private static let refusalsToldMax = 256
     private var nextConnection: UInt64 = 1
-    private var isTurnScheduled = false
+    private let turns: TurnScheduler
     /// The time at which the last turn was requested.
     private var turnRequestedAt = Instant.zero
     /// The processor time of the event loop's thread at the end of the last turn, in microseconds.
@@ -70,6 +70,7 @@ final class NodeDriver: @unchecked Sendable {
         self.freeBytes = freeBytes
         self.faults = faults
         self.monitoring = monitoring
+        turns = TurnScheduler(on: loop)
         halted = loop.makePromise(of: ServerError?.self)
         security = certificates.map { NodeSecurity($0, dataFolder: folder.directory, driver: self) }
         faults?.linksChanged = { [weak self] in
@@ -86,17 +87,15 @@ final class NodeDriver: @unchecked Sendable {
 
     // MARK: Turns
 
-    /// Requests a turn, which runs after all ready I/O.
+    /// Requests a turn, which runs after the events that the loop is handling now.
     func wantTurn() {
         loop.preconditionInEventLoop()
-        guard !isTurnScheduled, haltReason == nil else { return }
-        isTurnScheduled = true
+        guard !turns.isScheduled, haltReason == nil else { return }
         turnRequestedAt = clock.now
-        loop.execute { self.turn() }
+        turns.schedule { self.turn() }
     }
 
     private func turn() {
-        isTurnScheduled = false
         guard haltReason == nil else { return }
         // The effects of this turn can request the next turn, which changes ``turnRequestedAt``.
         let requestedAt = turnRequestedAt
