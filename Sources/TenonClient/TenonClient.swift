@@ -64,6 +64,11 @@ internal import TenonWire
 /// connection to each node, sends each request to the right node, and repeats failed requests until
 /// the timeout. A repeated write runs only once (Rule S3).
 public final class TenonClient: Sendable {
+    /// An executor that runs tasks on the thread of this client. Their calls need no thread switch.
+    ///
+    /// The client sends and receives nothing while such a task runs. So use this executor only for
+    /// tasks that do little between their calls. See <doc:ManyCalls>.
+    public let taskExecutor: any TaskExecutor
     let loop: ClientLoop
     let configuration: Configuration
     let transactionSessions = TransactionSessions()
@@ -106,6 +111,7 @@ public final class TenonClient: Sendable {
         loop = try ClientLoop(
             endpoints: endpoints, configuration: configuration, certificates: certificates,
             eventLoop: shared ?? ClientThreads.borrow(), seed: random.next())
+        taskExecutor = LoopExecutor(loop.eventLoop)
     }
 
     /// Returns a new client of the same cluster, with the same settings and its own connections.

@@ -187,27 +187,38 @@ func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.put(AccountNumber(number: 8), "50")
 }
 
-// Sources/TenonClient/TenonClient.docc/ReadConsistency.md
+// Sources/TenonClient/TenonClient.docc/ManyCalls.md
 func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    try await withThrowingDiscardingTaskGroup { group in
+        for number in 0..<256 {
+            group.addTask(executorPreference: tenon.taskExecutor) {
+                try await accounts.put("account/\(number)", "0", if: .absent)
+            }
+        }
+    }
+}
+
+// Sources/TenonClient/TenonClient.docc/ReadConsistency.md
+func example16(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let newest = try await accounts.get("alice")
     print(newest?.text ?? "")
 }
 
 // Sources/TenonClient/TenonClient.docc/ReadConsistency.md
-func example16(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let recent = try await accounts.get("alice", staleness: .within(.seconds(2)))
     print(recent?.text ?? "")
 }
 
 // Sources/TenonClient/TenonClient.docc/ReadConsistency.md
-func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let answer = try await accounts.read("alice", staleness: .any)
     let age = answer.age.duration.map { "at most \($0) old" } ?? "of unknown age"
     print(answer.value?.text ?? "", "is", age)
 }
 
 // Sources/TenonClient/TenonClient.docc/ReadConsistency.md
-func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let names = ["alice", "bob"]
     let newest = try await accounts.readMany(names).map(\.version).max()
     let balances = try await accounts.getMany(names, at: newest)
@@ -215,21 +226,21 @@ func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/ScanningPages.md
-func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for try await item in accounts.scan(prefix: "account/") {
         print(item.key.text ?? "", item.value.text ?? "")
     }
 }
 
 // Sources/TenonClient/TenonClient.docc/ScanningPages.md
-func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for try await item in accounts.scan(from: "account/100", to: "account/200", isReversed: true) {
         print(item.key.text ?? "")
     }
 }
 
 // Sources/TenonClient/TenonClient.docc/ScanningPages.md
-func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let range = ScanRange(prefix: "account/")
     var page = try await accounts.scanPage(range, limit: 20)
     print(page.items.count)
@@ -244,7 +255,7 @@ func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/ScanningPages.md
-func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example23(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let range = ScanRange(prefix: "account/")
     let version = try await accounts.holdNewestVersion(of: range)
     var count = 0
@@ -253,7 +264,7 @@ func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/TenonClient.md
-func example23(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await withTenonClient(endpoints: ["127.0.0.1:7501"]) { tenon in
         let accounts = tenon.keyspace("default")
         let version = try await accounts.put("alice", "100")
@@ -263,7 +274,7 @@ func example23(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
-func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     var configuration = TenonClient.Configuration()
     configuration.timeout = .seconds(2)
     try await withTenonClient(endpoints: ["127.0.0.1:7501"], configuration: configuration) { tenon in
@@ -273,7 +284,7 @@ func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
-func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     do {
         try await accounts.put("alice", "100")
     } catch let error as TenonError
@@ -285,7 +296,7 @@ func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/UnknownOutcomes.md
-func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     enum PaymentError: Error {
         /// Nobody knows yet whether the payment has happened. Try again later, with the same number.
         case noAnswer(payment: String, last: TenonError?)
@@ -316,7 +327,7 @@ func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/WatchingChanges.md
-func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let changes = try await accounts.watch(prefix: "order/")
     try await accounts.put("order/1", "paid")
     for try await event in changes {
@@ -326,7 +337,7 @@ func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/WatchingChanges.md
-func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Counts the changes of orders. Each change counts once, even if the program restarts.
     func countChanges(in orders: Keyspace) async throws {
         let position = try await orders.get("counter/position").map { try WatchPosition(bytes: $0.bytes) }
@@ -340,7 +351,7 @@ func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/WatchingChanges.md
-func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Keeps a copy of all rates, until the task is cancelled.
     func followRates(in keys: Keyspace, show: ([Bytes: Bytes]) -> Void) async throws {
         let (items, changes) = try await keys.mirror(prefix: "rate/")
@@ -362,7 +373,7 @@ func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/WatchingChanges.md
-func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for past in try await accounts.history(of: "alice") {
         print(past.version, past.bytes?.text ?? "deleted")
     }

@@ -1,3 +1,4 @@
+import NIOCore
 import Synchronization
 import TenonCore
 import TenonWire
@@ -31,6 +32,22 @@ import Testing
             #expect(try await keys.get("bob") == nil)
             #expect(try await keys.delete("alice").found)
             #expect(try await !keys.delete("alice").found)
+        }
+    }
+
+    @Test func `A task on the client's executor stays on its thread, also after the shutdown`()
+        async throws
+    {
+        try await withCluster { _, tenon in
+            try await Task(executorPreference: tenon.taskExecutor) {
+                let keys = tenon.keyspace("default")
+                try await keys.put("alice", "100")
+                #expect(try await keys.get("alice")?.text == "100")
+                #expect(tenon.loop.eventLoop.inEventLoop)
+                await tenon.shutdown()
+                await #expect(throws: TenonError.self) { try await keys.get("alice") }
+                #expect(tenon.loop.eventLoop.inEventLoop)
+            }.value
         }
     }
 

@@ -113,18 +113,6 @@ package final class HTTPServer: @unchecked Sendable {
     }
 }
 
-/// Runs tasks on an event loop.
-private final class LoopExecutor: TaskExecutor {
-    private let loop: any EventLoop
-
-    init(_ loop: any EventLoop) { self.loop = loop }
-
-    func enqueue(_ job: consuming ExecutorJob) {
-        let job = UnownedJob(job)
-        loop.execute { unsafe job.runSynchronously(on: self.asUnownedTaskExecutor()) }
-    }
-}
-
 /// Adds TLS to a connection whose first byte begins a handshake. So a loopback address serves both
 /// `http://` and `https://`, and a network address can answer `http://` with an explanation.
 private final class ProtocolSwitch: ChannelInboundHandler, RemovableChannelHandler {

@@ -10,6 +10,14 @@ enum BenchWorkload: String, ExpressibleByArgument, CaseIterable, Sendable {
     case put, get, mixed, scan, transfer
 }
 
+/// The threads that run the tasks of a benchmark's clients.
+enum BenchExecutor: String, ExpressibleByArgument, CaseIterable, Sendable {
+    /// The thread of the client library: see ``TenonClient/taskExecutor``.
+    case client
+    /// The threads of Swift's default executor.
+    case global
+}
+
 struct Bench: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Measure the throughput and latency of a cluster.",
@@ -32,6 +40,8 @@ struct Bench: AsyncParsableCommand {
     var workload: BenchWorkload
     @Option(help: "The number of clients.")
     var clients = 256
+    @Option(help: "Run the clients on the client library's thread, or on Swift's global executor.")
+    var executor = BenchExecutor.client
     @Option(help: ArgumentHelp("The size of each value.", valueName: "bytes"))
     var valueSize = 100
     @Option(help: "The number of different keys.")
@@ -146,7 +156,7 @@ struct Bench: AsyncParsableCommand {
 
     private func measure(_ client: TenonClient) async throws {
         let plan = BenchPlan(
-            workload: workload, keyspace: keyspace, clients: clients,
+            workload: workload, keyspace: keyspace, clients: clients, executor: executor,
             keys: BenchKeys(
                 count: UInt64(keys), valueSize: valueSize, prefix: Bytes(keyPrefix)),
             seconds: seconds, rate: rate, isSkewed: skewed)

@@ -21,10 +21,10 @@ struct BenchKeys: Hashable, Sendable {
     /// The permutation is the finaliser of SplitMix64. Each number has its own key, and
     /// neighbouring numbers have distant keys.
     func key(_ place: UInt64) -> Bytes {
-        var key: [UInt8] = []
-        key.reserveCapacity(prefix.count + BenchKeys.digits)
-        key += prefix
-        BenchKeys.append(BenchKeys.permuted(place), to: &key)
+        let key = [UInt8](capacity: prefix.count + BenchKeys.digits) { key in
+            for byte in prefix { key.append(byte) }
+            BenchKeys.append(BenchKeys.permuted(place), to: &key)
+        }
         return Bytes(key)
     }
 
@@ -39,18 +39,17 @@ struct BenchKeys: Hashable, Sendable {
         let isNumbered = valueSize >= BenchKeys.digits
         var generator = SeededGenerator(
             seed: BenchKeys.permuted(place) ^ (isNumbered ? sequence &* 0x9E37_79B9 : 0))
-        var bytes: [UInt8] = []
-        bytes.reserveCapacity(valueSize + 8)
-        if isNumbered { BenchKeys.append(sequence, to: &bytes) }
         let letters = BenchKeys.letters
-        while bytes.count < valueSize {
-            var word = generator.next()
-            for _ in 0..<8 {
-                bytes.append(letters[Int(word & 63)])
-                word >>= 8
+        let bytes = [UInt8](capacity: valueSize) { bytes in
+            if isNumbered { BenchKeys.append(sequence, to: &bytes) }
+            while bytes.count < valueSize {
+                var word = generator.next()
+                for _ in 0..<min(8, valueSize - bytes.count) {
+                    bytes.append(letters[Int(word & 63)])
+                    word >>= 8
+                }
             }
         }
-        bytes.removeSubrange(valueSize...)
         return Bytes(bytes)
     }
 
@@ -73,7 +72,7 @@ struct BenchKeys: Hashable, Sendable {
 
     /// Appends `value` in ``digits`` lowercase hexadecimal digits, without a temporary string.
     /// Every operation does this, and its time counts as the client's time.
-    private static func append(_ value: UInt64, to bytes: inout [UInt8]) {
+    private static func append(_ value: UInt64, to bytes: inout OutputSpan<UInt8>) {
         for place in (0..<digits).reversed() {
             let digit = UInt8(truncatingIfNeeded: value >> UInt64(4 * place)) & 15
             bytes.append(digit + (digit < 10 ? 48 : 87))

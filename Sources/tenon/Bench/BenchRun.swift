@@ -34,13 +34,14 @@ struct BenchRun {
 
     private func work(_ keyspace: Keyspace) async -> [BenchWorker.Result] {
         let start = ContinuousClock.now
+        let executor = plan.executor == .client ? client.taskExecutor : nil
         var random = SystemRandomNumberGenerator()
         return await withTaskGroup(of: BenchWorker.Result.self) { group in
             for number in 0..<plan.clients {
                 // Seeds that differ by the step of the generator give the same sequence, shifted.
                 // So the seeds are random.
                 let seed: UInt64 = random.next()
-                group.addTask {
+                group.addTask(executorPreference: executor) {
                     await BenchWorker(plan, keyspace, number: number, seed: seed)
                         .run(from: start)
                 }
@@ -132,6 +133,7 @@ extension BenchReport {
         var members: [JSON.Member] = [
             .init("workload", .string(plan.workload.rawValue)),
             .init("keyspace", .string(plan.keyspace)), .init("clients", .integer(plan.clients)),
+            .init("executor", .string(plan.executor.rawValue)),
             .init("valueSize", .integer(plan.keys.valueSize)),
             .init("keys", .integer(plan.keys.count)),
             .init("seconds", .decimal(seconds, digits: 3)),

@@ -7,6 +7,7 @@ struct BenchPlan: Sendable {
     /// The name of the keyspace.
     let keyspace: String
     let clients: Int
+    let executor: BenchExecutor
     let keys: BenchKeys
     let seconds: Double
     /// The operations per second of all clients together. If nil, each client sends its next
@@ -50,6 +51,7 @@ struct BenchWorker {
     }
 
     private static let scanLimit = 100
+    private static let pauseAfterError = Duration.milliseconds(10)
 
     private let plan: BenchPlan
     private let keyspace: Keyspace
@@ -129,6 +131,9 @@ struct BenchWorker {
         } catch {
             result.errors += 1
             result.problem = "\(error)"
+            // The library refuses some calls at once. Without a pause, this task would then keep
+            // the thread that the other calls need. A cancellation ends the pause and the run.
+            try? await Task.sleep(for: BenchWorker.pauseAfterError)
             return .now
         }
     }
