@@ -9,21 +9,30 @@ import Testing
 struct LogCacheTests {
     private let files = PosixFileSystem()
 
-    @Test func `keeps the zeros of its reserve out of the page cache`() throws {
+    @Test(arguments: [false, true])
+    func `keeps the zeros of its reserve out of the page cache`(afterRestart: Bool) throws {
         // On many systems, `/tmp` is in memory, so the kernel cannot drop its pages.
         let folder = "/var/tmp/tenon-log-\(getpid())-\(UInt64.random(in: 0..<UInt64.max))"
         try files.createDirectory(folder)
         defer { try? files.removeTree(folder) }
-        let configuration = LogConfiguration()
-        let log = try Log.open(
-            fileSystem: files, directory: folder, configuration: configuration
-        ).log
-        let zeroedBytes = 32 * configuration.zeroingStepBytes
-        for _ in 0..<32 { try #require(try log.prepareAhead()) }
+        var configuration = LogConfiguration()
+        configuration.segmentBytes = 20 << 20
+        let openLog = { [configuration] in
+            try Log.open(fileSystem: files, directory: folder, configuration: configuration).log
+        }
+        let log = try openLog()
+        // Only the first of these segments has a header.
+        let segments = ["segment-0000", "segment-0001"]
+        while try !files.exists(folder + "/segment-0002") { try #require(try log.prepareAhead()) }
 
-        let segment = folder + "/segment-0000"
-        try #require(try files.open(segment, .read).size() >= zeroedBytes)
-        #expect(try cachedBytes(ofFirst: zeroedBytes, in: segment) < zeroedBytes / 8)
+        if afterRestart { _ = try openLog() }
+
+        let size = configuration.segmentBytes
+        for segment in segments {
+            let path = folder + "/" + segment
+            try #require(try files.open(path, .read).size() == size)
+            #expect(try cachedBytes(ofFirst: size, in: path) < size / 16, "\(segment)")
+        }
     }
 
     /// Returns how many of the first `count` bytes of a file are in the page cache.

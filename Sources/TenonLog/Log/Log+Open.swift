@@ -48,10 +48,11 @@ extension Log {
         let oldestUse = heads.compactMap(\.self).max { $0.use < $1.use }?.oldestUse ?? .none
         var scans: [SegmentScan] = []
         for (file, head) in zip(files, heads) {
-            scans.append(
-                try SegmentScan(
-                    file, header: head, isOver: head.map { $0.use < oldestUse } ?? false,
-                    configuration: configuration))
+            let scan = try SegmentScan(
+                file, header: head, isOver: head.map { $0.use < oldestUse } ?? false,
+                configuration: configuration)
+            try reading(scan.dropUnusedFromCache)
+            scans.append(scan)
         }
         return scans
     }

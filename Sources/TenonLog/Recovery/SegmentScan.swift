@@ -34,6 +34,9 @@ struct SegmentScan: Sendable {
         return first.isBodyWhole || batches.count > 1 || first.number != header?.firstBatch
     }
 
+    /// The position after the last batch, in bytes. Without batches, this is the header's end.
+    private var end: Int { batches.last.map { $0.offset + $0.header.batchBytes } ?? Block.bytes }
+
     /// Scans the file.
     ///
     /// - Parameters:
@@ -54,10 +57,16 @@ struct SegmentScan: Sendable {
         guard use != .none else { return }
         try findBatches(in: &pieces)
         firstBatch = header?.firstBatch ?? batches.first?.number
-        let end = batches.last.map { $0.offset + $0.header.batchBytes } ?? Block.bytes
         guard end < pieces.end else { return }
         let (piece, place) = try pieces.bytes(at: end, count: Block.bytes)
         if BatchHeader.begins(in: piece, at: place, use: use) { tornOffset = end }
+    }
+
+    /// Drops the part after the last batch from the page cache. Only the scan reads this part
+    /// (Decision 0055).
+    func dropUnusedFromCache() throws(FileError) {
+        guard end < file.zeroedBytes else { return }
+        try file.file.dropFromCache(end..<file.zeroedBytes)
     }
 
     private static func check(
