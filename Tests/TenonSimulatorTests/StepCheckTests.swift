@@ -48,6 +48,19 @@ import Testing
         #expect(truth.note(digest: 8, at: LogIndex(3)) != nil)
     }
 
+    /// The allocator often gives a new disk the address of a freed disk.
+    @Test func `a new disk never gets the shadow of an earlier disk`() {
+        let cluster = SimulatedCluster(ClusterOptions(seed: 1))
+        let checker = StepChecker(cluster)
+        var inherited = 0
+        for seed in UInt64(1)...100 {
+            let disk = SimulatedDisk(seed: seed)
+            if checker.shadow(of: disk).isStranger { inherited += 1 }
+            checker.noteStranger(disk)
+        }
+        #expect(inherited == 0)
+    }
+
     @Test func `a shadow holds what a log holds`() {
         let tablet = TabletID(2)
         let replica = ReplicaID(1)

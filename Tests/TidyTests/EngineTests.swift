@@ -28,6 +28,9 @@ struct EngineTests {
         expectNone(/\.random\(in: [^,)]*\)|\bgetrandom\b|\barc4random/)
     }
 
+    @Test("The engine identifies no object by its address, which a later object can get")
+    func addresses() { expectNone(/\bObjectIdentifier\b/) }
+
     @Test("The engine decides nothing with floating point")
     func floatingPoint() { expectNone(/\b(?:Double|Float|Float16|Float32|Float64)\b/) }
 

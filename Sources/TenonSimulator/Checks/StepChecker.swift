@@ -23,9 +23,6 @@ package final class StepChecker: ClusterObserver {
     private var laterTablets: Set<TabletID> = []
     /// Tablets of dropped keyspaces.
     var dropped: Set<TabletID> = []
-    /// The expected content of each disk. The key is the disk and not the host, because a fault can
-    /// exchange a host's disk.
-    private var shadows: [ObjectIdentifier: DiskShadow] = [:]
     /// The state of each replica after its node's last turn, by rank of the host and index of the
     /// tablet. Nil if the host has no replica.
     var lastProbes: [[TabletProbe?]]
@@ -82,28 +79,22 @@ package final class StepChecker: ClusterObserver {
 
     // MARK: Shadows
 
+    /// Returns the expected content of a disk. The model belongs to the disk and not to the host,
+    /// because a fault can exchange a host's disk.
     func shadow(of disk: SimulatedDisk) -> DiskShadow {
-        if let shadow = shadows[ObjectIdentifier(disk)] {
-            shadow.follow(count: truths.count)
-            return shadow
-        }
-        let shadow = DiskShadow(tabletCount: truths.count)
-        shadows[ObjectIdentifier(disk)] = shadow
+        let shadow = disk.shadow ?? DiskShadow(tabletCount: truths.count)
+        disk.shadow = shadow
+        shadow.follow(count: truths.count)
         return shadow
     }
 
     /// Notes that a data folder was copied. The copy counts as outdated.
     package func copied(_ disk: SimulatedDisk, to copy: SimulatedDisk) {
-        shadows[ObjectIdentifier(copy)] = DiskShadow(copyOf: shadow(of: disk))
+        copy.shadow = DiskShadow(copyOf: shadow(of: disk))
     }
 
     /// Notes that a disk contains a wiped or outdated folder, which must take no part.
     package func noteStranger(_ disk: SimulatedDisk) { shadow(of: disk).isStranger = true }
-
-    /// Deletes the model of a disk that is never used again.
-    package func forget(_ disk: SimulatedDisk) {
-        shadows.removeValue(forKey: ObjectIdentifier(disk))
-    }
 
     func isStranger(_ host: SimulatedHost) -> Bool { shadow(of: host.disk).isStranger }
 
@@ -115,9 +106,7 @@ package final class StepChecker: ClusterObserver {
         guard let node = membership.node(of: replica),
             let host = cluster.hosts.first(where: { $0.nodeID == node })
         else { return false }
-        guard let shadow = shadows[ObjectIdentifier(newestDisk(of: host))] else {
-            return index == .zero
-        }
+        guard let shadow = newestDisk(of: host).shadow else { return index == .zero }
         shadow.follow(count: truths.count)
         return shadow.replicas[tablet].holds(index, term, as: replica)
     }

@@ -283,7 +283,6 @@ final class ScheduleRunner {
             guard host.disk === stranger else { return }
             cluster.crash(node)
             if let own = checker.disksTakenOut.removeValue(forKey: host.id) { host.disk = own }
-            checker.forget(stranger)
             startIfFree(node - 1)
         }
     }

@@ -36,6 +36,8 @@ package final class SimulatedDisk: FileSystem, @unchecked Sendable {
     var unsyncedSegments: Set<Int> = []
     /// The number of operations that succeed before the planned crash; nil if no crash is planned.
     var operationsUntilCrash: Int?
+    /// The model that ``StepChecker`` keeps of this disk. The disk itself never uses the model.
+    var shadow: DiskShadow?
 
     /// The operations and bytes until now.
     package internal(set) var counters = DiskCounters()
