@@ -75,6 +75,7 @@ package struct MoveHistory: Sendable {
     /// The start of the absence, for each node that is away.
     private var absences: [NodeID: Instant] = [:]
     private var newNodes = NewNodes()
+    private var returnedNodes = ReturnedNodes()
     /// The transfers of leadership that are under way.
     private var wanted: [TabletID: Handover] = [:]
     /// The leader of each tablet, and the time at which the planner first saw this leader.
@@ -116,9 +117,10 @@ package struct MoveHistory: Sendable {
         copies.take(tablet, now: now)
     }
 
-    /// Records which nodes are away, and which are new.
+    /// Records which nodes are away, new, or just back.
     mutating func note(_ nodes: [Placement.Node], now: Instant) {
         newNodes.note(nodes, now: now)
+        returnedNodes.note(nodes, awaySince: self.absences, now: now)
         var absences: [NodeID: Instant] = [:]
         for node in nodes where !node.isAlive {
             absences[node.id] = self.absences[node.id] ?? now
@@ -156,7 +158,7 @@ package struct MoveHistory: Sendable {
     package mutating func beginBalanceTransfer(of tablet: TabletID, to node: NodeID, now: Instant)
         -> Bool
     {
-        guard !newNodes.contains(node) else { return false }
+        guard !newNodes.contains(node), !returnedNodes.contains(node) else { return false }
         if let isDue = isDue(tablet, to: node, now: now) { return isDue }
         guard balance.take(tablet, now: now) else { return false }
         wanted[tablet] = Handover(node: node, since: now)
@@ -167,6 +169,7 @@ package struct MoveHistory: Sendable {
     package mutating func beginHomeTransfer(of tablet: TabletID, to node: NodeID, now: Instant)
         -> Bool
     {
+        guard !returnedNodes.contains(node) else { return false }
         if let isDue = isDue(tablet, to: node, now: now) { return isDue }
         guard homeward.take(tablet, now: now) else { return false }
         wanted[tablet] = Handover(node: node, since: now)

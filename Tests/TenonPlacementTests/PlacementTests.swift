@@ -271,6 +271,17 @@ private func tablet(
         #expect(transfers(atSecond: 16) == [.transfer(TabletID(2), to: NodeID(4))])
     }
 
+    @Test func `a node that has returned gets leadership for balance after three seconds`() {
+        var history = MoveHistory()
+        let tablets = [tablet(2, on: [1, 2, 3], leader: 1), tablet(3, on: [1, 2, 3], leader: 1)]
+        let firstStep = (0..<60).first { second in
+            let all = nodes(1...3) { $0.isAlive = $0.id == NodeID(1) || second >= 10 }
+            let placement = Placement(nodes: all, tablets: tablets)
+            return !placement.steps(&history, now: .zero + .seconds(second)).isEmpty
+        }
+        #expect(firstStep == 13)
+    }
+
     @Test func `a new node takes over at once from a node that may not lead`() {
         var history = MoveHistory()
         _ = Placement(nodes: nodes(1...2), tablets: []).steps(&history, now: .zero)
@@ -371,7 +382,9 @@ private func tablet(
         let later = Instant.zero + .seconds(1_000)
         _ = Placement(nodes: all, tablets: [tablet]).steps(&history, now: later)
         tablet.voters = members([1, 2]) + [Member(replica: ReplicaID(200), node: NodeID(4))]
-        let last = Placement(nodes: all, tablets: [tablet]).steps(&history, now: later)
+        // A node that has returned leads three seconds later.
+        let last = Placement(nodes: all, tablets: [tablet])
+            .steps(&history, now: later + .seconds(3))
         #expect(last == [.transfer(TabletID(2), to: NodeID(4))])
     }
 

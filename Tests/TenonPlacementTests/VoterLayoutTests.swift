@@ -196,6 +196,18 @@ func choices(_ count: Int, of total: Int) -> [[Int]] {
         #expect(leaderWanted(drained, led: 2, &history) == NodeID(3))
     }
 
+    @Test(arguments: [(away: 1, wait: 0), (away: 10, wait: 3)])
+    func `a home that was away for long leads three seconds after its return`(away: Int, wait: Int)
+        throws
+    {
+        var history = MoveHistory()
+        _ = leaderWanted(try cluster(down: [2, 3]), led: 5, &history)
+        let firstTransfer = try (away..<60).first { second in
+            leaderWanted(try cluster(), led: 5, &history, now: .zero + .seconds(second)) != nil
+        }
+        #expect(firstTransfer == away + wait)
+    }
+
     /// What was asked and did not happen may be asked again; what happened counts.
     @Test func `a home that comes and goes moves leaders five times in five minutes at the most`()
         throws

@@ -1,0 +1,34 @@
+import TenonCore
+
+/// The nodes that returned a moment ago. They get no leadership yet, unless a leader must
+/// hand over.
+///
+/// Such a node is still making its connections, and its replicas are catching up. A transfer in
+/// this time stops the writes of its tablet for much longer than usual (Decision 0059).
+struct ReturnedNodes: Sendable {
+    /// The shortest absence after which a node must wait. A shorter absence leaves little work.
+    private static let absenceMin = TimeSpan.seconds(2)
+    /// The time from a node's first answer to the first transfer.
+    private static let wait = TimeSpan.seconds(3)
+
+    /// The end of the wait, for each node that has returned.
+    private var waits: [NodeID: Instant] = [:]
+
+    /// Records the nodes of a round of the planner.
+    ///
+    /// - Parameter awaySince: the start of the absence, for each node that the last round missed.
+    mutating func note(_ nodes: [Placement.Node], awaySince: [NodeID: Instant], now: Instant) {
+        var waits: [NodeID: Instant] = [:]
+        for node in nodes {
+            if let since = awaySince[node.id], now >= since + ReturnedNodes.absenceMin {
+                waits[node.id] = now + ReturnedNodes.wait
+            } else if let end = self.waits[node.id], now < end {
+                waits[node.id] = end
+            }
+        }
+        self.waits = waits
+    }
+
+    /// Whether `node` still had to wait in the last round.
+    func contains(_ node: NodeID) -> Bool { waits[node] != nil }
+}
