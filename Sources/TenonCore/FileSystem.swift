@@ -61,8 +61,8 @@ package protocol File: AnyObject, Sendable {
     func awaitWriteback(_ part: Range<Int>) throws(FileError)
     /// Calls fdatasync. All earlier writes to the file are durable when this returns.
     func sync() throws(FileError)
-    /// Asks the kernel to drop a synced part of the file from the page cache. The content of the
-    /// file does not change.
+    /// Asks the kernel to drop a part of the file from the page cache. The kernel loses no unsynced
+    /// write, so the content of the file does not change.
     func dropFromCache(_ part: Range<Int>) throws(FileError)
     func size() throws(FileError) -> Int
     func truncate(to size: Int) throws(FileError)
