@@ -38,8 +38,23 @@ import Testing
         return cluster
     }
 
-    /// Seed 70000905 of the simulator's `members`: a directory that had not heard of a change told a
-    /// voter that it was none.
+    /// Asks the leader for its vote, and lets a second pass for the answer.
+    private func requestVote(
+        as replica: ReplicaID, from sender: Int, in cluster: SimulatedCluster
+    ) throws {
+        let leader = try #require(cluster.leader(of: Departures.id))
+        let node = try #require(cluster.host(leader).node)
+        let tablet = try #require(node.scheduleTablet(Departures.id))
+        let term = tablet.raft.term
+        let request = RaftMessage(
+            tablet: Departures.id, from: replica, to: tablet.replica, epoch: .first, term: term,
+            body: .preVoteRequest(last: LogPosition(index: LogIndex(1), term: term)))
+        node.step(request, from: NodeID(UInt32(sender)), now: cluster.now)
+        cluster.run(for: .seconds(1))
+    }
+
+    /// Seed 70000905 of the simulator's `members`: the directory had not heard of a new voter, and
+    /// ordered its removal.
     @Test func `a voter stays when it is told so by who knows an older configuration`() throws {
         let cluster = try renewed(seed: 11)
         let node = try #require(cluster.host(4).node)
@@ -84,20 +99,51 @@ import Testing
     {
         let cluster = formed(spares: 0, seed: 14)
         #expect(cluster.put("a", "1") != nil)
-        let leader = try #require(cluster.leader(of: Departures.id))
-        let node = try #require(cluster.host(leader).node)
-        let replica = try #require(node.scheduleTablet(Departures.id)).replica
-        let term = try #require(node.scheduleTablet(Departures.id)).raft.term
-        let other = leader % 3 + 1
-        let request = RaftMessage(
-            tablet: Departures.id, from: ReplicaID(9), to: replica, epoch: .first, term: term,
-            body: .preVoteRequest(last: LogPosition(index: LogIndex(1), term: term)))
-        node.step(request, from: NodeID(UInt32(other)), now: cluster.now)
-        cluster.run(for: .seconds(1))
+        let other = try #require(cluster.leader(of: Departures.id)) % 3 + 1
+        try requestVote(as: ReplicaID(9), from: other, in: cluster)
         #expect(cluster.host(other).node?.scheduleTablet(Departures.id) != nil)
     }
 
-    /// Its co-founders may be replaced, so nobody can tell it that the cluster has formed.
+    /// Seed 61002176 of the simulator's `learners`: the leader answered with a removal, whose
+    /// tombstone forbade all lower numbers on the node.
+    @Test func `a node gets a replica after a vote request with a number that was never given`()
+        throws
+    {
+        let cluster = formed(spares: 1, seed: 14)
+        #expect(cluster.put("a", "1") != nil)
+        #expect(cluster.join(4) == nil)
+        // The moves for balance end in this time.
+        cluster.run(for: .seconds(5))
+        let hasReplica = { cluster.host($0).node?.scheduleTablet(Departures.id) != nil }
+        let spare = try #require((1...4).first { !hasReplica($0) })
+        try requestVote(as: ReplicaID(1_000_000), from: spare, in: cluster)
+        #expect(cluster.direct(.remove(node: "n\(spare % 4 + 1)", replacement: "n\(spare)")) == nil)
+        #expect(comes(cluster) { hasReplica(spare) })
+    }
+
+    @Test func `a removal leaves a tombstone only for a number that the directory has given`()
+        throws
+    {
+        let cluster = formed(spares: 1, seed: 14)
+        #expect(cluster.join(4) == nil)
+        let node = try #require(cluster.host(4).node)
+        #expect(comes(cluster) { node.cluster.directory.nodes.count == 4 })
+        try #require(node.scheduleTablet(Departures.id) == nil)
+        var record = try #require(cluster.host(1).node?.scheduleTablet(Departures.id)).record
+        func leavesTombstone(_ number: UInt64, provedBy configuration: Generation) -> Bool {
+            record.replica = ReplicaID(number)
+            node.handle(
+                .removeReplica(Departures.id, record.replica, provedBy: configuration),
+                from: NodeID(1), now: cluster.now)
+            return node.replicas.isUsedUp(record)
+        }
+        #expect(leavesTombstone(3, provedBy: .first))
+        #expect(!leavesTombstone(4, provedBy: .first))
+        #expect(leavesTombstone(4, provedBy: .last), "a deleted tablet needs no more numbers")
+    }
+
+    /// The other founders may have been replaced. Then no node can report that the cluster has
+    /// formed.
     @Test func `a founder that lost all its replicas belongs to the cluster after a restart`()
         throws
     {

@@ -133,6 +133,11 @@ extension Node {
         removalOf replica: ReplicaID, from id: TabletID, provedBy configuration: Generation,
         saidBy node: NodeID, now: Instant
     ) {
+        // A tombstone forbids all lower numbers, too. With an invented number, this node could never
+        // get the tablet again (Decision 0060). A deleted tablet needs no more numbers.
+        guard configuration == .last || isGivenOut(replica, in: id) else {
+            return reached(.removalRefused)
+        }
         remove(id, replica, provedBy: configuration, now: now)
         // A replica that knows a newer configuration stays, and must not be reported as removed.
         // This question tells the sender that its number may be too low.
@@ -141,6 +146,13 @@ extension Node {
             return tell(.askMembership(id, living.replica, newest: newest), to: node)
         }
         tell(.replicaRemoved(id, replica), to: node)
+    }
+
+    /// Whether this node knows that the directory has given out a replica number. The node's own
+    /// replica proves this even if the node's copy of the directory is old.
+    private func isGivenOut(_ replica: ReplicaID, in id: TabletID) -> Bool {
+        if let living = tablets.peek(id), replica <= living.replica { return true }
+        return cluster.descriptor(of: id).map { replica < $0.nextReplica } ?? false
     }
 }
 
