@@ -92,6 +92,36 @@ import Testing
         #expect(status.oldestScan == first.version)
     }
 
+    /// Seed 64000451 of the simulator.
+    @Test func `a new leader that has missed a hold learns the hold from its voters`() throws {
+        var options = ClusterOptions(seed: 7)
+        options.retention = .seconds(1)
+        let cluster = SimulatedCluster(options)
+        #expect(cluster.form())
+        for number in 10..<40 { #expect(cluster.put(Bytes("k\(number)"), "old") != nil) }
+        let server = try #require(cluster.leader())
+        let successor = server % 3 + 1
+        var loss = Disturbance()
+        loss.lostPerMille = 1_000
+        loss.receiver = cluster.host(successor).nodeID
+        let disturbance = cluster.begin(loss)
+        let first = try #require(page(cluster, after: nil))
+        cluster.endDisturbance(disturbance)
+        cluster.run(for: .milliseconds(200))
+        #expect(cluster.status(successor)?.oldestScan == .zero)
+
+        cluster.host(server).node?.tell(
+            .setLeader(TabletID(2), cluster.host(successor).nodeID),
+            to: cluster.host(server).nodeID)
+        #expect(cluster.run(within: .seconds(5)) { cluster.leader() == successor })
+        #expect(cluster.status(successor)?.oldestScan == first.version)
+        for change in 0..<5 {
+            #expect(cluster.put("k39", Bytes("\(change)")) != nil)
+            cluster.run(for: .seconds(2))
+        }
+        #expect(page(cluster, after: first.next)?.version == first.version)
+    }
+
     @Test func `a scan goes on in the half of a tablet that was split under it`() throws {
         var options = ClusterOptions(seed: 5)
         options.retention = .seconds(1)

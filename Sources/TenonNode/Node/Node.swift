@@ -170,6 +170,9 @@ package final class Node {
         log.append(output.records, completing: output.tickets)
         for message in output.messages {
             guard let node = tablet.node(of: message.to) else { continue }
+            if case .voteAnswer(granted: true) = message.body {
+                tellHistoryHolds(of: tablet, toCandidate: node)
+            }
             send(message, to: node)
         }
         for (node, message) in output.nodeMessages { peers.send(message, to: node) }

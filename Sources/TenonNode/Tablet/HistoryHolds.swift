@@ -33,9 +33,9 @@ struct HistoryHolds {
     private var own: [UInt64: Hold] = [:]
     /// The oldest hold of each other replica, by its node.
     private var others: [NodeID: Hold] = [:]
-    /// Holds that other nodes have passed on, because this replica was new or had restarted. The
-    /// earlier holds of nodes that may have restarted are here, too. Each version has the time at
-    /// which its hold ends.
+    /// Holds that other nodes have passed on, because this replica was new, had restarted or was a
+    /// candidate. The earlier holds of nodes that may have restarted are here, too. Each version
+    /// has the time at which its hold ends.
     private var remembered: [Timestamp: Instant] = [:]
     /// The number of the newest configuration whose members were told of the holds.
     var knownToMembers = Generation.first
@@ -139,7 +139,7 @@ struct HistoryHolds {
             .map { (version: $0.key, until: $0.value) }
     }
 
-    /// Returns messages that tell all holds to a replica that is new or has restarted.
+    /// Returns messages that tell all holds to another replica.
     func words(of tablet: TabletID, now: Instant) -> [NodeMessage] {
         let oldest = oldestOwn(now: now)
         let own = oldest == .zero ? [] : [NodeMessage.historyHold(tablet: tablet, version: oldest)]
@@ -186,6 +186,13 @@ extension Node {
         for member in tablet.raft.membership.members where member.node != id {
             tellHistoryHolds(of: tablet, to: member.node, now: now)
         }
+    }
+
+    /// Tells the holds to a candidate that gets this replica's vote. The holds leave directly
+    /// before the vote, so the new leader knows them even if earlier messages were lost.
+    func tellHistoryHolds(of tablet: Tablet, toCandidate node: NodeID) {
+        guard !tablet.history.holds.isEmpty else { return }
+        tellHistoryHolds(of: tablet, to: node, now: tablet.times.lastTurn)
     }
 
     private func tellHistoryHolds(of tablet: Tablet, to node: NodeID, now: Instant) {

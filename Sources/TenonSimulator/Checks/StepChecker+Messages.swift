@@ -123,7 +123,7 @@ extension StepChecker {
         }
     }
 
-    /// Writes the Raft and cluster messages of a frame to the trace, one line for each message.
+    /// Writes a frame's Raft messages, cluster messages and holds to the trace, one in each line.
     func tellMessages(_ frame: [UInt8], to node: NodeID) {
         guard let tell else { return }
         forEachMessage(in: frame, of: nil, where: { _ in true }) { message in
@@ -131,12 +131,15 @@ extension StepChecker {
             tell("    to n\(node), tablet \(message.tablet), \(message.term): \(body.prefix(200))")
         }
         forEachPlace(in: frame) { start, end throws(DecodingError) in
-            guard frame[start] == NodeMessage.clusterKind else { return }
             var reader = ByteReader(frame, in: start..<end)
-            guard case .cluster(let message) = try NodeMessage(from: &reader) else { return }
+            let message = try NodeMessage(from: &reader)
             switch message {
-            case .haveDirectory, .directoryVersion, .wantDirectory, .directory, .removedNode: break
-            default: tell("    to n\(node), cluster: \("\(message)".prefix(900))")
+            case .cluster(.haveDirectory), .cluster(.directoryVersion), .cluster(.wantDirectory),
+                .cluster(.directory), .cluster(.removedNode):
+                break
+            case .cluster(let body): tell("    to n\(node), cluster: \("\(body)".prefix(900))")
+            case .historyHold, .historyRemembered: tell("    to n\(node): \(message)")
+            default: break
             }
         }
     }
