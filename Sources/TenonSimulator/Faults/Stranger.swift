@@ -8,6 +8,9 @@ internal import TenonWire
 ///
 /// The node may refuse the stranger, close its connection or ignore it. The node must neither end
 /// nor stop serving.
+///
+/// The stranger may claim to lead, but never confirms an uncommitted entry. Raft trusts a leader,
+/// so no replica can detect this lie (Decision 0061).
 struct Stranger {
     private var draws: SeededGenerator
     private unowned let cluster: SimulatedCluster
@@ -72,6 +75,7 @@ struct Stranger {
     private func deliver(
         _ message: RaftMessage, from node: NodeID, _ process: SimulatedProcess
     ) {
+        guard !confirmsUncommittedEntry(message, on: process.node) else { return }
         var outbox = PeerOutbox()
         guard outbox.append(.raft(message)) else { return }
         for body in outbox.take() {
@@ -81,6 +85,29 @@ struct Stranger {
             process.node.received(
                 Frame(kind: .peerMessages, body: Bytes(writer.take())), from: node, .consensus,
                 now: process.host.clock.local(at: cluster.now))
+        }
+    }
+
+    /// Whether the message claims that an uncommitted entry of the receiver is in the leader's log,
+    /// or is committed.
+    private func confirmsUncommittedEntry(_ message: RaftMessage, on node: Node) -> Bool {
+        guard let place = (0..<node.probeCount).first(where: { node.probeID($0) == message.tablet })
+        else { return false }
+        let probe = node.probe(place)
+        // A follower accepts a commit index for all entries that it has matched in this term.
+        func commitsMatchedEntry(_ commit: LogIndex) -> Bool {
+            probe.role != .leader && message.term == probe.term
+                && min(commit, probe.last) > probe.commit
+        }
+        switch message.body {
+        case .heartbeat(let heartbeat): return commitsMatchedEntry(heartbeat.commit)
+        case .append(let append):
+            let previous = append.previous
+            let matchesUncommittedEntry =
+                previous.index > probe.commit && previous.index <= probe.last
+                && node.probeTerm(place, at: previous.index) == previous.term
+            return matchesUncommittedEntry || commitsMatchedEntry(append.commit)
+        default: return false
         }
     }
 
