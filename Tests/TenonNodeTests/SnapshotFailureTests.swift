@@ -1,13 +1,13 @@
 import TenonCore
-import TenonSimulator
 import TenonStore
 import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonSimulator
 
-/// Snapshots that fail because a disk takes no more files.
-@Suite struct `A snapshot on a failing disk` {
+/// Snapshots while a disk takes no more files, or a link loses messages.
+@Suite struct `A snapshot on a failing disk or link` {
     /// Returns a cluster with a leader and a stopped follower, which needs a snapshot.
     private func formed() throws -> (cluster: SimulatedCluster, leader: Int, follower: Int) {
         var options = ClusterOptions.smallTables(seed: 1)
@@ -28,6 +28,30 @@ import Testing
 
     private func notices(of host: Int, with text: String, _ cluster: SimulatedCluster) -> Int {
         cluster.host(host).notices.count { $0.text.contains(text) }
+    }
+
+    /// Seed 66000935 of the simulator.
+    @Test(arguments: [IncomingSnapshot.Phase.receiving, .installing])
+    func `a transfer continues when the link for its progress messages returns`(
+        phase: IncomingSnapshot.Phase
+    ) throws {
+        let (cluster, leader, follower) = try formed()
+        let sender = try #require(cluster.host(leader).node)
+        cluster.start(follower)
+        let isInPhase = cluster.run(within: .seconds(20), every: .microseconds(100)) {
+            cluster.host(follower).node?.snapshots.incoming.first?.phase == phase
+        }
+        try #require(isInPhase)
+        cluster.cut(from: follower, to: leader)
+        cluster.reset(from: follower, to: leader, .consensus)
+        cluster.run(for: .milliseconds(300))
+        let waiting = sender.snapshots.outgoing.count
+        #expect(waiting == 1)
+
+        cluster.heal([(follower, leader)])
+        let isSent = cluster.run(within: .seconds(5)) { sender.counters.snapshotsSent == 1 }
+        try #require(isSent)
+        #expect(cluster.awaitEqualReplicas(within: .seconds(5)))
     }
 
     @Test func `a leader that cannot make a checkpoint tries again once per second`() throws {

@@ -63,6 +63,7 @@ extension Node {
             access.copy.announceSoon()
             tellHistoryHolds(to: node, now: now)
             tellUndecided(to: node)
+            tellSnapshotProgress(to: node)
             askAboutPeers()
         }
         clock.askSoon()

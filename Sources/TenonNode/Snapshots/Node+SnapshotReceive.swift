@@ -226,6 +226,14 @@ extension Node {
     private func tell(_ key: SnapshotKey, _ state: SnapshotProgress.State, chunk: UInt64) {
         let progress = SnapshotProgress(
             tablet: key.tablet, transfer: key.transfer, chunk: chunk, state: state)
+        snapshots.reports.sent(progress, to: key.peer)
         peers.send(.snapshotProgress(progress), to: key.peer)
+    }
+
+    /// Repeats the progress messages that the previous link to a node may have lost.
+    func tellSnapshotProgress(to node: NodeID) {
+        for progress in snapshots.reports.messages(to: node) {
+            peers.send(.snapshotProgress(progress), to: node)
+        }
     }
 }

@@ -8,6 +8,7 @@ struct SnapshotTransfers {
     /// The transfers to other nodes, in the order in which they began.
     var outgoing: [OutgoingSnapshot] = []
     var incoming: [IncomingSnapshot] = []
+    var reports = SnapshotReports()
     var nextTransfer: UInt64 = 1
     /// Tablets whose logs keep the entries after a snapshot that is being sent.
     var heldTablets: [TabletID] = []
