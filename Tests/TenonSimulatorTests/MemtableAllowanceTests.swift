@@ -22,7 +22,10 @@ import Testing
 
         /// Returns whether the check accepts the next state. `kib` is the size of the memtable that
         /// takes writes.
-        mutating func isAccepted(last: UInt64, applied: UInt64, kib: Int) -> Bool {
+        mutating func isAccepted(
+            last: UInt64, applied: UInt64, kib: Int, isFailing: Bool = false
+        ) -> Bool {
+            probe.isStoreFailing = isFailing
             probe.last = LogIndex(last)
             probe.applied = LogIndex(applied)
             probe.memtableBytes = probe.frozenBytes + kib << 10
@@ -42,6 +45,17 @@ import Testing
             leader.isAccepted(last: 9, applied: 9, kib: 640),
         ]
         #expect(verdicts == [true, true, true, true, false])
+    }
+
+    @Test func `a failed flush excuses only the writes that were proposed meanwhile`() throws {
+        var leader = try Leader()
+        let verdicts = [
+            leader.isAccepted(last: 7, applied: 7, kib: 512),
+            leader.isAccepted(last: 8, applied: 7, kib: 512, isFailing: true),
+            leader.isAccepted(last: 9, applied: 8, kib: 640),
+            leader.isAccepted(last: 9, applied: 9, kib: 768),
+        ]
+        #expect(verdicts == [true, true, true, false])
     }
 
     @Test func `a write that is proposed into a full memtable fails the check`() throws {

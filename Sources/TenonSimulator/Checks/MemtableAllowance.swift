@@ -16,12 +16,12 @@ struct ReplicaPlace: Hashable {
 /// - bytes that the replica applies as a follower, or takes over from earlier leaders,
 /// - writes that were proposed before the store fell behind,
 /// - writes that are larger than a memtable,
-/// - all writes while flushes fail.
+/// - writes that are proposed while flushes fail.
 struct MemtableAllowance {
     /// The term in which the replica leads; nil while it follows.
     private var term: Term?
     /// The last entry that did not have to wait. An earlier leader proposed it, or the store was
-    /// not behind.
+    /// not behind, or the store was failing.
     private var lastUnpaced = LogIndex.zero
     /// The last entry that the replica had applied after the last step.
     private var applied = LogIndex.zero
@@ -51,11 +51,11 @@ struct MemtableAllowance {
         // As in the store: writes wait while the memtable is full and the previous one is flushed.
         let isBehind =
             probe.frozenBytes > 0 && probe.memtableBytes - probe.frozenBytes >= memtableBytesMax
-        if isNewTerm || !isBehind { lastUnpaced = probe.last }
+        if isNewTerm || !isBehind || probe.isStoreFailing { lastUnpaced = probe.last }
         // One step can apply the last entries that did not wait, and later entries with them.
         let hasUnpaced = applied < lastUnpaced || probe.applied <= lastUnpaced
         applied = probe.applied
-        let isPaced = term != nil && !hasUnpaced && !probe.isStoreFailing
+        let isPaced = term != nil && !hasUnpaced
         let isLargeWrite = probe.memtableBytes - bytes > memtableBytesMax
         bytes = probe.memtableBytes
         if !isPaced || isLargeWrite || bytes < excused { excused = bytes }
