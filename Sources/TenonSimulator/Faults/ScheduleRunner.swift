@@ -247,6 +247,14 @@ final class ScheduleRunner {
         return { for heal in heals { heal() } }
     }
 
+    /// Whether another founding node still has its own folder. If all founding nodes have empty
+    /// folders, they cannot know of an earlier cluster, and rightly form a new cluster (Rule I1).
+    private func otherFounderHasItsFolder(than host: SimulatedHost) -> Bool {
+        cluster.hosts.prefix(cluster.options.nodeCount).contains {
+            $0 !== host && checker.disksTakenOut[$0.id] == nil
+        }
+    }
+
     /// Replaces the data folder of a node by an empty folder or an old copy, from the middle of the
     /// time to its end. The node restarts at both moments.
     private func replaceFolder(of node: Int, isCopy: Bool, lasts: Int) -> () -> Void {
@@ -274,6 +282,7 @@ final class ScheduleRunner {
             // If another fault ended that boot early, the other nodes may not know it. Then no node
             // could recognize the old copy.
             guard !isCopy || (heard != nil && host.node === heard) else { return }
+            guard isCopy || otherFounderHasItsFolder(than: host) else { return }
             cluster.crash(node)
             checker.disksTakenOut[host.id] = host.disk
             host.disk = stranger
