@@ -13,6 +13,16 @@ import Testing
         PageToken(key: Bytes(key), version: Timestamp(7), isReversed: false).encoded()
     }
 
+    /// Returns a cluster with 30 keys, which keeps old versions for one second.
+    private func filledCluster(seed: UInt64) -> SimulatedCluster {
+        var options = ClusterOptions(seed: seed)
+        options.retention = .seconds(1)
+        let cluster = SimulatedCluster(options)
+        #expect(cluster.form())
+        for number in 10..<40 { #expect(cluster.put(Bytes("k\(number)"), "old") != nil) }
+        return cluster
+    }
+
     private func page(
         _ cluster: SimulatedCluster, after token: Bytes?
     ) -> (keys: Int, next: Bytes?, version: Timestamp)? {
@@ -24,11 +34,7 @@ import Testing
     }
 
     @Test func `a scan reads at one version, however slowly its client takes the pages`() throws {
-        var options = ClusterOptions(seed: 1)
-        options.retention = .seconds(1)
-        let cluster = SimulatedCluster(options)
-        #expect(cluster.form())
-        for number in 10..<40 { #expect(cluster.put(Bytes("k\(number)"), "old") != nil) }
+        let cluster = filledCluster(seed: 1)
         let first = try #require(page(cluster, after: nil))
         var (keys, next) = (first.keys, first.next)
         var changes = 0
@@ -54,11 +60,7 @@ import Testing
     }
 
     @Test func `a replica that starts again and then leads knows of the scans under way`() throws {
-        var options = ClusterOptions(seed: 3)
-        options.retention = .seconds(1)
-        let cluster = SimulatedCluster(options)
-        #expect(cluster.form())
-        for number in 10..<40 { #expect(cluster.put(Bytes("k\(number)"), "old") != nil) }
+        let cluster = filledCluster(seed: 3)
         let first = try #require(page(cluster, after: nil))
         let server = try #require(cluster.leader())
         for node in 1...3 where node != server {
@@ -78,11 +80,7 @@ import Testing
     @Test func `a replica that served a page, started again and leads still holds the version`()
         throws
     {
-        var options = ClusterOptions(seed: 4)
-        options.retention = .seconds(1)
-        let cluster = SimulatedCluster(options)
-        #expect(cluster.form())
-        for number in 10..<40 { #expect(cluster.put(Bytes("k\(number)"), "old") != nil) }
+        let cluster = filledCluster(seed: 4)
         let first = try #require(page(cluster, after: nil))
         let server = try #require(cluster.leader())
         cluster.crash(server)
@@ -94,11 +92,7 @@ import Testing
 
     /// Seed 64000451 of the simulator.
     @Test func `a new leader that has missed a hold learns the hold from its voters`() throws {
-        var options = ClusterOptions(seed: 7)
-        options.retention = .seconds(1)
-        let cluster = SimulatedCluster(options)
-        #expect(cluster.form())
-        for number in 10..<40 { #expect(cluster.put(Bytes("k\(number)"), "old") != nil) }
+        let cluster = filledCluster(seed: 7)
         let server = try #require(cluster.leader())
         let successor = server % 3 + 1
         var loss = Disturbance()
@@ -123,11 +117,7 @@ import Testing
     }
 
     @Test func `a scan goes on in the half of a tablet that was split under it`() throws {
-        var options = ClusterOptions(seed: 5)
-        options.retention = .seconds(1)
-        let cluster = SimulatedCluster(options)
-        #expect(cluster.form())
-        for number in 10..<40 { #expect(cluster.put(Bytes("k\(number)"), "old") != nil) }
+        let cluster = filledCluster(seed: 5)
         let first = try #require(page(cluster, after: nil))
         #expect(cluster.direct(.splitTablet(TabletID(2), at: "k12")) == nil)
         for change in 0..<5 {
