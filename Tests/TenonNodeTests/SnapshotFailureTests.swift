@@ -1,4 +1,5 @@
 import TenonCore
+import TenonDirectory
 import TenonStore
 import TenonWire
 import Testing
@@ -17,13 +18,19 @@ import Testing
         let leader = try #require(cluster.leader())
         let follower = leader % 3 + 1
         cluster.crash(follower)
-        var generator = SeededGenerator(seed: 1)
-        for number in 0..<120 {
-            let value = Bytes((0..<2_000).map { _ in UInt8(truncatingIfNeeded: generator.next()) })
-            #expect(cluster.put(Bytes("key\(number)"), value) != nil)
-        }
+        fill(cluster, prefix: "key", count: 120)
         #expect(try #require(cluster.status(leader)).first > 20, "the log was trimmed")
         return (cluster, leader, follower)
+    }
+
+    /// Writes `count` random values of 2,000 bytes.
+    private func fill(_ cluster: SimulatedCluster, prefix: Bytes, count: Int) {
+        var generator = SeededGenerator(seed: 1)
+        for number in 0..<count {
+            let value = Bytes((0..<2_000).map { _ in UInt8(truncatingIfNeeded: generator.next()) })
+            let version = cluster.put(Bytes(prefix.array + "\(number)".utf8), value)
+            #expect(version != nil)
+        }
     }
 
     private func notices(of host: Int, with text: String, _ cluster: SimulatedCluster) -> Int {
@@ -52,6 +59,37 @@ import Testing
         let isSent = cluster.run(within: .seconds(5)) { sender.counters.snapshotsSent == 1 }
         try #require(isSent)
         #expect(cluster.awaitEqualReplicas(within: .seconds(5)))
+    }
+
+    /// Returns a cluster of five nodes. Node 1 leads several tablets, and the stopped nodes 2 and 3
+    /// need a snapshot of each tablet.
+    private func formedWithTwoAbsentNodes() throws -> SimulatedCluster {
+        var options = ClusterOptions.smallTables(seed: 1)
+        (options.nodeCount, options.tabletCount, options.retainedLogBytes) = (5, 12, 16 << 10)
+        let cluster = SimulatedCluster(options)
+        let isFormed = cluster.form()
+        try #require(isFormed)
+        for node in [2, 3] { cluster.crash(node) }
+        for tablet in InitialDirectory.tablets(count: options.tabletCount) {
+            fill(cluster, prefix: tablet.lower, count: 40)
+        }
+        return cluster
+    }
+
+    @Test func `transfers to a node behind a relay leave room for other nodes`() throws {
+        let cluster = try formedWithTwoAbsentNodes()
+        let sender = try #require(cluster.host(1).node)
+        cluster.start(2)
+        let hasBegun = cluster.run(within: .seconds(10)) { !sender.snapshots.outgoing.isEmpty }
+        try #require(hasBegun)
+        cluster.cut(from: 2, to: 1)
+        // The transfers from before the cut end, and new transfers begin.
+        cluster.run(for: OutgoingSnapshot.patience + .seconds(2))
+
+        let before = sender.counters.snapshotsSent
+        cluster.start(3)
+        let isSent = cluster.run(within: .seconds(10)) { sender.counters.snapshotsSent > before }
+        #expect(isSent)
     }
 
     @Test func `a leader that cannot make a checkpoint tries again once per second`() throws {

@@ -97,8 +97,7 @@ extension Node {
         // only when the transfer makes no progress for too long.
         let hasWay = peers[peer]?.isBulkUp ?? false
         if !hasWay { reached(.snapshotWaitsForLink) }
-        guard hasWay, !snapshots.isPaused(to: peer, now: now),
-            snapshots.outgoing.count < Node.outgoingSnapshotsMax
+        guard hasWay, !snapshots.isPaused(to: peer, now: now), hasRoomForSnapshot(to: peer)
         else { return tablet.raft.snapshotFailed(to: follower) }
         // The number contains the boot number, so a late answer from an earlier boot matches no
         // transfer.
@@ -114,6 +113,17 @@ extension Node {
         notice(
             .info, .snapshotWanted, tablet: tablet.id,
             "tablet \(tablet.id): node \(peer) needs a snapshot")
+    }
+
+    /// Whether a further transfer may begin.
+    ///
+    /// No relay carries chunks or progress messages (Rule C8), so a transfer to a relayed peer can
+    /// stall. All relayed peers together get a single transfer, which leaves room for other peers.
+    /// This transfer succeeds if the direct link is only slow.
+    private func hasRoomForSnapshot(to peer: NodeID) -> Bool {
+        guard snapshots.outgoing.count < Node.outgoingSnapshotsMax else { return false }
+        return heartbeats.via(peer) == nil
+            || snapshots.outgoing.allSatisfy { heartbeats.via($0.key.peer) == nil }
     }
 
     /// Continues every transfer as far as possible.
