@@ -5,10 +5,10 @@ internal import TenonWire
 extension Keyspace {
     /// The largest number of puts in one request. A larger request would keep other clients waiting
     /// while the tablet applies the puts.
-    private static let putsOfRequestMax = 512
+    package static let putsOfRequestMax = 512
     /// The largest size of the keys and values in one request, in bytes. A larger record gets a
     /// request of its own.
-    private static let bytesOfRequestMax = 1 << 20
+    package static let bytesOfRequestMax = 1 << 20
 
     /// Writes the records of a dictionary, like `putMany` with an array.
     public func putMany<Key: BytesConvertible & Hashable, Value: BytesConvertible>(

@@ -67,13 +67,7 @@ struct ImportJob {
         var refused = 0
     }
 
-    private struct Record: Sendable {
-        let key: Bytes
-        let value: Bytes
-        let line: Int
-
-        var byteCount: Int { key.count + value.count }
-    }
+    private typealias Record = ImportBatch.Record
 
     /// The result of a batch.
     private struct Ended: Sendable {
@@ -85,21 +79,17 @@ struct ImportJob {
         var failures: [(line: Int, error: TenonError)] = []
     }
 
-    /// The largest size of all keys and values in flight, in bytes.
-    private static let bytesInFlightMax = 32 << 20
     /// The largest number of batches in flight.
     private static let batchesInFlight = 8
 
     let keyspace: Keyspace
     let format: TransferFormat
     let skipsBad: Bool
-    private let recordsOfBatchMax: Int
     private(set) var counts = Counts()
     /// Whether a record is written, or has an unknown result.
     private(set) var mayHaveWritten = false
     /// The records of the next batch.
-    private var batch: [Record] = []
-    private var batchBytes = 0
+    private var batch: ImportBatch
     /// The keys of all batches in flight. A second write of such a key waits, so that the last line
     /// wins.
     private var keysInFlight: Set<Bytes> = []
@@ -109,7 +99,7 @@ struct ImportJob {
         self.keyspace = keyspace
         self.format = format
         self.skipsBad = skipsBad
-        recordsOfBatchMax = max(1, inFlightMax / ImportJob.batchesInFlight)
+        batch = ImportBatch(recordsMax: max(1, inFlightMax / ImportJob.batchesInFlight))
     }
 
     /// Writes all records. After the first error, no further batch starts. With ``skipsBad``,
@@ -157,25 +147,19 @@ struct ImportJob {
 
     /// Adds a record to the next batch. A full batch starts first.
     private mutating func add(_ record: Record, _ group: inout TaskGroup<Ended>) async throws {
-        let bytesMax = ImportJob.bytesInFlightMax / ImportJob.batchesInFlight
-        if batch.count >= recordsOfBatchMax || batchBytes + record.byteCount > bytesMax {
-            try await startBatch(&group)
-        }
+        if !batch.hasRoom(for: record) { try await startBatch(&group) }
         while keysInFlight.contains(record.key), let ended = await group.next() { try take(ended) }
         batch.append(record)
-        batchBytes += record.byteCount
     }
 
     private mutating func startBatch(_ group: inout TaskGroup<Ended>) async throws {
-        guard !batch.isEmpty else { return }
+        guard !batch.records.isEmpty else { return }
         while running >= ImportJob.batchesInFlight, let ended = await group.next() {
             try take(ended)
         }
-        let (keyspace, records) = (self.keyspace, batch)
+        let (keyspace, records) = (self.keyspace, batch.take())
         keysInFlight.formUnion(records.lazy.map(\.key))
         running += 1
-        batch = []
-        batchBytes = 0
         group.addTask { await ImportJob.put(records, keyspace) }
     }
 
