@@ -243,7 +243,8 @@ let package = Package(
             name: "TenonServerTests",
             dependencies: [
                 "TenonServer", "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode",
-                "TenonDirectory", "TenonAuthority", .product(name: "Logging", package: "swift-log"),
+                "TenonDirectory", "TenonAuthority", "TenonLocalCluster",
+                .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ], swiftSettings: strict),
@@ -295,7 +296,7 @@ let package = Package(
             name: "EndToEndTests",
             dependencies: [
                 "TenonAuthority", "TenonSecurity", "TenonText", "TenonWire", "TenonDrills",
-                "TenonClient", "TenonChecker", "TenonCore",
+                "TenonLocalCluster", "TenonClient", "TenonChecker", "TenonCore",
             ],
             swiftSettings: strict),
     ]

@@ -1,4 +1,5 @@
 import Foundation
+import TenonLocalCluster
 import Testing
 
 @Suite(
@@ -46,8 +47,8 @@ struct FolderTests {
             try files.copyItem(atPath: cluster.data(of: "n1"), toPath: copy)
             try await cluster.cluster("restart", "n1")
             try await expectConnected("n1", in: cluster)
-            let clone = try cluster.serve(
-                "n1", data: copy, listen: "127.0.0.1:\(try FreePort.any())")
+            let freePort = try LoopbackPorts.free(1)[0]
+            let clone = try cluster.serve("n1", data: copy, listen: "127.0.0.1:\(freePort)")
             defer { clone.kill() }
             let isRefused = await Eventually.holds {
                 ["n2", "n3"].allSatisfy { cluster.log(of: $0).contains("cloned") }

@@ -41,26 +41,6 @@ final class RawConnection {
     }
 }
 
-/// Ports of 127.0.0.1.
-enum FreePort {
-    struct NoneLeft: Error {}
-
-    /// A port that nobody listens on at this moment.
-    static func any() throws -> Int {
-        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-        defer { _ = close(descriptor) }
-        var address = LoopbackAddress.make(port: 0)
-        var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-        let isBound = unsafe withUnsafeMutableBytes(of: &address) { raw in
-            let generic = unsafe raw.baseAddress?.assumingMemoryBound(to: sockaddr.self)
-            return unsafe bind(descriptor, generic, length) == 0
-                && getsockname(descriptor, generic, &length) == 0
-        }
-        guard isBound else { throw NoneLeft() }
-        return Int(UInt16(bigEndian: address.sin_port))
-    }
-}
-
 private enum LoopbackAddress {
     static func make(port: UInt16) -> sockaddr_in {
         var address = sockaddr_in()

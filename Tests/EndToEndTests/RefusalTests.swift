@@ -1,5 +1,6 @@
 import Foundation
 import TenonDrills
+import TenonLocalCluster
 import Testing
 
 @Suite("What a node refuses", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
@@ -15,9 +16,9 @@ struct RefusalTests {
             // The other process may be about to end, so a restart can help.
             #expect(portInUse.exitCode == 1, "\(portInUse.errors)")
             #expect(portInUse.errors.contains("in use by another process"))
+            let freePort = try LoopbackPorts.free(1)[0]
             let folderInUse = try await serve(
-                "n1", data: cluster.data(of: "n1"), listen: "127.0.0.1:\(try FreePort.any())",
-                cluster: list)
+                "n1", data: cluster.data(of: "n1"), listen: "127.0.0.1:\(freePort)", cluster: list)
             #expect(folderInUse.exitCode == 1, "\(folderInUse.errors)")
             #expect(folderInUse.errors.contains("data is in use by another process"))
             try await cluster.cluster("kill", "n1")

@@ -2,13 +2,14 @@ import Foundation
 import Logging
 import TenonCore
 import TenonDirectory
+import TenonLocalCluster
 import TenonNode
 import TenonWire
 import Testing
 
 @testable import TenonServer
 
-/// A whole node with real sockets, and those who connect to it.
+/// Connections of clients and peers to a whole node, over real sockets.
 @Suite struct ConnectionTests {
     private let data = FileManager.default.temporaryDirectory.path + "/tenon-\(UUID())"
 
@@ -16,7 +17,7 @@ import Testing
     private func withNode(
         clientsMax: Int = 10_000, _ body: (Int) throws -> Void
     ) async throws {
-        let port = try FreePort.any()
+        let port = try LoopbackPorts.free(1)[0]
         let settings = try await ServeSettings.load(
             flags: [
                 "name": "n1", "data": data, "listen": "127.0.0.1:\(port)",
@@ -66,7 +67,7 @@ import Testing
             let peer = try LoopbackClient(port: port, preface: Preface.peer) {
                 $0.frame(.peerHello) { hello.encode(to: &$0) }
             }
-            // It is no member, and is told so after the node has said who it is.
+            // The node sends its identity, and then refuses the peer, which is not a member.
             #expect(try peer.nextFrame().kind == .peerWelcome)
             #expect(try peer.nextFrame().kind == .goodbye)
             _ = try first.ask(.status, tablet: .directory)

@@ -2,24 +2,6 @@ import Glibc
 import TenonCore
 import TenonWire
 
-/// Ports of 127.0.0.1.
-enum FreePort {
-    /// A port that nobody listens on at this moment.
-    static func any() throws -> Int {
-        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
-        defer { _ = close(descriptor) }
-        var address = sockaddr_in(port: 0)
-        var length = socklen_t(MemoryLayout<sockaddr_in>.size)
-        let isBound = unsafe withUnsafeMutableBytes(of: &address) { raw in
-            let generic = unsafe raw.baseAddress?.assumingMemoryBound(to: sockaddr.self)
-            return unsafe bind(descriptor, generic, length) == 0
-                && getsockname(descriptor, generic, &length) == 0
-        }
-        guard isBound else { throw LoopbackClient.Failure(reason: "no free port") }
-        return Int(in_port_t(bigEndian: address.sin_port))
-    }
-}
-
 extension sockaddr_in {
     /// A port of 127.0.0.1.
     fileprivate init(port: Int) {
