@@ -278,7 +278,7 @@ let package = Package(
             name: "TenonDrillsTests",
             dependencies: [
                 "TenonDrills", "TenonLocalCluster", "TenonChecker", "TenonClient", "TenonNode",
-                "TenonDirectory", "TenonRecovery", "TenonWire", "TenonCore",
+                "TenonDirectory", "TenonRecovery", "TenonStore", "TenonWire", "TenonCore",
             ], swiftSettings: strict),
         .testTarget(
             name: "TenonCommandTests",

@@ -78,16 +78,32 @@ struct NodeFiles {
         return (chosen.path, chosen.body + chosen.bodyBytes / 2)
     }
 
-    /// Returns the middle of the largest table.
+    /// Returns the middle of the largest table that a manifest names. An interrupted merge or
+    /// snapshot leaves other tables, which the node deletes at its start without reading them.
     func placeInTable() throws -> (path: String, offset: Int) {
         let sizes = try files(under: data + "/cell-0/tablets").map { path in
             let attributes = try FileManager.default.attributesOfItem(atPath: path)
             return (path: path, bytes: (attributes[.size] as? Int) ?? 0)
         }
-        guard let largest = sizes.max(by: { $0.bytes < $1.bytes }),
+        let tables = try sizes.filter { try isInManifest($0.path, bytes: $0.bytes) }
+        guard let largest = tables.max(by: { $0.bytes < $1.bytes }),
             largest.bytes > NodeFiles.tableBytesMin
         else { throw ClusterError.badFile(path: data, reason: "it has no table yet") }
         return (largest.path, largest.bytes / 2)
+    }
+
+    /// Whether the manifest in the same folder has an entry for this file. An entry begins with
+    /// the number and the size of a table. `Manifest` in TenonStore shows the layout.
+    private func isInManifest(_ path: String, bytes: Int) throws -> Bool {
+        let file = URL(filePath: path)
+        let manifest = file.deletingLastPathComponent().appending(path: "MANIFEST")
+        guard let number = UInt64(file.deletingPathExtension().lastPathComponent),
+            FileManager.default.fileExists(atPath: manifest.path)
+        else { return false }
+        var entry = ByteWriter()
+        entry.uint64(number)
+        entry.uint64(UInt64(bytes))
+        return try Data(contentsOf: manifest).range(of: Data(entry.take())) != nil
     }
 
     private static let bodyBytesMin = 200

@@ -59,7 +59,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
 
     /// A flipped bit in a batch in the middle of the log.
     case flipLog = "flip-log"
-    /// A flipped bit in the middle of the largest table.
+    /// A flipped bit in the middle of the largest table that the node uses.
     case flipTable = "flip-table"
 
     // Changes of members
