@@ -100,6 +100,9 @@ extension DrillFault {
     private func partition(_ nodes: [LocalCluster.Node]) async throws {
         let cuts = nodes.flatMap(isolation)
         try await withConfinedReader(at: nodes) {
+            if plan.injection == .cut, plan.target == .follower, let follower = nodes.first {
+                return try await disconnect(follower: follower, by: cuts)
+            }
             guard plan.injection == .flap else { return try await lasting(cuts) }
             let turns = Int(plan.duration.components.seconds) / (2 * DrillFault.flapSeconds)
             for _ in 0..<max(1, turns) {

@@ -3,7 +3,6 @@ import TenonChecker
 import TenonClient
 import TenonCore
 import TenonLocalCluster
-import TenonOperations
 import TenonWire
 
 /// Injects the fault of a round, and brings the cluster back. The load continues meanwhile.
@@ -28,26 +27,14 @@ struct DrillFault: Sendable {
         switch plan.target {
         case .leader where plan.injection == .loseMajority: return majority(with: leader)
         case .leader: return [leader]
-        case .follower where plan.injection == .cut: return await pureFollower(beside: leader)
+        case .follower where plan.injection == .cut:
+            return await leastLeadingFollower(beside: leader)
         case .follower: return Array(cluster.layout.nodes.filter { $0 != leader }.prefix(1))
         case .all: return cluster.layout.nodes
         case .dc: return try await nodes(lostAt: .dc)
         case .city where plan.injection == .loseMajority: return largestCity()
         case .city: return try await nodes(lostAt: .city)
         }
-    }
-
-    /// Returns the follower that leads the fewest tablets, including the directory.
-    ///
-    /// A disconnected node loses its leaderships. The cluster then transfers other tablets for
-    /// balance, and the round would count these transfers as a disturbance by a follower.
-    private func pureFollower(beside leader: LocalCluster.Node) async -> [LocalCluster.Node] {
-        let leaders = NodeStatus.leaders(in: await session.probe.statuses().compactMap { $0 })
-        func ledCount(_ node: LocalCluster.Node) -> Int {
-            leaders.values.count { $0 == session.number(of: node) }
-        }
-        let followers = cluster.layout.nodes.filter { $0 != leader }
-        return followers.min { ledCount($0) < ledCount($1) }.map { [$0] } ?? []
     }
 
     /// Returns the nodes of a datacenter or city that leads some of the loaded tablets. Each round

@@ -1,0 +1,47 @@
+import TenonClient
+import TenonCore
+import TenonLocalCluster
+import TenonOperations
+import TenonWire
+
+/// The partition of a follower, which must cause no leader change of a data tablet.
+///
+/// The follower usually leads a system tablet: the directory or the audit log. If the leader of the
+/// data inherits this tablet, the cluster later moves the data's leadership for balance. The round
+/// would count this planned transfer as a disturbance, so the drill removes the imbalance.
+extension DrillFault {
+    /// Returns the follower that leads the fewest tablets, including the system tablets.
+    func leastLeadingFollower(beside leader: LocalCluster.Node) async -> [LocalCluster.Node] {
+        let leaders = NodeStatus.leaders(in: await session.probe.statuses().compactMap { $0 })
+        func ledCount(_ node: LocalCluster.Node) -> Int {
+            leaders.values.count { $0 == session.number(of: node) }
+        }
+        let followers = cluster.layout.nodes.filter { $0 != leader }
+        return followers.min { ledCount($0) < ledCount($1) }.map { [$0] } ?? []
+    }
+
+    /// Keeps `follower` behind `cuts` for the duration of the fault.
+    func disconnect(follower: LocalCluster.Node, by cuts: [Cut]) async throws {
+        try await order(cuts)
+        // The first half of the fault leaves time for elections, and the second half for transfers.
+        try await Task.sleep(for: plan.duration / 2)
+        let statuses = await session.probe.statuses().compactMap { $0 }
+        try await relieveDataLeaders(
+            in: statuses.filter { $0.node != session.number(of: follower) })
+        try await Task.sleep(for: plan.duration / 2)
+    }
+
+    /// Transfers system tablets from the leaders of data tablets to a node that leads no data.
+    private func relieveDataLeaders(in statuses: [NodeStatus]) async throws {
+        let dataLeaders = ClusterProbe.leaders(in: statuses)
+        let others = statuses.filter { !dataLeaders.values.contains($0.node) }
+        for (tablet, leader) in NodeStatus.leaders(in: statuses) {
+            guard dataLeaders[tablet] == nil, dataLeaders.values.contains(leader) else { continue }
+            let successor = others.first { status in
+                status.tablets.contains { $0.tablet == tablet && $0.role == "follower" }
+            }
+            guard let successor else { continue }
+            try await session.probe.client.transferLeadership(of: tablet, to: successor.node)
+        }
+    }
+}
