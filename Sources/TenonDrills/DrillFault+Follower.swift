@@ -26,13 +26,17 @@ extension DrillFault {
         // The first half of the fault leaves time for elections, and the second half for transfers.
         try await Task.sleep(for: plan.duration / 2)
         let statuses = await session.probe.statuses().compactMap { $0 }
-        try await relieveDataLeaders(
-            in: statuses.filter { $0.node != session.number(of: follower) })
+        let connected = statuses.filter { $0.node != session.number(of: follower) }
+        for (tablet, successor) in Self.systemTabletSuccessors(among: connected) {
+            try await session.probe.client.transferLeadership(of: tablet, to: successor)
+        }
         try await Task.sleep(for: plan.duration / 2)
     }
 
-    /// Transfers system tablets from the leaders of data tablets to a node that leads no data.
-    private func relieveDataLeaders(in statuses: [NodeStatus]) async throws {
+    /// Returns a successor for each system tablet whose leader also leads a data tablet.
+    /// A successor is a follower of the system tablet and leads no data tablet.
+    static func systemTabletSuccessors(among statuses: [NodeStatus]) -> [TabletID: NodeID] {
+        var successors: [TabletID: NodeID] = [:]
         let dataLeaders = ClusterProbe.leaders(in: statuses)
         let others = statuses.filter { !dataLeaders.values.contains($0.node) }
         for (tablet, leader) in NodeStatus.leaders(in: statuses) {
@@ -40,8 +44,8 @@ extension DrillFault {
             let successor = others.first { status in
                 status.tablets.contains { $0.tablet == tablet && $0.role == "follower" }
             }
-            guard let successor else { continue }
-            try await session.probe.client.transferLeadership(of: tablet, to: successor.node)
+            successors[tablet] = successor?.node
         }
+        return successors
     }
 }
