@@ -21,6 +21,11 @@ struct BitFlip: Sendable {
         surroundings = try BitFlip.read(path, around: offset)
     }
 
+    /// Whether a snapshot has replaced the damaged file. The node deletes such a file unread.
+    func isReplacedBySnapshot(accordingTo log: NodeLog) -> Bool {
+        !FileManager.default.fileExists(atPath: path) && log.hasSaid("the snapshot is installed")
+    }
+
     /// Flips the bit back. If the block has changed since the flip, the file was rewritten, and
     /// stays as it is.
     func undo() throws {
@@ -160,11 +165,15 @@ extension DrillFault {
     private static let noticeSeconds = 10
     /// The longest time in which the node may repair its data, in seconds.
     private static let repairSeconds = 15
+    /// The largest number of flips in a round.
+    private static let flipsMax = 3
 
     /// Kills the first of `nodes`, flips a bit in its files, and starts the node again. The node
     /// must report the damage. If the node does not repair the data in time, it must not serve the
     /// data, and the drill flips the bit back.
-    func flip(in nodes: [LocalCluster.Node]) async throws -> FaultObservation {
+    ///
+    /// If a snapshot replaces the file before the node reads the bit, the drill flips another bit.
+    func flip(in nodes: [LocalCluster.Node], attempt: Int = 1) async throws -> FaultObservation {
         let node = nodes[0]
         var random = SeededGenerator(seed: seed)
         try await end([node])
@@ -177,19 +186,23 @@ extension DrillFault {
         try start([node])
         let begin = DrillClock.now
         var seen = FaultObservation()
-        guard try await notices(node, log) else {
-            seen.problems = ["\(node.name) did not notice the bit in \(place.path)"]
+        guard try await notices(flip, on: node, log) else {
+            let isReplaced = flip.isReplacedBySnapshot(accordingTo: log)
+            if isReplaced, attempt < DrillFault.flipsMax {
+                return try await self.flip(in: nodes, attempt: attempt + 1)
+            }
+            let cause = isReplaced ? ": snapshots replaced all \(attempt) damaged files" : ""
+            seen.problems = ["\(node.name) did not notice the bit in \(place.path)\(cause)"]
             try await restore(node, flip)
             return seen
         }
-        let noticed = DrillClock.now.since(begin).seconds
+        let subject = attempt > 1 ? "a snapshot replaced the damaged file; flip \(attempt) " : ""
+        let noticed = "\(subject)noticed after \(DrillClock.now.since(begin).seconds) s"
         if await repairs(node) {
-            seen.found =
-                "noticed after \(noticed) s, repaired after "
-                + "\(DrillClock.now.since(begin).seconds) s"
+            seen.found = "\(noticed), repaired after \(DrillClock.now.since(begin).seconds) s"
         } else {
             seen.found =
-                "noticed after \(noticed) s, not repaired within "
+                "\(noticed), not repaired within "
                 + "\(DrillFault.repairSeconds) s: out of service until the bit was turned back"
             try await restore(node, flip)
         }
@@ -205,24 +218,29 @@ extension DrillFault {
 
     /// Whether the node reports the damage in time. A node checks its log at the start, but checks
     /// a table only during a read. So the drill orders content digests, which read all tables.
-    private func notices(_ node: LocalCluster.Node, _ log: NodeLog) async throws -> Bool {
+    private func notices(
+        _ flip: BitFlip, on node: LocalCluster.Node, _ log: NodeLog
+    ) async throws -> Bool {
+        var orders = DigestOrders(tablets: session.tablets)
         let deadline = ContinuousClock.now + .seconds(DrillFault.noticeSeconds)
         while ContinuousClock.now < deadline {
+            if flip.isReplacedBySnapshot(accordingTo: log) { return log.hasSaid("damage") }
             if log.hasSaid("damage") { return true }
             if let status = await session.probe.status(of: session.number(of: node)) {
                 if status.tablets.contains(where: { $0.health != "whole" }) { return true }
-                if plan.injection == .flipTable { await orderDigests() }
+                if plan.injection == .flipTable { await send(&orders, for: status.tablets) }
             }
             try await Task.sleep(for: .milliseconds(200))
         }
         return false
     }
 
-    private func orderDigests() async {
-        for tablet in session.tablets {
+    private func send(_ orders: inout DigestOrders, for replicas: [NodeStatus.Tablet]) async {
+        for replica in replicas where orders.isDue(for: replica) {
             // A tablet without a leader is asked again at the next poll.
-            try? await session.probe.client.computeContentDigest(
-                of: tablet, timeout: .seconds(1))
+            let answer: Void? = try? await session.probe.client.computeContentDigest(
+                of: replica.tablet, timeout: .seconds(1))
+            if answer != nil { orders.accepted(for: replica) }
         }
     }
 

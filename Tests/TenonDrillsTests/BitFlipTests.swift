@@ -6,7 +6,7 @@ import Testing
 @testable import TenonDrills
 @testable import TenonStore
 
-/// The choice of the table in which the drill `bit-flip` flips a bit.
+/// The table in which the drill `bit-flip` flips a bit.
 @Suite final class BitFlipTests {
     private let data = NSTemporaryDirectory() + "tenon-\(UUID())"
     private var store: String { data + "/cell-0/tablets/2-1" }
@@ -53,5 +53,18 @@ import Testing
         try writeTable(4, bytes: 300_000, in: store)
         let files = NodeFiles(data: data)
         #expect(throws: ClusterError.self) { try files.placeInTable() }
+    }
+
+    @Test(
+        "a damaged table counts as replaced only if the table is gone and a snapshot is installed",
+        arguments: [false, true], [false, true])
+    func replacedTable(isGone: Bool, isInstalled: Bool) throws {
+        try write(Data(count: 100), to: "1.table", in: store)
+        let flip = try BitFlip(path: store + "/1.table", offset: 50)
+        let log = NodeLog(path: data + "/log")
+        let line = isInstalled ? "the snapshot is installed" : "receiving a snapshot"
+        try write(Data("info tablet 2: \(line)\n".utf8), to: "log", in: data)
+        if isGone { try FileManager.default.removeItem(atPath: flip.path) }
+        #expect(flip.isReplacedBySnapshot(accordingTo: log) == (isGone && isInstalled))
     }
 }
