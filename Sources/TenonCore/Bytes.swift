@@ -8,7 +8,7 @@ import Glibc
 /// A slice shares the buffer of the whole sequence. To keep a small slice of a large buffer for
 /// long, copy the slice: `Bytes(slice.array)`.
 public struct Bytes: Sendable {
-    package let storage: [UInt8]
+    @usableFromInline package let storage: [UInt8]
     @usableFromInline package let lowerBound: UInt32
     @usableFromInline package let upperBound: UInt32
 
@@ -48,7 +48,7 @@ public struct Bytes: Sendable {
     public var isEmpty: Bool { lowerBound == upperBound }
 
     /// The position of these bytes in ``storage``.
-    package var range: Range<Int> { Int(lowerBound)..<Int(upperBound) }
+    @inlinable package var range: Range<Int> { Int(lowerBound)..<Int(upperBound) }
 
     /// The byte at `offset` from the start.
     public subscript(offset: Int) -> UInt8 {
@@ -83,7 +83,7 @@ public struct Bytes: Sendable {
     }
 
     /// Calls `body` with the bytes in memory. The pointer is valid only during the call.
-    public func withUnsafeBytes<Result, Failure: Error>(
+    @inlinable public func withUnsafeBytes<Result, Failure: Error>(
         _ body: (UnsafeRawBufferPointer) throws(Failure) -> Result
     ) throws(Failure) -> Result {
         let range = self.range

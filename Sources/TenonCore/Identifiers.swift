@@ -1,5 +1,8 @@
 /// A number that identifies one kind of object. Each kind has its own type, so the compiler finds
 /// confused numbers.
+///
+/// Identifiers with `package` access are `@usableFromInline`. Otherwise, a comparison in another
+/// module calls through a witness table, instead of being a single instruction.
 public protocol NumericIdentifier: Hashable, Comparable, Sendable, CustomStringConvertible {
     /// The type of the number.
     associatedtype RawValue: FixedWidthInteger & UnsignedInteger & Sendable
@@ -39,24 +42,24 @@ public struct TabletID: NumericIdentifier {
 }
 
 /// One node's copy of a tablet. A tablet never uses a number twice (Rule I3). 0 means no replica.
-package struct ReplicaID: NumericIdentifier {
-    package let rawValue: UInt64
-    package init(_ rawValue: UInt64) { self.rawValue = rawValue }
+@usableFromInline package struct ReplicaID: NumericIdentifier {
+    @usableFromInline package let rawValue: UInt64
+    @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
     package static let none = ReplicaID(0)
 }
 
 /// A term of a Raft group. Each term has at most one leader.
-package struct Term: NumericIdentifier {
-    package let rawValue: UInt64
-    package init(_ rawValue: UInt64) { self.rawValue = rawValue }
+@usableFromInline package struct Term: NumericIdentifier {
+    @usableFromInline package let rawValue: UInt64
+    @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
     package static let zero = Term(0)
 }
 
 /// The position of an entry in a Raft log. The first entry has index 1, and 0 is the position
 /// before it.
-package struct LogIndex: NumericIdentifier {
-    package let rawValue: UInt64
-    package init(_ rawValue: UInt64) { self.rawValue = rawValue }
+@usableFromInline package struct LogIndex: NumericIdentifier {
+    @usableFromInline package let rawValue: UInt64
+    @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
     package static let zero = LogIndex(0)
 
     /// The previous index. Traps at zero.
@@ -73,9 +76,9 @@ package struct LogIndex: NumericIdentifier {
 
 /// A number that only an operator's recovery raises. Nodes refuse peers and requests of a lower
 /// epoch (Rule C10).
-package struct Epoch: NumericIdentifier {
-    package let rawValue: UInt64
-    package init(_ rawValue: UInt64) { self.rawValue = rawValue }
+@usableFromInline package struct Epoch: NumericIdentifier {
+    @usableFromInline package let rawValue: UInt64
+    @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
     package static let first = Epoch(1)
 }
 
@@ -96,9 +99,9 @@ public struct Generation: NumericIdentifier {
 
 /// The number of times that a node has started from its data folder (Rule I2). The node raises and
 /// syncs the number before it connects to its peers.
-package struct BootNumber: NumericIdentifier {
-    package let rawValue: UInt64
-    package init(_ rawValue: UInt64) { self.rawValue = rawValue }
+@usableFromInline package struct BootNumber: NumericIdentifier {
+    @usableFromInline package let rawValue: UInt64
+    @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
 }
 
 /// A named map of keys. Number 1 is the keyspace `default`.
@@ -112,12 +115,13 @@ public struct KeyspaceID: NumericIdentifier {
 }
 
 /// The version of the logic by which all replicas apply an entry (Rule S6).
-package struct LogicVersion: NumericIdentifier {
-    package let rawValue: UInt16
-    package init(_ rawValue: UInt16) { self.rawValue = rawValue }
+@usableFromInline package struct LogicVersion: NumericIdentifier {
+    @usableFromInline package let rawValue: UInt16
+    @inlinable package init(_ rawValue: UInt16) { self.rawValue = rawValue }
     /// The version of release 0.1.0.
     package static let first = LogicVersion(2)
-    /// Adds the requests and records of backups, and the command `raiseSessionFloor`.
+    /// Adds the requests and records of backups, the command `raiseSessionFloor`, and a follower's
+    /// report of a backlog in its log.
     package static let backups = LogicVersion(3)
     /// The newest version that this build knows. Only a new cluster begins with this version. In
     /// any other cluster, an operator raises the version (Rule U1).
@@ -126,29 +130,29 @@ package struct LogicVersion: NumericIdentifier {
 
 /// The number of a log write of one Raft group. The tickets of a group complete in order. A ticket
 /// completes when the write is durable (Rule L4).
-package struct WriteTicket: NumericIdentifier {
-    package let rawValue: UInt64
-    package init(_ rawValue: UInt64) { self.rawValue = rawValue }
+@usableFromInline package struct WriteTicket: NumericIdentifier {
+    @usableFromInline package let rawValue: UInt64
+    @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
     package static let zero = WriteTicket(0)
 }
 
 /// The number of a client's write, assigned by the client. The low-water mark of the client passes
 /// answered writes.
-package struct SequenceNumber: NumericIdentifier {
-    package let rawValue: UInt64
-    package init(_ rawValue: UInt64) { self.rawValue = rawValue }
+@usableFromInline package struct SequenceNumber: NumericIdentifier {
+    @usableFromInline package let rawValue: UInt64
+    @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
 }
 
 /// The number of a request on one connection. The answer carries the same number.
-package struct RequestID: NumericIdentifier {
-    package let rawValue: UInt64
-    package init(_ rawValue: UInt64) { self.rawValue = rawValue }
+@usableFromInline package struct RequestID: NumericIdentifier {
+    @usableFromInline package let rawValue: UInt64
+    @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
 }
 
 /// The number of a client connection, assigned by the server. A process never reuses a number.
-package struct ConnectionID: NumericIdentifier {
-    package let rawValue: UInt64
-    package init(_ rawValue: UInt64) { self.rawValue = rawValue }
+@usableFromInline package struct ConnectionID: NumericIdentifier {
+    @usableFromInline package let rawValue: UInt64
+    @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
 }
 
 /// An identifier of 128 random bits, which is unique in all clusters.

@@ -1,12 +1,12 @@
 /// A moment on a node's monotonic clock, in nanoseconds since an arbitrary start.
-package struct Instant: Hashable, Comparable, Sendable {
-    package let nanoseconds: UInt64
+@usableFromInline package struct Instant: Hashable, Comparable, Sendable {
+    @usableFromInline package let nanoseconds: UInt64
 
-    package init(nanoseconds: UInt64) { self.nanoseconds = nanoseconds }
+    @inlinable package init(nanoseconds: UInt64) { self.nanoseconds = nanoseconds }
     package static let zero = Instant(nanoseconds: 0)
     package static let distantFuture = Instant(nanoseconds: .max)
 
-    package static func < (left: Instant, right: Instant) -> Bool {
+    @inlinable package static func < (left: Instant, right: Instant) -> Bool {
         left.nanoseconds < right.nanoseconds
     }
     /// Adds a span. The result saturates at ``distantFuture``.
@@ -23,10 +23,10 @@ package struct Instant: Hashable, Comparable, Sendable {
 }
 
 /// A length of time in nanoseconds, never negative.
-package struct TimeSpan: Hashable, Comparable, Sendable {
-    package let nanoseconds: UInt64
+@usableFromInline package struct TimeSpan: Hashable, Comparable, Sendable {
+    @usableFromInline package let nanoseconds: UInt64
 
-    package init(nanoseconds: UInt64) { self.nanoseconds = nanoseconds }
+    @inlinable package init(nanoseconds: UInt64) { self.nanoseconds = nanoseconds }
     package static let zero = TimeSpan(nanoseconds: 0)
     package static func microseconds(_ count: Int) -> TimeSpan {
         TimeSpan(nanoseconds: UInt64(count) * 1_000)
@@ -39,7 +39,7 @@ package struct TimeSpan: Hashable, Comparable, Sendable {
         TimeSpan(nanoseconds: UInt64(count) * 1_000_000_000)
     }
     package var wholeMilliseconds: Int { Int(nanoseconds / 1_000_000) }
-    package static func < (left: TimeSpan, right: TimeSpan) -> Bool {
+    @inlinable package static func < (left: TimeSpan, right: TimeSpan) -> Bool {
         left.nanoseconds < right.nanoseconds
     }
     /// Multiplies a span. The result saturates at the longest span.
