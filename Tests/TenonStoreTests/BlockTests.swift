@@ -165,6 +165,21 @@ struct BlockTests {
         }
     }
 
+    @Test("a block with keys out of order, or with an invalid key, is refused")
+    func invalidKeys() {
+        func isAccepted(_ entries: ([UInt8], UInt64)...) -> Bool {
+            (try? Block(build(entries.map { ($0.0, Timestamp($0.1), nil) }))) != nil
+        }
+        let longest = [UInt8](repeating: 1, count: StoreKey.boundBytesMax)
+        #expect(isAccepted(([0], 1), (longest, 1), ([1, 2], 2), ([1, 2], 1), ([1, 2, 0], 1)))
+        #expect(!isAccepted(([1, 2], 1), ([1, 1], 1)))
+        #expect(!isAccepted(([1, 2, 0], 1), ([1, 2], 1)))
+        #expect(!isAccepted(([1, 2], 1), ([1, 2], 1)))
+        #expect(!isAccepted(([1, 2], 1), ([2], 1)))
+        #expect(!isAccepted(([], 1)))
+        #expect(!isAccepted((longest, 1), (longest + [1], 1)))
+    }
+
     @Test("content that is not a block is refused and never traps")
     func garbage() {
         let content = build(makeEntries(20, seed: 3))

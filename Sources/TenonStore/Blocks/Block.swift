@@ -54,23 +54,26 @@ final class Block: Sendable {
         try check()
     }
 
+    /// Checks all entries. Each read beyond the cache pays for this check, so the keys are
+    /// assembled in a buffer of fixed size.
     private func check() throws(DecodingError) {
-        var key: [UInt8] = []
-        var versionBefore = Timestamp.newest
+        let key = UnsafeMutableRawBufferPointer.allocate(
+            byteCount: StoreKey.boundBytesMax, alignment: 1)
+        defer { unsafe key.deallocate() }
+        var previous = (keyCount: 0, version: Timestamp.newest)
         var offset = 0
         var restart = 0
         while offset < entriesEnd {
             let isRestart = restart < restartCount && self.restart(restart) == offset
             if isRestart { restart += 1 }
-            guard let header = header(at: offset), header.shared <= key.count,
+            guard let header = header(at: offset), header.shared <= previous.keyCount,
                 !isRestart || header.shared == 0
             else { throw .malformed("entry at \(offset)") }
-            let order = compareRest(of: header, with: key)
-            guard order > 0 || (order == 0 && header.version < versionBefore) || offset == 0
+            guard hasPrefixedKey(header) else { throw .malformed("key at \(offset)") }
+            let order = unsafe replaceKey(in: key, count: previous.keyCount, by: header)
+            guard order > 0 || (order == 0 && header.version < previous.version)
             else { throw .malformed("entry at \(offset) out of order") }
-            take(header, into: &key)
-            guard StoreKey.isPrefixedKey(key) else { throw .malformed("key at \(offset)") }
-            versionBefore = header.version
+            previous = (header.keyCount, header.version)
             offset = header.value.upperBound
         }
         guard restart == restartCount, self.restart(0) == 0, offset == entriesEnd else {
@@ -78,14 +81,29 @@ final class Block: Sendable {
         }
     }
 
-    /// Compares an entry's key with the previous key, without the prefix that both share.
-    private func compareRest(of header: Header, with before: [UInt8]) -> Int {
-        unsafe bytes.withUnsafeBytes { all in
-            unsafe before.withUnsafeBytes { before in
-                unsafe compareBytes(
-                    UnsafeRawBufferPointer(rebasing: all[header.rest]),
-                    UnsafeRawBufferPointer(rebasing: before[header.shared...]))
-            }
+    /// Whether an entry's key has a valid length and a known tag. A shared tag was checked with an
+    /// earlier entry.
+    private func hasPrefixedKey(_ header: Header) -> Bool {
+        guard header.keyCount > 0, header.keyCount <= StoreKey.boundBytesMax else { return false }
+        return header.shared > 0 || KeySpaceTag(rawValue: bytes[header.rest.lowerBound]) != nil
+    }
+
+    /// Replaces the previous key, the first `count` bytes of `buffer`, by the key of an entry.
+    ///
+    /// - Returns: the order of both keys, which is positive if the entry's key comes later.
+    private func replaceKey(
+        in buffer: UnsafeMutableRawBufferPointer, count: Int, by header: Header
+    ) -> Int {
+        precondition(
+            header.shared <= count && header.keyCount <= buffer.count,
+            "a key of \(header.keyCount) B that shares \(header.shared) of \(count) B")
+        return unsafe bytes.withUnsafeBytes { all in
+            let rest = unsafe UnsafeRawBufferPointer(rebasing: all[header.rest])
+            let order = unsafe compareBytes(
+                rest, UnsafeRawBufferPointer(rebasing: buffer[header.shared..<count]))
+            unsafe UnsafeMutableRawBufferPointer(rebasing: buffer[header.shared...])
+                .copyMemory(from: rest)
+            return order
         }
     }
 
@@ -141,8 +159,7 @@ final class Block: Sendable {
             }
             if header.shared <= matched {
                 matched = header.shared + matchCount(header.rest, key, from: header.shared)
-                let length = header.shared + header.rest.count
-                if matched == key.count, matched == length {
+                if matched == key.count, matched == header.keyCount {
                     if header.version <= version { return BlockEntry(header) }
                 } else if matched == key.count || isAbove(header, key, at: matched) {
                     return nil
@@ -227,9 +244,13 @@ final class Block: Sendable {
         var isTombstone: Bool
         var rest: Range<Int>
         var value: Range<Int>
+
+        /// The length of the whole key, in bytes.
+        var keyCount: Int { shared + rest.count }
     }
 
     /// Reads an entry's fields; nil if the entry exceeds the part of the block that holds entries.
+    @inline(__always)
     private func header(at offset: Int) -> Header? {
         var place = offset
         guard let shared = varint(&place), let restCount = varint(&place),
@@ -255,13 +276,14 @@ final class Block: Sendable {
 
     /// Reads a varint; nil if the varint is incomplete. The value has at most 35 bits, so the sum
     /// of a few values cannot overflow.
+    @inline(__always)
     private func varint(_ place: inout Int) -> Int? {
         var value = 0
         var shift = 0
         while shift < 35, place < entriesEnd {
             let byte = bytes[place]
             place += 1
-            value |= Int(byte & 0x7F) << shift
+            value |= Int(byte & 0x7F) &<< shift
             if byte < 0x80 { return value }
             shift += 7
         }
