@@ -58,6 +58,27 @@ import Testing
         #expect(stage.dispatch.links[again.link].node == NodeID(4))
     }
 
+    @Test func `After a large directory, a doubt waits before it requests the next one`() throws {
+        var stage = try Stage()
+        var directory = Stage.directory()
+        directory.tablets += (4..<1_002).map {
+            TabletDescriptor(
+                id: TabletID($0), keyspace: KeyspaceID(UInt32($0)), generation: .first, lower: "",
+                upper: nil)
+        }
+        stage.put("a")
+        try stage.openAll()
+        try stage.answer(try #require(stage.sent.first), .directory(directory))
+        try stage.openAll()
+        try stage.answer(try #require(stage.sent.first), .refusal(Refusal(.staleDescriptor, "")))
+        stage.pass(.milliseconds(99))
+        try stage.openAll()
+        #expect(!stage.sent.contains { $0.request.body == .describe })
+        stage.pass(.milliseconds(1))
+        try stage.openAll()
+        #expect(stage.sent.contains { $0.request.body == .describe })
+    }
+
     @Test func `Nodes that name each other as leader do not make a loop of it`() throws {
         var stage = try Stage()
         try stage.settle()

@@ -188,7 +188,7 @@ extension Dispatch {
                 now >= nextLookUp
             {
                 nextLookUp = now + Dispatch.lookUpInterval
-                fetchDirectory(at: now)
+                doubtDirectory(at: now)
             }
         case .unavailable, .staleDescriptor, .wrongEpoch:
             // The node refuses the request: it is cut off, hands over, has no replica, or has
@@ -205,7 +205,7 @@ extension Dispatch {
         case .pause(let delay): pause(slot, for: delay, at: now)
         case .reroute(let delay):
             pause(slot, for: delay, at: now)
-            fetchDirectory(at: now)
+            doubtDirectory(at: now)
         case .fail(let error): complete(slot, .failure(error))
         }
     }

@@ -52,7 +52,7 @@ extension Dispatch {
         case .stale(let problem):
             let delay = pending[slot].attempts.unsent(problem, pausing: settings.pauses, &random)
             pause(slot, for: delay, at: now)
-            fetchDirectory(at: now)
+            doubtDirectory(at: now)
         case .unknown(let error):
             // A request that is under way may return a directory from before this call.
             let needed =
@@ -100,6 +100,14 @@ extension Dispatch {
         route(SlotMap<PendingCall>.slot(of: id), at: now)
     }
 
+    /// Requests the directory, because the known directory may be out of date. After a large
+    /// directory, the request waits. Otherwise, retries would keep the nodes busy with directories.
+    mutating func doubtDirectory(at now: Instant) {
+        guard now < nextDoubt else { return fetchDirectory(at: now) }
+        nextRefresh = min(nextRefresh, nextDoubt)
+        wakeNoLater(than: nextRefresh)
+    }
+
     /// Handles the end of a request for the directory.
     mutating func directoryEnded(_ result: CallResult) {
         directoryCall = nil
@@ -135,6 +143,8 @@ extension Dispatch {
         // The next wake runs immediately and routes the calls that wait for a directory.
         hasNewLeaders = true
         nextWake = .zero
+        let pause = Dispatch.doubtPauseOfTablet * directory.tablets.count
+        if pause > settings.pauses.shortest { nextDoubt = now + pause }
         if let known = routes.directory, directory.isOlder(than: known) { return }
         adopt(directory)
         closeDistrustedLinks(at: now)
@@ -187,7 +197,7 @@ extension Dispatch {
     ) -> Target {
         switch pending[slot].call.route {
         case .key(let name, let key):
-            guard routes.directory != nil else { return .directory }
+            guard routes.hasDirectory else { return .directory }
             guard let keyspace = routes.keyspace(named: name) else {
                 return .unknown(.noKeyspace(name, in: routes.directory))
             }
@@ -196,20 +206,20 @@ extension Dispatch {
             }
             return holder(at: tabletIndex, for: slot, deadline, now)
         case .tablet(let tablet):
-            guard routes.directory != nil else { return .directory }
+            guard routes.hasDirectory else { return .directory }
             guard let tabletIndex = routes.index(of: tablet) else {
                 return .failure(
                     TenonError(.invalid, .notApplied, "there is no tablet \(tablet)"))
             }
             return chooseLeader(at: tabletIndex, deadline, now)
         case .part(let tablet, let generation):
-            guard routes.directory != nil else { return .directory }
+            guard routes.hasDirectory else { return .directory }
             guard let tabletIndex = routes.index(of: tablet),
                 routes.reference(at: tabletIndex).generation == generation
             else { return .moved }
             return holder(at: tabletIndex, for: slot, deadline, now)
         case .node(let node):
-            guard routes.directory != nil else { return .directory }
+            guard routes.hasDirectory else { return .directory }
             return only(node, deadline, now)
         case .anywhere:
             guard let link = anyLink(at: now) else { return .pause(reachingNobody) }

@@ -77,7 +77,7 @@ extension Dispatch {
         case .suspect:
             if let node = links[link].node { routes.forget(leader: node) }
             moveCalls(from: link, at: now)
-            fetchDirectory(at: now)
+            doubtDirectory(at: now)
         case .abandon: hangUp(link, "it does not answer", at: now)
         }
     }

@@ -46,6 +46,9 @@ struct Dispatch {
     /// The shortest time between two requests for the directory after refusals that name an unknown
     /// node as leader.
     static let lookUpInterval = TimeSpan.milliseconds(100)
+    /// The pause between a directory and the next request because of a doubt, for each tablet. A
+    /// node needs about a twentieth of this time to send the directory.
+    static let doubtPauseOfTablet = TimeSpan.microseconds(100)
     /// The number of new directories that must lack a keyspace or node before a call fails as
     /// ``TenonError/Kind/invalid``. One directory is not enough, because a node that is cut off
     /// returns an old directory. The next request normally goes to another node.
@@ -83,6 +86,8 @@ struct Dispatch {
     /// The earliest time of the next request for the directory because of an unknown leader. See
     /// ``lookUpInterval``.
     var nextLookUp = Instant.zero
+    /// The end of the pause that ``doubtPauseOfTablet`` describes.
+    var nextDoubt = Instant.zero
     /// The time at which ``wake(at:)`` must run; `distantFuture` if nothing waits.
     var nextWake = Instant.distantFuture
     /// The time of the last check for silent links; nil while no link needs a check.

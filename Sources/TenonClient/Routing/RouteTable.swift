@@ -30,6 +30,9 @@ struct RouteTable {
     private var indexOfTablet: [TabletID: Int] = [:]
     private var keyspaces: [String: KeyspaceID] = [:]
 
+    /// Whether a directory has arrived. A comparison with nil would copy the directory.
+    var hasDirectory: Bool { if case .some = directory { true } else { false } }
+
     /// Replaces the directory, but keeps the known leaders. The directory can come from a node that
     /// is cut off, so the nodes' own answers are newer.
     ///

@@ -14,6 +14,10 @@ internal import TenonWire
 ///
 /// `@unchecked Sendable`: only code on `eventLoop` accesses the variables.
 final class ClientLoop: @unchecked Sendable {
+    /// The number of resumed writers after which the loop sends their next calls. The nodes then
+    /// replicate these calls while the other writers run (Decision 0058).
+    private static let writersPerSend = 128
+
     let eventLoop: any EventLoop
     private let inbox: Inbox
     private let published = Mutex<Directory?>(nil)
@@ -209,6 +213,7 @@ final class ClientLoop: @unchecked Sendable {
         }
         // Release the capacity first, so that a resumed task can start its next call.
         inbox.ended(calls: completions.count, bytes: bytes)
+        var writes = 0
         for completion in completions {
             let slot = SlotMap<PendingCall>.slot(of: completion.id)
             guard let waiting = waiters[slot], waiting.id == completion.id else {
@@ -217,6 +222,11 @@ final class ClientLoop: @unchecked Sendable {
             waiters[slot] = nil
             metrics.count(waiting.kind, completion.result, after: now.since(waiting.startedAt))
             waiting.waiter.resume(completion.result)
+            guard waiting.kind.isWrite else { continue }
+            writes += 1
+            if writes.isMultiple(of: ClientLoop.writersPerSend) {
+                eventLoop.execute { self.drain() }
+            }
         }
     }
 
