@@ -1,3 +1,5 @@
+internal import TenonCore
+
 /// The bytes of a file, in pages. Copies share each page until a copy changes the page.
 ///
 /// The pages are mostly equal in the page cache, on the medium, and in the copies that the checks
@@ -6,6 +8,8 @@
 struct PagedBytes {
     /// The size of a page. The block size of the log is the same, so a batch fills whole pages.
     static let pageBytes = 4_096
+    /// A page of zeros. Debug builds copy and compare whole buffers far faster than single bytes.
+    private static let zeros = [UInt8](repeating: 0, count: pageBytes)
 
     private(set) var count = 0
     /// The pages, each with up to ``pageBytes`` bytes. The missing rest of a page reads as zeros.
@@ -26,7 +30,7 @@ struct PagedBytes {
             let end = max(part.range.lowerBound, min(part.range.upperBound, page.count))
             if part.range.lowerBound < end { bytes += page[part.range.lowerBound..<end] }
             if end < part.range.upperBound {
-                bytes += repeatElement(0, count: part.range.upperBound - end)
+                bytes += PagedBytes.zeros[end..<part.range.upperBound]
             }
         }
         return bytes
@@ -89,11 +93,12 @@ struct PagedBytes {
     private mutating func replace(_ part: Part, with bytes: ArraySlice<UInt8>) {
         let held = pages[part.place].count
         if part.range.lowerBound == 0, part.range.upperBound >= held {
-            let isZero = bytes.first == 0 && bytes.allSatisfy { $0 == 0 }
-            return pages[part.place] = isZero ? [] : Array(bytes)
+            let page = Array(bytes)
+            let isZero = Bytes(page) == Bytes(sharing: PagedBytes.zeros, in: page.indices)
+            return pages[part.place] = isZero ? [] : page
         }
         if held < part.range.upperBound {
-            pages[part.place] += repeatElement(0, count: part.range.upperBound - held)
+            pages[part.place] += PagedBytes.zeros[held..<part.range.upperBound]
         }
         pages[part.place].replaceSubrange(part.range, with: bytes)
     }
