@@ -70,6 +70,7 @@ package enum Mark: Int, CaseIterable, Sendable {
     case digestAskedAhead
     case snapshotSent
     case snapshotInstalled
+    case snapshotInsteadOfLongLog
     case snapshotGivenUp
     case snapshotSuperseded
     case snapshotOfEarlierReplicaEnded

@@ -40,6 +40,9 @@ extension Raft {
         /// Bytes of committed entries in one ``Ready``. A single larger entry gets a ``Ready`` of
         /// its own.
         package var applyBytesMax = 4 << 20
+        /// Bytes of entries in a log above which a learner without entries gets a snapshot instead
+        /// (Decision 0062).
+        package var replayBytesMax = 4 << 20
         /// The largest number of read tokens that wait for their read index. On a leader, a
         /// follower's request counts as one token. Above this bound, the replica rejects reads.
         package var pendingReadsMax = 65_536

@@ -6,8 +6,8 @@ package enum ReplicationState: UInt8, Sendable, Hashable {
     case probe
     /// The leader streams appends, as far as the window allows.
     case replicate
-    /// The follower needs trimmed entries. The leader sends no entries until the follower has a
-    /// snapshot.
+    /// The follower needs trimmed entries, or all entries of a long log. The leader sends no
+    /// entries until the follower has a snapshot.
     case snapshot
 }
 
@@ -41,6 +41,8 @@ struct Progress: Sendable {
     private(set) var probeEnd: LogIndex?
     /// The leader sends entries again when the follower has this index. Used in state `snapshot`.
     private var snapshotFloor = LogIndex.zero
+    /// Whether this leader has ever requested a snapshot for the follower.
+    private(set) var wasOfferedSnapshot = false
     /// Appends in flight, oldest first.
     private(set) var inflight: [Inflight] = []
     private(set) var inflightBytes = 0
@@ -66,6 +68,8 @@ struct Progress: Sendable {
     private(set) var clock: PeerClock?
     /// Whether the follower's log was full at its newest answer.
     private(set) var isLogFull = false
+    /// Whether slow flushes were the only cause of ``isLogFull``.
+    private(set) var hasLogBacklog = false
     /// Whether the follower's disk was slow at its newest answer.
     private(set) var isDiskSlow = false
 
@@ -227,11 +231,12 @@ struct Progress: Sendable {
     mutating func restart(round: UInt64) { becomeProbe(next: match.next, round: round) }
 
     /// Stops sending entries until the follower has a snapshot. The leader's log starts after
-    /// `base`, so the snapshot must reach `base`.
+    /// `base`, so the snapshot must reach `base`. An empty log never ends the wait.
     mutating func becomeSnapshot(base: LogIndex) {
         becomeProbe(next: match.next, round: sentRound)
         state = .snapshot
-        snapshotFloor = base
+        snapshotFloor = max(base, LogIndex(1))
+        wasOfferedSnapshot = true
     }
 
     /// Ends the wait for a snapshot, and probes again. `index` is the snapshot's position, or nil
@@ -263,6 +268,7 @@ struct Progress: Sendable {
         applied = answer.applied
         if answer.isPromised { promisedAt = max(promisedAt, min(answer.sentAt, now)) }
         isLogFull = answer.isLogFull
+        hasLogBacklog = answer.hasLogBacklog
         isDiskSlow = answer.isDiskSlow
         clock = PeerClock(
             replica: replica, wallTime: answer.wallTime, sampledAt: now,

@@ -17,8 +17,8 @@ package import TenonCore
 ///           · closed answer, if any (startNonce 8 · asked at 8 · index 8 · age 8)
 ///           · held elsewhere 8, if bit 1 is set
 ///       9   heartbeat answer: round 8 · sent at 8 · sent through 8 · wall time 8 · received 8
-///           · durable 8 · applied 8 · log full 1 · disk slow 1 · promised 1
-///           · question (startNonce 8 · asked at 8)
+///           · durable 8 · applied 8 · log full 1 (0 no, 1 yes, 2 because of a backlog)
+///           · disk slow 1 · promised 1 · question (startNonce 8 · asked at 8)
 ///      10   timeout now
 ///      11   read request: batch 8
 ///      12   read answer: batch 8 · known 1 · index 8 (0 if not known)
@@ -287,7 +287,7 @@ extension RaftMessage.HeartbeatAnswer {
         writer.identifier(received)
         writer.identifier(durable)
         writer.identifier(applied)
-        writer.flag(isLogFull)
+        writer.uint8(isLogFull ? (hasLogBacklog ? 2 : 1) : 0)
         writer.flag(isDiskSlow)
         writer.flag(isPromised)
         question.encode(to: &writer)
@@ -301,7 +301,9 @@ extension RaftMessage.HeartbeatAnswer {
         received = try reader.identifier(LogIndex.self)
         durable = try reader.identifier(LogIndex.self)
         applied = try reader.identifier(LogIndex.self)
-        isLogFull = try reader.flag("log full")
+        let fullness = try reader.uint8()
+        guard fullness <= 2 else { throw .unknownKind(field: "log full", value: UInt64(fullness)) }
+        (isLogFull, hasLogBacklog) = (fullness > 0, fullness == 2)
         isDiskSlow = try reader.flag("disk slow")
         isPromised = try reader.flag("promised")
         question = try ClosedQuestion(from: &reader)

@@ -125,6 +125,8 @@ package struct RaftMessage: Hashable, Sendable {
         package var applied: LogIndex
         /// Whether the sender's log lacks space, and waiting will not help (Rule L6).
         package var isLogFull: Bool
+        /// Whether the sender's log is full only because its flushes are slow.
+        package var hasLogBacklog: Bool
         /// Whether writes have waited for the sender's disk for a while. A leader with a stalled
         /// disk does not hand over to such a replica.
         package var isDiskSlow: Bool
@@ -136,7 +138,8 @@ package struct RaftMessage: Hashable, Sendable {
         package init(
             round: UInt64, sentAt: Instant, sentThrough: LogIndex, wallTime: WallTime,
             received: LogIndex, durable: LogIndex, applied: LogIndex = .zero,
-            isLogFull: Bool = false, isDiskSlow: Bool = false, isPromised: Bool = false,
+            isLogFull: Bool = false, hasLogBacklog: Bool = false, isDiskSlow: Bool = false,
+            isPromised: Bool = false,
             question: ClosedQuestion = ClosedQuestion(startNonce: 0, askedAt: .zero)
         ) {
             self.round = round
@@ -147,6 +150,7 @@ package struct RaftMessage: Hashable, Sendable {
             self.durable = durable
             self.applied = applied
             self.isLogFull = isLogFull
+            self.hasLogBacklog = isLogFull && hasLogBacklog
             self.isDiskSlow = isDiskSlow
             self.isPromised = isPromised
             self.question = question

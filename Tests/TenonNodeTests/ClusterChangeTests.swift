@@ -1,6 +1,8 @@
 import TenonCore
+import TenonKV
 import TenonRaft
 import TenonSimulator
+import TenonStore
 import TenonWire
 import Testing
 
@@ -101,6 +103,31 @@ struct ClusterChanges {
         #expect(comes(cluster) { !cluster.host(1).isRunning })
         #expect(cluster.host(1).endReason?.contains("was removed") == true)
         for number in 0..<20 { #expect(cluster.text(of: Bytes("k\(number)")) == "v") }
+    }
+
+    /// Decision 0062.
+    @Test func `a new replica gets the records of a long log in a snapshot`() throws {
+        var options = ClusterOptions(seed: 1)
+        (options.spareCount, options.retainedLogBytes) = (1, 64 << 10)
+        let cluster = SimulatedCluster(options)
+        try #require(cluster.form())
+        let tablet = TabletID(2)
+        let value = Bytes([UInt8](repeating: 7, count: 1_000))
+        #expect(cluster.put("old", value) != nil)
+        // The leader has an older flush, which the snapshot must not use.
+        let host = try #require(cluster.leader(of: tablet))
+        let leader = try #require(cluster.host(host).node?.scheduleTablet(tablet))
+        leader.storeWork.wantFlush()
+        try #require(comes(cluster) { leader.store.flushed != nil })
+        for number in 0..<20 { #expect(cluster.put(Bytes("k\(number)"), value) != nil) }
+        let written = leader.machine.appliedIndex
+        try #require(leader.raft.basePosition.index == .zero, "the log has all entries")
+
+        #expect(cluster.join(4) == nil)
+        #expect(cluster.direct(.remove(node: "n\(host % 3 + 1)", replacement: "n4")) == nil)
+        try #require(comes(cluster) { voters(of: tablet, cluster).contains(NodeID(4)) })
+        let start = cluster.host(4).node?.tablets.peek(tablet)?.raft.basePosition.index
+        #expect(try #require(start) >= written)
     }
 
     @Test func `a dead node is replaced`() throws {

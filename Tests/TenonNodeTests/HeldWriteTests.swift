@@ -1,6 +1,6 @@
 import TenonCore
 import TenonLog
-
+import TenonRaft
 import TenonStore
 import TenonWire
 import Testing
@@ -141,6 +141,35 @@ import Testing
         for node in 1...3 { cluster.releaseWritingJobs(of: node) }
         let written = writers.written
         #expect(cluster.run(within: .seconds(5)) { writers.written > written + 100 })
+    }
+
+    /// Before its logic version is in force, a follower must not report its backlog (Rule U1).
+    @Test(arguments: [(LogicVersion.backups, Refusal.Reason.overloaded), (.first, .diskFull)])
+    func `if only the followers flush too slowly, the leader names the cause`(
+        logic: LogicVersion, reason: Refusal.Reason
+    ) throws {
+        var options = ClusterOptions(seed: 23)
+        options.store.memtableBytesMax = 64 << 20
+        let cluster = SimulatedCluster(options)
+        for host in cluster.hosts { host.adjust = { $0.logicVersions = logic...logic } }
+        #expect(cluster.form())
+        let leader = try #require(cluster.leader())
+        let tablet = try #require(cluster.host(leader).node?.tablets.peek(TabletID(2)))
+        let followers = (1...3).filter { $0 != leader }
+        for node in followers { cluster.holdWritingJobs(of: node) }
+        let value = Bytes([UInt8](repeating: 7, count: 8_000))
+        for _ in 0..<1_000 { if cluster.put("a", value, within: .seconds(1)) == nil { break } }
+        try #require(cluster.run(within: .seconds(20)) { tablet.raft.logSpace == .nowhere })
+
+        let put = Operation.put(key: "b", value: value, condition: .none)
+        switch cluster.write(put, tablet: TabletID(2), within: .milliseconds(500)) {
+        case .notApplied(let refusal), .unknown(let refusal): #expect(refusal?.reason == reason)
+        case .answer(let answer): Issue.record("\(answer) instead of a refusal")
+        }
+        #expect(cluster.leader() == leader && !tablet.logShare.isShort)
+        for node in followers { cluster.releaseWritingJobs(of: node) }
+        #expect(cluster.run(within: .seconds(5)) { tablet.raft.logSpace == .here })
+        #expect(cluster.put("b", value) != nil)
     }
 
     @Test func `a log that is short gets room, and one whose node cannot write tables does not`() {

@@ -171,7 +171,8 @@ import Testing
         let (cluster, node, tablet) = try formed(ClusterOptions(seed: 5))
         let key = SnapshotKey(tablet: tablet.id, peer: NodeID(2), transfer: 1)
         var transfer = OutgoingSnapshot(
-            key: key, follower: ReplicaID(2), directory: "snapshot", now: cluster.now)
+            key: key, follower: ReplicaID(2), directory: "snapshot", applied: .zero,
+            now: cluster.now)
         transfer.end()
         node.snapshots.outgoing.append(transfer)
         let flush = FlushRecord(index: LogIndex(1), term: Term(1), payload: Bytes())

@@ -55,6 +55,15 @@ import Testing
             word(1) + word(2) + word(3) + word(4) + word(5) + word(6) + word(9) + [1, 0, 1]
                 + word(7) + word(8)
         ),
+        (
+            .heartbeatAnswer(
+                .init(
+                    round: 1, sentAt: Instant(nanoseconds: 2), sentThrough: 3,
+                    wallTime: WallTime(milliseconds: 4), received: 5, durable: 6,
+                    applied: 9, isLogFull: true, hasLogBacklog: true, question: question)), 9,
+            word(1) + word(2) + word(3) + word(4) + word(5) + word(6) + word(9) + [2, 0, 0]
+                + word(7) + word(8)
+        ),
         (.timeoutNow, 10, []),
         (.readRequest(batch: 8), 11, word(8)),
         (.readAnswer(batch: 8, index: 9), 12, word(8) + [1] + word(9)),

@@ -209,3 +209,48 @@ import Testing
         }
     }
 }
+
+/// Decision 0062.
+@Suite struct `A member without entries` {
+    /// Returns a group whose replica 3 has just reached its leader, and lacks an entry of `bytes`.
+    private func makeGroup(_ membership: Membership, bytes: Int) throws -> TestGroup {
+        var group = TestGroup(3, membership: membership) { $0.replayBytesMax = 100 }
+        group.isolated = [3]
+        group.elect(1)
+        _ = try group.propose(String(repeating: "a", count: bytes), at: 1)
+        group.settle()
+        group.isolated = []
+        group.advance(by: .milliseconds(300))
+        return group
+    }
+
+    private func withLearner() throws -> Membership {
+        try Membership(incoming: members(1...2), learners: members([3]))
+    }
+
+    @Test func `a learner waits for a snapshot instead of a long log`() throws {
+        let group = try makeGroup(withLearner(), bytes: 101)
+        #expect(group.replica(1).snapshotsWanted == [3])
+        #expect(group.replica(3).disk.entries.isEmpty)
+    }
+
+    @Test func `a learner gets the long log if the snapshot fails`() throws {
+        var group = try makeGroup(withLearner(), bytes: 101)
+        group[1].snapshotFailed(to: 3)
+        group.advance(by: .milliseconds(300))
+        #expect(group.replica(1).snapshotsWanted == [3])
+        #expect(group[3].lastPosition == group[1].lastPosition)
+    }
+
+    @Test func `a learner gets a short log`() throws {
+        let group = try makeGroup(withLearner(), bytes: 100)
+        #expect(group.replica(1).snapshotsWanted.isEmpty)
+        #expect(group[3].lastPosition == group[1].lastPosition)
+    }
+
+    @Test func `a voter gets a long log`() throws {
+        let group = try makeGroup(voters(1...3), bytes: 101)
+        #expect(group.replica(1).snapshotsWanted.isEmpty)
+        #expect(group[3].lastPosition == group[1].lastPosition)
+    }
+}

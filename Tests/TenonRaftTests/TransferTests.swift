@@ -368,6 +368,22 @@ import Testing
         #expect(group[3].commit >= 2)
     }
 
+    @Test func `a leader knows whether the flushes of its followers will bring space`() {
+        var group = TestGroup(3)
+        group.elect(1)
+        for replica: ReplicaID in [2, 3] { group[replica].isLogFull = true }
+        group.advance(by: .milliseconds(100))
+        #expect(group[1].logSpace == .nowhere && !group[1].hasSpaceAfterBacklogs)
+
+        group[2].reportsLogBacklog = true
+        group.advance(by: .milliseconds(100))
+        #expect(group[1].logSpace == .nowhere && group[1].hasSpaceAfterBacklogs)
+
+        group[2].reportsLogBacklog = false
+        group.advance(by: .milliseconds(100))
+        #expect(group[1].hasSpaceAfterBacklogs == false)
+    }
+
     @Test func `a leader with a full log and nothing under way hands over`() {
         var group = TestGroup(3)
         group.elect(1)

@@ -156,6 +156,8 @@ extension Node {
         tablet.raft.isLogFull =
             allowance.shortage.isLasting
             || tablet.storeWork.isFailing && tablet.store.isMemtableFull
+        // A program of release 0.1.0 cannot read this report (Rule U1).
+        tablet.raft.reportsLogBacklog = allowance.shortage.isBacklog && logicInForce >= .backups
     }
 
     /// Tells all tablets whether a write of the log has taken longer than the stall bound. Leaders

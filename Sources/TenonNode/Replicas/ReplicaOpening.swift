@@ -124,6 +124,7 @@ struct ReplicaOpening: @unchecked Sendable {
         settings.electionTimeoutMin = configuration.timers.electionMin
         settings.electionTimeoutMax = configuration.timers.electionMax
         settings.stallBound = configuration.timers.stallBound
+        settings.replayBytesMax = configuration.retainedLogBytes / 8
         var restored = try restored(record, recovered, opened.machine, note)
         restored.hasPromisedNothing = hasPromisedNothing
         let raft = try Raft(configuration: settings, restored: restored, now: now, seed: seed)

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonKV
 import TenonRaft
 import TenonStore
 import TenonWire
@@ -108,7 +109,7 @@ extension Node {
             OutgoingSnapshot(
                 key: key, follower: follower,
                 directory: "\(NodeFolder.snapshots(in: dataFolder))/\(tablet.id)-\(transfer)",
-                now: now))
+                applied: tablet.machine.appliedIndex, now: now))
         tablet.storeWork.wantFlush()
         notice(
             .info, .snapshotWanted, tablet: tablet.id,
@@ -208,6 +209,7 @@ extension Node {
             return checkpointMade(
                 SnapshotManifest(files: [], flush: flushed), for: transfer.key, now: now)
         }
+        guard !transfer.awaitsFlush(after: flushed.index, now: now) else { return }
         // After a failure, for example on a full disk, all jobs of the store pause.
         guard tablet.storeWork.mayBegin(now: now),
             let job = tablet.store.checkpointJob(to: transfer.directory)

@@ -21,10 +21,14 @@ struct OutgoingSnapshot {
     static let window: UInt64 = 4
     /// Time without progress after which a node gives up a transfer.
     static let patience = TimeSpan.seconds(20)
+    /// The longest time for which the checkpoint waits for a new flush.
+    private static let flushWaitMax = TimeSpan.seconds(2)
 
     let key: SnapshotKey
     let follower: ReplicaID
     let directory: String
+    /// The last entry that the leader had applied when the transfer was requested.
+    private let applied: LogIndex
     private(set) var phase = Phase.checkpoint
     private(set) var reader: SnapshotReader?
     private(set) var lastProgress: Instant
@@ -33,15 +37,24 @@ struct OutgoingSnapshot {
     private var acknowledged: UInt64 = 0
     private var isLoading = false
 
-    init(key: SnapshotKey, follower: ReplicaID, directory: String, now: Instant) {
+    init(
+        key: SnapshotKey, follower: ReplicaID, directory: String, applied: LogIndex, now: Instant
+    ) {
         self.key = key
         self.follower = follower
         self.directory = directory
+        self.applied = applied
         lastProgress = now
     }
 
     /// The last log entry that the snapshot contains; nil before the checkpoint is made.
     var index: LogIndex? { reader?.manifest.flush.index }
+
+    /// Whether the checkpoint should wait for a newer flush than the flush through `flushed`.
+    /// Otherwise, the follower would have to apply the entries of a whole memtable.
+    func awaitsFlush(after flushed: LogIndex, now: Instant) -> Bool {
+        flushed < applied && now.since(lastProgress) < OutgoingSnapshot.flushWaitMax
+    }
 
     mutating func begin(_ reader: SnapshotReader, now: Instant) {
         self.reader = reader

@@ -61,12 +61,14 @@ extension Tablet {
 
     private static let flushesBehind = Refusal(
         .overloaded,
-        "the logs of this node and of others are full, because their disks write tables too "
-            + "slowly: write less, or use faster disks; deletes and reads go on",
+        "the logs of too many replicas are full, because their disks write tables too slowly: "
+            + "write less, or use faster disks; deletes and reads go on",
         retryAfterMilliseconds: 1_000)
 
     /// The refusal for a write for which too few logs have space. A slow disk is not a full disk.
-    var noLogSpace: Refusal { logShare.isBacklog ? Tablet.flushesBehind : Tablet.diskFull }
+    var noLogSpace: Refusal {
+        logShare.isBacklog || raft.hasSpaceAfterBacklogs ? Tablet.flushesBehind : Tablet.diskFull
+    }
 
     /// Answers proposed writes that have waited too long for space in the logs (Rule L6). These
     /// writes may still be committed, so their outcome is unknown.

@@ -35,8 +35,9 @@ extension Raft {
         let answer = RaftMessage.HeartbeatAnswer(
             round: heartbeat.round, sentAt: heartbeat.sentAt, sentThrough: heartbeat.sentThrough,
             wallTime: wallTime, received: following.matched, durable: durablyMatched,
-            applied: applied, isLogFull: isLogFull, isDiskSlow: isDiskSlow,
-            isPromised: heartbeat.wantsPromise && isKnownAtStart, question: closedQuestion)
+            applied: applied, isLogFull: isLogFull, hasLogBacklog: reportsLogBacklog,
+            isDiskSlow: isDiskSlow, isPromised: heartbeat.wantsPromise && isKnownAtStart,
+            question: closedQuestion)
         if heartbeat.wantsPromise { givePromise() }
         send(.heartbeatAnswer(answer), to: sender)
         tellLoss(to: sender)

@@ -87,6 +87,10 @@ extension Raft {
             guard let previousTerm = log.term(at: next.previous) else {
                 return wantSnapshot(for: position)
             }
+            if next.previous == .zero, prefersSnapshot(for: leadership.progress[position]) {
+                reached(.snapshotInsteadOfLongLog)
+                return wantSnapshot(for: position)
+            }
             let entries = log.entries(
                 from: next, through: log.lastIndex, bytesMax: configuration.messageBytesMax)
             leadership.progress[position].sent(

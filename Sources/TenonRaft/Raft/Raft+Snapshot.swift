@@ -153,7 +153,17 @@ extension Raft {
         checkInvariants()
     }
 
-    /// Requests a snapshot for a follower that needs trimmed entries.
+    /// Whether a member without entries should get a snapshot, although the log has all entries
+    /// (Decision 0062).
+    ///
+    /// Only learners wait for such a snapshot, because commits may depend on a voter. If the
+    /// snapshot fails, the learner gets the entries.
+    func prefersSnapshot(for progress: Progress) -> Bool {
+        log.payloadBytes > configuration.replayBytesMax && !membership.isVoter(progress.replica)
+            && !progress.wasOfferedSnapshot && !progress.isRelayed && !progress.member.isWitness
+    }
+
+    /// Requests a snapshot for a follower, which gets no entries meanwhile.
     mutating func wantSnapshot(for position: Int) {
         leadership.progress[position].becomeSnapshot(base: log.base.index)
         output.snapshotsWanted.append(leadership.progress[position].replica)

@@ -263,6 +263,16 @@ extension Raft {
         return successor == nil ? .nowhere : .elsewhere
     }
 
+    /// Whether this leader's log has space, and a commit will have space when slow followers have
+    /// flushed. No full disk then stops the group (Rule L6).
+    package var hasSpaceAfterBacklogs: Bool {
+        !isLogFull
+            && membership.canCommit { voter in
+                hasRoom(voter)
+                    || leadership.progress.contains { $0.replica == voter && $0.hasLogBacklog }
+            }
+    }
+
     private mutating func unmute() {
         guard leadership.isMuted else { return }
         leadership.isMuted = false

@@ -46,6 +46,9 @@ package struct Raft: ~Copyable, Sendable {
     /// Whether the node's log or the tablet's memtable lacks space, and waiting will not help (Rule
     /// L6). During a short shortage, the value is false. The node sets this value.
     package var isLogFull = false
+    /// Whether this replica tells its leader that slow flushes are the only cause of ``isLogFull``.
+    /// The node sets this value.
+    package var reportsLogBacklog = false
     /// The priority of this replica in elections. The node sets this value. An election timeout
     /// that is already running does not change.
     package var priority = LeaderPriority.first

@@ -1,4 +1,4 @@
-import TenonCore
+public import TenonCore
 
 @testable import TenonRaft
 
