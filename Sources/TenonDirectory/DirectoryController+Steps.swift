@@ -29,9 +29,10 @@ extension DirectoryController {
     ///   - applied: the last applied entry of tablet 1.
     ///   - lost: the nodes that a recovery declared lost (Rule C10).
     ///   - founding: the directory with which the founders started.
+    ///   - areElectionsWaiting: whether this node has more elections than it may hold at once.
     package mutating func nextSteps(
         applied: LogIndex, isAlive: (NodeID) -> Bool, lost: [NodeID], founding: Directory,
-        now: Instant
+        areElectionsWaiting: Bool, now: Instant
     ) -> [Step] {
         guard isRoundDue(now: now), mayChange(applied: applied),
             beginRound(isAlive: isAlive, now: now)
@@ -41,10 +42,11 @@ extension DirectoryController {
             return [.write(change)]
         }
         let orders = splitOrders
-        let plan = plan(now: now)
-        if !orders.isEmpty || !plan.steps.isEmpty || !plan.change.isEmpty { hasNews = true }
         var steps = orders.map { Step.split($0.order, nodes: $0.nodes) }
         steps += creations + removals
+        guard beginPlan(areElectionsWaiting: areElectionsWaiting, now: now) else { return steps }
+        let plan = plan(now: now)
+        if !orders.isEmpty || !plan.steps.isEmpty || !plan.change.isEmpty { hasNews = true }
         if !plan.change.isEmpty { steps.append(.write(plan.change)) }
         return steps + plan.steps.compactMap(message)
     }

@@ -44,6 +44,8 @@ package struct DirectoryController {
     /// The nodes that answered at the last round.
     private var alive: [NodeID] = []
     private var lastRound = Instant.zero
+    /// The time of the last round that was not shortened for elections.
+    private var lastPlan = Instant.zero
     /// The planner's recent moves, which limit new moves.
     var moves = MoveHistory()
     /// The requests of leaders to split tablets that are too large. The controller decides on all
@@ -193,6 +195,19 @@ package struct DirectoryController {
         hasNews = false
         self.alive = alive
         lastRound = now
+        return true
+    }
+
+    /// Whether this round plans. While elections wait, plans are ``quietInterval`` apart.
+    ///
+    /// A plan visits all tablets. It would take time from the elections, whose results soon make the
+    /// plan obsolete.
+    mutating func beginPlan(areElectionsWaiting: Bool, now: Instant) -> Bool {
+        guard !areElectionsWaiting || now >= lastPlan + DirectoryController.quietInterval else {
+            hasNews = true
+            return false
+        }
+        lastPlan = now
         return true
     }
 

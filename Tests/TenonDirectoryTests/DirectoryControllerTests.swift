@@ -223,4 +223,21 @@ import Testing
         other.read(try records.state, through: .zero)
         #expect(other.clearedChange().isEmpty)
     }
+
+    @Test func `while elections wait, the controller plans only every ten seconds`() throws {
+        var records = DirectoryRecords()
+        records.take(try records.state.change(for: .remove(node: "n3", replacement: "n4")))
+        var controller = DirectoryController()
+        controller.read(try records.state, through: .zero)
+        func plans(at second: Int, areElectionsWaiting: Bool) -> Bool {
+            !controller.nextSteps(
+                applied: .zero, isAlive: { _ in true }, lost: [],
+                founding: controller.state.directory, areElectionsWaiting: areElectionsWaiting,
+                now: .zero + .seconds(second)
+            ).isEmpty
+        }
+        #expect(plans(at: 100, areElectionsWaiting: false))
+        #expect((101...120).filter { plans(at: $0, areElectionsWaiting: true) } == [110, 120])
+        #expect(plans(at: 121, areElectionsWaiting: false))
+    }
 }

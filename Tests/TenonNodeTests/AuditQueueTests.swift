@@ -37,6 +37,24 @@ import Testing
         #expect(result?.isAnswered == true)
     }
 
+    @Test func `a node passes on no events until the audit log has replicas`() throws {
+        let cluster = try SimulatedCluster.secured(nodes: 1)
+        let node = try #require(cluster.host(1).node)
+        cluster.recordEvents()
+        func passedVerbs(withVoters voters: [Member]) -> [String]? {
+            var directory = node.cluster.directory
+            directory.version = directory.version.next
+            directory.tablets[directory.tablets.count - 1].voters = voters
+            _ = node.cluster.update(directory)
+            node.continueAudit(now: cluster.now + .seconds(10))
+            return node.effects.auditEvents?.map(\.verb)
+        }
+        let voters = try #require(node.cluster.directory.tablets.last?.voters)
+        node.record(AuditEvent("test", by: "admin", from: "here", at: cluster.wallTime))
+        #expect(passedVerbs(withVoters: []) == nil)
+        #expect(passedVerbs(withVoters: voters) == ["test"])
+    }
+
     @Test func `a full queue serves on, and records the gap`() throws {
         let cluster = try SimulatedCluster.secured(nodes: 1, auditBytesMax: 4_096)
         try cluster.change(.setAudit(keyspace: "default", .writes))

@@ -76,6 +76,31 @@ import Testing
         #expect(isOver)
     }
 
+    @Test func `the election of the audit log does not wait for other elections`() throws {
+        let cluster = try SimulatedCluster.secured()
+        let node = try #require(cluster.host(1).node)
+        node.rests.countElections(Node.electionsMax)
+        let admitted = [SimulatedCluster.auditTablet, TabletID(2)].map { id in
+            node.tablets.peek(id).map { node.admitElection(of: $0, now: cluster.now) }
+        }
+        #expect(admitted == [true, false])
+    }
+
+    @Test func `a late heartbeat changes the route, but the node visits no idle group`() throws {
+        let cluster = formed(15, tablets: 12)
+        // The directory balances the leaders of a new cluster first.
+        cluster.run(for: .seconds(10))
+        try #require(awaitRest(cluster))
+        let node = try #require(cluster.host(1).node)
+        let led = tablets(cluster, 1).filter { $0.raft.role == .leader }
+        let visits = led.map(\.times.lastTurn)
+        cluster.cut(from: 2, to: 1)
+        let isRelayed = cluster.run(within: .milliseconds(400)) { node.heartbeats.relaysAny }
+        cluster.run(for: .milliseconds(20))
+        #expect(isRelayed && !led.isEmpty)
+        #expect(led.map(\.times.lastTurn) == visits)
+    }
+
     @Test func `groups with nothing to do rest on all nodes, and keep their leaders`() {
         let cluster = formed(1)
         let isQuiet = awaitRest(cluster)

@@ -28,9 +28,15 @@ extension Node {
     func continueAudit(now: Instant) {
         let audit = access.audit
         while let (waiter, held) = audit.takeAnswer(now: now) { answer(waiter, held) }
-        guard !access.copy.rules.auditSecret.revealed.isEmpty else { return }
+        guard !access.copy.rules.auditSecret.revealed.isEmpty, !isAuditTabletNew else { return }
         effects.auditEvents = audit.takeBatch(
             now: now, time: clock.eventTime, isUrgent: stopping.isUnderWay)
+    }
+
+    /// Whether the tablet of the audit log waits for its first replicas. Each attempt to write would
+    /// then fetch the directory, which can be large.
+    private var isAuditTabletNew: Bool {
+        cluster.directory.tablets.last.map { $0.keyspace == .audit && $0.voters.isEmpty } ?? false
     }
 
     /// Records a new connection of a client. Nodes connect only to join and to write the audit log.

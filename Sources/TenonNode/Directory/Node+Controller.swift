@@ -29,7 +29,7 @@ extension Node {
         founding.logic = ClusterLogic(identity.logicVersion)
         let steps = controller.nextSteps(
             applied: tablet.machine.appliedIndex, isAlive: isAnswering, lost: identity.lost,
-            founding: founding, now: now)
+            founding: founding, areElectionsWaiting: rests.hasWaitingElections, now: now)
         for step in steps { carryOut(step, on: tablet) }
     }
 

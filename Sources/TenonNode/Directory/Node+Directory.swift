@@ -243,18 +243,19 @@ extension Node {
         copy.epoch = identity.epoch
         copy.memberListDigest = identity.memberListDigest
         copy.revokedNodes = accessRules.revocations.filter(\.holder.isNode)
-        copy.tablets = copy.tablets.filter { !$0.voters.isEmpty }
+        copy.tablets.removeAll { $0.voters.isEmpty }
         for place in copy.tablets.indices {
-            copy.tablets[place].leader = knownLeader(of: copy.tablets[place])
+            copy.tablets[place].leader = knownLeader(
+                of: copy.tablets[place].id, recorded: copy.tablets[place].leader)
         }
         return copy
     }
 
-    private func knownLeader(of descriptor: TabletDescriptor) -> NodeID {
-        let leader = tablets.peek(descriptor.id)?.leaderNode ?? NodeID(0)
+    private func knownLeader(of tablet: TabletID, recorded: NodeID) -> NodeID {
+        let leader = tablets.peek(tablet)?.leaderNode ?? NodeID(0)
         if leader != NodeID(0) { return leader }
         // This node does not lead the tablet, so a report that names this node is outdated.
-        let last = controller.reportedLeader(of: descriptor.id) ?? descriptor.leader
+        let last = controller.reportedLeader(of: tablet) ?? recorded
         return last == id ? NodeID(0) : last
     }
 }

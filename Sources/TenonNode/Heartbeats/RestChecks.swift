@@ -15,6 +15,8 @@ struct RestChecks {
 
     var isEmpty: Bool { tablets.isEmpty }
     var count: Int { tablets.count }
+    /// Whether any election waits until other elections have ended.
+    var hasWaitingElections: Bool { !waiting.isEmpty }
 
     mutating func append(_ tablet: TabletID) { tablets.append(tablet) }
     mutating func append(contentsOf more: [TabletID]) { tablets.append(contentsOf: more) }

@@ -28,7 +28,7 @@ extension Node {
     }
 
     /// Whether the heartbeats between this node and `node` speak for their idle groups.
-    private func isHeard(_ node: NodeID, now: Instant) -> Bool {
+    func isHeard(_ node: NodeID, now: Instant) -> Bool {
         heartbeats.isFresh(node, now: now, bound: patience)
     }
 
@@ -84,7 +84,7 @@ extension Node {
     /// Wakes the groups that must not stay idle. After the loss of a node, these can be thousands
     /// of groups. So each turn checks only some of them, and other work continues in between.
     private func checkRests(now: Instant) {
-        for _ in 0..<Node.wakesPerTurnMax where !rests.isEmpty {
+        for _ in 0..<min(rests.count, Node.wakesPerTurnMax) {
             let id = rests.removeFirst()
             guard let tablet = tablets.peek(id), tablet.raft.isResting,
                 !mayRest(tablet, now: now)
@@ -257,7 +257,7 @@ extension Node {
     /// bound of their own. Otherwise, thousands of them would keep the nodes overloaded for good.
     func admitElection(of tablet: Tablet, now: Instant) -> Bool {
         // A candidate that counts may repeat its requests, because links may have been down.
-        if tablet.id == .directory || tablet.quiet.isElecting { return true }
+        if tablet.record.keyspace.isSystem || tablet.quiet.isElecting { return true }
         let period = configuration.timers.electionMin
         guard !tablet.quiet.isQueued, rests.electionCount < Node.electionsMax else {
             if !tablet.quiet.isQueued { rests.queueElection(of: tablet.id) }

@@ -31,10 +31,15 @@ extension Node {
         if isPlanted(.everyTimeoutRaisesTerm) || isPlanted(.slowestVoterCounts) { return }
         guard heartbeats.findWays(now: now, bound: relayAfter) else { return }
         // A route has changed. Leaders must learn which followers are behind a relay, and such
-        // followers keep their groups awake.
+        // followers keep their groups awake. But a late heartbeat still speaks for idle groups.
+        // Visits to thousands of these groups would delay the next heartbeat too.
+        let concernsIdleGroups = heartbeats.peers.contains { !isHeard($0.node, now: now) }
         for tablet in tablets.all where tablet.raft.role == .leader {
-            tablets.touch(tablet)
-            if tablet.raft.isResting { rests.append(tablet.id) }
+            if !tablet.raft.isResting {
+                tablets.touch(tablet)
+            } else if concernsIdleGroups {
+                rests.append(tablet.id)
+            }
         }
         wantTurn()
     }
