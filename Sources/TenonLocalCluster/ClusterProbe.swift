@@ -25,8 +25,6 @@ package struct ClusterProbe: Sendable {
 
     /// The longest wait for an answer. A healthy node on this machine answers much sooner.
     private static let timeout = Duration.seconds(1)
-    /// The number of tablets that the probe reads at the same time.
-    private static let tabletsAtOnce = 64
 
     /// Runs `body` with a probe of `cluster`.
     package static func with<Result>(
@@ -48,19 +46,15 @@ package struct ClusterProbe: Sendable {
     /// recorded the localities of the nodes. Otherwise returns the reason.
     ///
     /// The probe sends a linearizable read to each tablet, because a status can be out of date.
-    func problem() async -> String? {
+    ///
+    /// - Parameter reads: the progress of the earlier calls. The directory of thousands of tablets
+    ///   is expensive, so the probe asks for it again only when all known tablets have answered.
+    func problem(after reads: inout TabletReads) async -> String? {
         do throws(TenonError) {
+            try await finish(&reads)
             let directory = try await client.describe(timeout: ClusterProbe.timeout)
-            // The first tablet begins at the empty key. The probe reads the next key instead, a
-            // byte 0, so that it does not depend on rules for empty keys.
-            let keys = directory.tablets.filter { $0.keyspace == .default }.map {
-                $0.lower.isEmpty ? Bytes([0]) : $0.lower
-            }
-            for first in stride(from: 0, to: keys.count, by: ClusterProbe.tabletsAtOnce) {
-                _ = try await client.keyspace("default").readMany(
-                    Array(keys[first...].prefix(ClusterProbe.tabletsAtOnce)),
-                    timeout: ClusterProbe.timeout)
-            }
+            reads.add(directory.tablets.filter { $0.keyspace == .default })
+            try await finish(&reads)
             if expectsAuditLog, !directory.isClipped, directory.tablets.last?.keyspace != .audit {
                 return "the audit log does not exist yet"
             }
@@ -71,6 +65,14 @@ package struct ClusterProbe: Sendable {
         } catch {
             // If `admin` has lost its rights, a denial is the only sign that the cluster serves.
             return error.kind == .denied ? nil : error.message
+        }
+    }
+
+    private func finish(_ reads: inout TabletReads) async throws(TenonError) {
+        while !reads.nextKeys.isEmpty {
+            _ = try await client.keyspace("default").readMany(
+                reads.nextKeys, timeout: ClusterProbe.timeout)
+            reads.nextKeysAnswered()
         }
     }
 

@@ -3,8 +3,11 @@ internal import TenonServer
 
 /// The creation and the start of a cluster.
 extension LocalCluster {
-    /// The longest wait until a started cluster serves, in seconds.
+    /// The longest wait until a started cluster with few tablets serves, in seconds.
     package static let startSecondsMax = 60
+    /// The number of tablets that add a second to this wait. Two cores hold about 1,000 elections
+    /// per second, and far fewer beside other work.
+    private static let tabletsPerStartSecond = 100
     static let defaultNodes = 3
 
     /// The wanted properties of a cluster. For an existing cluster, nil accepts the saved value.
@@ -172,16 +175,20 @@ extension LocalCluster {
     ///   already have ended. The method watches only these nodes, because another node may end
     ///   after its removal. If the list is empty, the method watches all running nodes.
     /// - Throws: ``ClusterError/nodeEnded(name:log:)`` as soon as a watched node has ended, and
-    ///   ``ClusterError/notServing(seconds:reason:)`` after `seconds`.
-    package func awaitServing(launched: [Node] = [], seconds: Int = startSecondsMax) async throws {
+    ///   ``ClusterError/notServing(seconds:reason:)`` if the wait takes too long.
+    package func awaitServing(launched: [Node] = []) async throws {
+        let seconds =
+            LocalCluster.startSecondsMax + (layout.tablets ?? 0)
+            / LocalCluster.tabletsPerStartSecond
         let watched = launched.isEmpty ? runningNodes : launched
         var reason = "not asked yet"
         let deadline = ContinuousClock.now + .seconds(seconds)
         try await ClusterProbe.with(self) { probe in
+            var reads = TabletReads()
             while ContinuousClock.now < deadline {
                 for node in watched { try requireRunning(node) }
                 let begin = ContinuousClock.now
-                guard let problem = await probe.problem() else { return }
+                guard let problem = await probe.problem(after: &reads) else { return }
                 reason = problem
                 // With many tablets, each probe takes time from the elections that it waits for.
                 let cost = min(ContinuousClock.now - begin, .seconds(2))
