@@ -3,11 +3,11 @@ import TenonWire
 
 /// Decides how long a tablet keeps old versions (Rule S4).
 ///
-/// The history floor follows the current time at a distance, the retention. After the floor has
-/// passed the last write of a client, no old version is left to drop. So an idle tablet writes
-/// nothing.
+/// A version stays readable for the retention after the next version has replaced it. After the
+/// history floor has reached the last write of a client, no old version is left to drop. So an idle
+/// tablet writes nothing.
 ///
-/// Each step of the floor costs a log entry, and a node has many tablets. So a step is at least an
+/// Each step of the floor costs a log entry, and a node has many tablets. So a step is about an
 /// eighth of the retention.
 struct HistoryFloor {
     /// The versions that unfinished scans read. They hold the floor back for at most the scan
@@ -20,8 +20,14 @@ struct HistoryFloor {
     var retention: TimeSpan?
     /// The version of the last client write that this replica knows.
     private var lastWrite: Timestamp
+    private var samples: VersionSamples
 
-    init(lastWrite: Timestamp) { self.lastWrite = lastWrite }
+    init(lastWrite: Timestamp) {
+        self.lastWrite = lastWrite
+        samples = VersionSamples(last: lastWrite)
+    }
+
+    mutating func noteApplied(_ version: Timestamp) { samples.add(version, retention: retention) }
 
     mutating func noteWrite(_ version: Timestamp) { lastWrite = max(lastWrite, version) }
 
@@ -41,14 +47,16 @@ struct HistoryFloor {
         scanRetention: TimeSpan
     ) -> Timestamp? {
         guard let retention else { return nil }
-        var next = min(Timestamp(time).earlier(by: retention), last)
+        let oldestKept = Timestamp(time).earlier(by: retention)
+        guard let sample = samples.newest(atMost: oldestKept) else { return nil }
+        var next = min(oldestKept, last)
         if let oldest = holds.oldest(now: now) {
             next = min(next, max(oldest, Timestamp(time).earlier(by: scanRetention)))
         }
         for backup in backups where backup.holds(at: time) { next = min(next, backup.heldFrom) }
-        guard next > floor, floor < lastWrite,
+        guard min(next, sample) > floor, floor < lastWrite,
             next >= lastWrite || next.earlier(by: retention / 8) > floor
         else { return nil }
-        return next
+        return min(next, sample)
     }
 }

@@ -76,9 +76,14 @@ extension Tablet {
         applying.finishFirst(changedKeys: upkeep == nil && !outcomes.isEmpty)
         raft.applied(through: entry.index)
         clock.observe(machine.lastVersion)
+        history.noteApplied(machine.lastVersion)
         if !isWitness { digests.note(entry.index, machine.logDigest.value) }
         if entry.kind == .configuration { configurationCommitted(at: entry.index, into: &output) }
-        if entry.kind == .noop { output.isReportDue = true }
+        if entry.kind == .noop {
+            output.isReportDue = true
+            // A new leader does not know which entries of earlier leaders were writes of clients.
+            history.noteWrite(machine.lastVersion)
+        }
         if entry.index == split.proposed { split.proposed = nil }
         answerDigestQuestion(at: entry.index, into: &output)
         if let proposal = proposals.takeFirst(through: entry.index) {

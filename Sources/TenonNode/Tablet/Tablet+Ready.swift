@@ -87,7 +87,6 @@ extension Tablet {
         output.notices.append(Notice(.info, event, tablet: id, "tablet \(id): \(text)"))
         output.isReportDue = true
         if change.role == .candidate { tally.elections += 1 }
-        if change.role == .leader { history.noteWrite(clock.last) }
         if change.role != .leader {
             split.proposed = nil
             refuseAll(notServing, into: &output)

@@ -100,5 +100,6 @@ extension Tablet {
             quarantine("the snapshot cannot be used: \(error)", into: &output)
         }
         clock.observe(machine.lastVersion)
+        history.noteApplied(machine.lastVersion)
     }
 }
