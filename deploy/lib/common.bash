@@ -19,6 +19,15 @@ use_cluster() {
     source <(grep '^export TENON_' "$1")
 }
 
+# Prints how often a replica of the local cluster in the folder $1 has missed its leader.
+# Planned transfers and the first election of a tablet do not count.
+# Terms cannot replace this count: after a split, the new tablet begins in the old tablet's term.
+missed_leaders() {
+    awk '$3 == "tablet" && /led by node|this node is the leader/ { had_leader[FILENAME, $4] = 1 }
+        $5 == "preCandidate" && (FILENAME, $4) in had_leader { missed++ }
+        END { print missed + 0 }' "$1"/n*/log
+}
+
 require_swift() {
     command -v swift > /dev/null || fail \
         "the Swift toolchain (6.3 or later) is missing: see https://www.swift.org/install/linux"
