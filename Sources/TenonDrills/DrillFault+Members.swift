@@ -31,8 +31,7 @@ extension DrillFault {
         for (place, old) in olds.enumerated() {
             while news.count < min(max(2, place + 1), olds.count) { news.append(try await add()) }
             let start = DrillClock.now
-            session.members.change(
-                to: try await cluster.removeNode(old, replacement: news[place]))
+            try await replace(old, by: news[place])
             spans.append(
                 "\(old.name) by \(news[place].name) in \(DrillClock.now.since(start).seconds) s")
         }
@@ -44,8 +43,17 @@ extension DrillFault {
         return seen
     }
 
+    /// The client that adds and removes nodes. This client is already connected. The handshakes of
+    /// new clients would take processor time from the puts that the drill measures.
+    private var operatorClient: TenonClient { session.probe.client }
+
+    private func replace(_ old: LocalCluster.Node, by new: LocalCluster.Node) async throws {
+        session.members.change(
+            to: try await cluster.removeNode(old, replacement: new, using: operatorClient))
+    }
+
     private func add() async throws -> LocalCluster.Node {
-        let (cluster, node) = try await cluster.addNode()
+        let (cluster, node) = try await cluster.addNode(using: operatorClient)
         session.members.change(to: cluster)
         return node
     }
@@ -61,7 +69,7 @@ extension DrillFault {
         if !refused { seen.problems = ["\(node.name) without its files was not refused"] }
         let begin = DrillClock.now
         let replacement = try await add()
-        session.members.change(to: try await cluster.removeNode(node, replacement: replacement))
+        try await replace(node, by: replacement)
         let seconds = DrillClock.now.since(begin).seconds
         try await awaitWhole()
         let bytes = try FolderSize.bytes(of: cluster.dataPath(of: replacement) + "/cell-0/tablets")

@@ -70,12 +70,10 @@ extension LocalCluster {
     }
 
     /// Reserves a number for a node that will join, and creates its certificate.
-    func invite(_ node: Node) async throws {
+    func invite(_ node: Node, using client: TenonClient) async throws {
         guard !layout.isInsecure, !CertificateFolder(certificates(of: node), of: .node).exists
         else { return }
-        let number = try await withClient {
-            try await CertificateOffice(authority, $0).reserveNumber(for: node.name)
-        }
+        let number = try await CertificateOffice(authority, client).reserveNumber(for: node.name)
         try authority.issueFolder(for: .node(number), in: certificates(of: node), hosts: Self.hosts)
     }
 }

@@ -1,4 +1,4 @@
-internal import TenonClient
+package import TenonClient
 internal import TenonCore
 internal import TenonWire
 
@@ -19,6 +19,13 @@ extension LocalCluster {
     package func addNode(inPlaceOf lost: Node? = nil) async throws -> (
         cluster: LocalCluster, node: Node
     ) {
+        try await withClient { try await addNode(inPlaceOf: lost, using: $0) }
+    }
+
+    /// Adds a node like ``addNode(inPlaceOf:)``, over the connections of an existing client.
+    package func addNode(inPlaceOf lost: Node? = nil, using client: TenonClient) async throws -> (
+        cluster: LocalCluster, node: Node
+    ) {
         let name = "n\(highestNumber + 1)"
         guard layout.nodes.count < ClusterLayout.nodesMax else {
             throw ClusterError.badSetting("there are \(ClusterLayout.nodesMax) nodes already")
@@ -28,17 +35,17 @@ extension LocalCluster {
         var node = Node(
             name: name, address: host.address(port: port), locality: lost?.locality,
             distances: lost?.distances, http: try layout.freeHTTPAddress(beside: port, on: host))
-        try await invite(node)
+        try await invite(node, using: client)
         // The node is saved before its start, so that every command can find and stop its process.
         var cluster = self
         cluster.layout.founders = layout.founders ?? layout.nodes
         cluster.layout.nodes.append(node)
         try cluster.layout.write(to: LocalCluster.layoutPath(in: directory))
         try cluster.launch(node)
-        node.number = try await cluster.numberOfJoined(node).rawValue
+        node.number = try await cluster.numberOfJoined(node, using: client).rawValue
         cluster.layout.nodes[cluster.layout.nodes.count - 1] = node
         try cluster.layout.write(to: LocalCluster.layoutPath(in: directory))
-        try await cluster.awaitAnswer(of: node)
+        try await cluster.awaitAnswer(of: node, using: client)
         return (cluster, node)
     }
 
@@ -58,9 +65,12 @@ extension LocalCluster {
     func joiningWitnesses() async throws -> LocalCluster {
         var cluster = self
         for place in layout.nodes.indices where layout.nodes[place].isToJoin {
-            try await cluster.invite(cluster.layout.nodes[place])
-            try cluster.launch(cluster.layout.nodes[place])
-            let number = try await cluster.numberOfJoined(cluster.layout.nodes[place])
+            let witness = layout.nodes[place]
+            let number = try await withClient(endpoints: endpoints(without: witness)) { client in
+                try await cluster.invite(witness, using: client)
+                try cluster.launch(witness)
+                return try await cluster.numberOfJoined(witness, using: client)
+            }
             cluster.layout.nodes[place].number = number.rawValue
             try cluster.layout.write(to: LocalCluster.layoutPath(in: directory))
         }
@@ -91,22 +101,33 @@ extension LocalCluster {
     /// - Parameter replacement: The node that gets the replicas; nil lets the cluster choose.
     /// - Returns: The cluster without the node, as saved in `cluster.json`.
     package func removeNode(_ node: Node, replacement: Node? = nil) async throws -> LocalCluster {
-        let others = layout.nodes.filter { $0 != node }
-        try await withClient(endpoints: others.map(\.address)) { client in
-            try await client.direct(.remove(node: node.name, replacement: replacement?.name))
-            try await awaiting("\(node.name) is no member", LocalCluster.removalSecondsMax) {
-                let directory = try? await client.describe(timeout: .seconds(1))
-                return directory.map { $0.node(named: node.name) == nil } ?? false
-            }
+        try await withClient(endpoints: endpoints(without: node)) {
+            try await removeNode(node, replacement: replacement, using: $0)
+        }
+    }
+
+    /// Removes a node like ``removeNode(_:replacement:)``, over the connections of an existing
+    /// client.
+    package func removeNode(_ node: Node, replacement: Node?, using client: TenonClient)
+        async throws -> LocalCluster
+    {
+        try await client.direct(.remove(node: node.name, replacement: replacement?.name))
+        try await awaiting("\(node.name) is no member", LocalCluster.removalSecondsMax) {
+            let directory = try? await client.describe(timeout: .seconds(1))
+            return directory.map { $0.node(named: node.name) == nil } ?? false
         }
         if try await !ends(node, withinSeconds: LocalCluster.stopSecondsMax) {
             try await stop(node)
         }
         var cluster = self
         cluster.layout.founders = layout.founders ?? layout.nodes
-        cluster.layout.nodes = others
+        cluster.layout.nodes.removeAll { $0 == node }
         try cluster.layout.write(to: LocalCluster.layoutPath(in: directory))
         return cluster
+    }
+
+    private func endpoints(without node: Node) -> [String] {
+        endpoints.filter { $0 != node.address }
     }
 
     /// The highest number in the name of a present or former node. The next node gets a higher
@@ -121,29 +142,25 @@ extension LocalCluster {
     }
 
     /// Waits until a node is a member, and returns its number.
-    private func numberOfJoined(_ node: Node) async throws -> NodeID {
-        let others = layout.nodes.filter { $0 != node }.map(\.address)
-        return try await withClient(endpoints: others) { client in
-            var number: NodeID?
-            try await awaiting("\(node.name) is a member", LocalCluster.joinSecondsMax) {
-                try requireRunning(node)
-                let directory = try? await client.describe(timeout: .seconds(1))
-                number = directory?.node(named: node.name)?.id
-                return number != nil
-            }
-            return number ?? NodeID(0)
+    private func numberOfJoined(_ node: Node, using client: TenonClient) async throws -> NodeID {
+        var number: NodeID?
+        try await awaiting("\(node.name) is a member", LocalCluster.joinSecondsMax) {
+            try requireRunning(node)
+            let directory = try? await client.describe(timeout: .seconds(1))
+            number = directory?.node(named: node.name)?.id
+            return number != nil
         }
+        return number ?? NodeID(0)
     }
 
     /// Waits until a member answers. The directory lists a new node before the node has opened its
     /// log and listens.
-    private func awaitAnswer(of node: Node) async throws {
+    private func awaitAnswer(of node: Node, using client: TenonClient) async throws {
         guard let number = layout.number(of: node) else { return }
-        try await ClusterProbe.with(self) { probe in
-            try await awaiting("\(node.name) answers", LocalCluster.joinSecondsMax) {
-                try requireRunning(node)
-                return await probe.status(of: number) != nil
-            }
+        let probe = ClusterProbe(client: client) { [number] }
+        try await awaiting("\(node.name) answers", LocalCluster.joinSecondsMax) {
+            try requireRunning(node)
+            return await probe.status(of: number) != nil
         }
     }
 

@@ -1,3 +1,4 @@
+import Foundation
 import TenonDrills
 import Testing
 
@@ -52,6 +53,20 @@ struct OwnDrillTests {
             } fault: { _ in
             }
             await #expect(throws: WrongSum.self) { try await wrong.run(on: cluster) }
+        }
+    }
+
+    @Test func `the replacement of a node needs no second client`() async throws {
+        try await withCluster { cluster in
+            // Without the folder of `admin`, the cluster cannot create a client of its own.
+            let moved = cluster.directory + "/moved"
+            try FileManager.default.moveItem(atPath: #require(cluster.certificates), toPath: moved)
+            try await withTenonClient(endpoints: cluster.endpoints, certificates: moved) { client in
+                let (grown, new) = try await cluster.addNode(using: client)
+                let renewed = try await grown.removeNode(
+                    grown.node("n1"), replacement: new, using: client)
+                #expect(renewed.nodeNames == ["n2", "n3", "n4"])
+            }
         }
     }
 
