@@ -63,10 +63,6 @@ extension DrillReport {
         }
         if stale > 0 { failures.append("\(stale) stale reads") }
         if linearizability.hasPrefix("violated") { failures.append(linearizability) }
-        let longest = rounds.map(\.gapSeconds).max() ?? 0
-        if longest >= scenario.gapBoundSeconds {
-            failures.append("a gap of \(longest) s; the bound is \(scenario.gapBoundSeconds) s")
-        }
         if rounds.contains(where: { $0.writeRtoSeconds == nil }) {
             failures.append("a round in which writes did not flow again")
         }

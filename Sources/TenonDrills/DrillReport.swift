@@ -80,8 +80,8 @@ package struct DrillReport: Encodable, Sendable {
         /// The time from the injecting call to the end of the fault. If the drill cannot tell this
         /// end from the recovery, the time counts to the end of the load.
         var faultSeconds: Double
-        /// The longest time between two successful operations on the worst tablet, during the fault
-        /// and the recovery.
+        /// The longest time between two successful writes on the worst tablet, during the fault and
+        /// the recovery.
         var gapSeconds: Double
         /// The time from the fault until every tablet accepts writes without a pause for at least a
         /// second; nil if this did not happen.
@@ -126,7 +126,7 @@ package struct DrillReport: Encodable, Sendable {
         var homeSeconds: Double?
         /// The cluster's reaction to the fault.
         var found: String?
-        /// The violations in this round, besides lost writes, stale reads and the longest gap.
+        /// The violations in this round, besides lost writes and stale reads.
         var problems: [String]
     }
 

@@ -191,10 +191,17 @@ struct DrillRunner {
 
         var faultEnd: Instant { observed.endedAt ?? fault.upperBound }
 
-        /// Returns the end of the period in which gaps count for the fault. With homes, gaps after
-        /// the restart of the lost nodes count separately.
-        func gapEnd(_ homes: DrillHomes) -> Instant {
-            homes.cities.isEmpty ? fault.upperBound : observed.backAt ?? fault.upperBound
+        /// The time from the start to the end of the load.
+        var load: Range<Instant> { start..<fault.upperBound }
+
+        /// The end of a fault that forbids all writes; nil for other faults.
+        var readOnlyEnd: Instant? { plan.injection.forbidsWrites(on: plan.target) ? faultEnd : nil }
+
+        /// Returns the period in which gaps count for the fault. With homes, gaps after the restart
+        /// of the lost nodes count separately.
+        func gapPeriod(_ homes: DrillHomes) -> Range<Instant> {
+            guard !homes.cities.isEmpty, let back = observed.backAt else { return fault }
+            return fault.lowerBound..<back
         }
 
         /// Measures of the operations before and during the fault. If the round compares latencies,
@@ -226,13 +233,14 @@ struct DrillRunner {
         let lost = DrillMeasures.lostWrites(in: ofKeys) { contents[$0] ?? nil }
         let verdict = RegisterCheck().verdict(of: certain)
         let measures = evidence.measures
+        let gaps = RoundGaps(operations, tablets: Set(session.tablets), load: evidence.load)
         var round = DrillReport.Round(
             faultAt: evidence.wallTime.formatted(
                 Date.ISO8601FormatStyle(includingFractionalSeconds: true)),
             injection: evidence.plan.injection, target: evidence.plan.target,
             node: evidence.plan.target == .all ? "all" : evidence.nodes.joined(separator: ","),
             faultSeconds: evidence.faultEnd.since(evidence.fault.lowerBound).seconds,
-            gapSeconds: gap(evidence).seconds,
+            gapSeconds: gaps.longest(overlapping: evidence.gapPeriod(session.homes)).seconds,
             writeRtoSeconds: RecoveryTime.afterFault(
                 at: evidence.fault.lowerBound, in: operations, tablets: Set(session.tablets)
             )?.seconds,
@@ -254,19 +262,27 @@ struct DrillRunner {
             putP99MillisDuring: measures.putP99During.milliseconds,
             putP50MillisDuring: measures.putP50During.milliseconds,
             versionErrorSeconds: measures.versionErrorSeconds,
-            cities: availability(evidence), homeGapSeconds: homeGap(evidence)?.seconds,
+            cities: availability(evidence), homeGapSeconds: homeGap(evidence, gaps)?.seconds,
             homeSeconds: wayHome(evidence).seconds,
             found: evidence.observed.found,
             problems: evidence.observed.problems)
-        round.problems += RoundJudgement.complaints(about: round)
-        round.problems += acceptedWithoutMajority(evidence)
-        if !session.homes.cities.isEmpty {
-            let way = wayHome(evidence)
-            round.problems += way.complaints
-            if scenario.followsWayHome { round.problems += way.complaintsAboutFailover }
-        }
+        round.problems += RoundJudgement.complaints(about: round) + complaints(evidence, gaps)
         timeLine = picture(evidence) ?? timeLine
         return round
+    }
+
+    /// Returns the violations that the figures of the report alone do not show.
+    private func complaints(_ evidence: Evidence, _ gaps: RoundGaps) -> [String] {
+        var complaints = gaps.complaints(
+            overlapping: evidence.gapPeriod(session.homes), boundSeconds: scenario.gapBoundSeconds,
+            readOnlyEnd: evidence.readOnlyEnd)
+        complaints += acceptedWithoutMajority(evidence)
+        if !session.homes.cities.isEmpty {
+            let way = wayHome(evidence)
+            complaints += way.complaints
+            if scenario.followsWayHome { complaints += way.complaintsAboutFailover }
+        }
+        return complaints
     }
 
     /// Returns the number of lost writes outside the time window that the operator was told.
@@ -285,29 +301,10 @@ struct DrillRunner {
         return count == 0 ? [] : ["\(count) writes were accepted without a majority"]
     }
 
-    /// Returns the longest gap on the worst tablet. If a tablet had no success, the gap is the
-    /// whole round.
-    private func gap(_ evidence: Evidence) -> TimeSpan {
-        let operations = evidence.recording.operations
-        let served = Set(operations.compactMap { $0.result == .ok ? $0.at?.tablet : nil })
-        guard session.tablets.allSatisfy(served.contains) else {
-            return evidence.fault.upperBound.since(evidence.start)
-        }
-        return DrillMeasures.worstGap(
-            in: operations,
-            overlapping: evidence.fault.lowerBound..<evidence.gapEnd(session.homes),
-            from: evidence.start, to: evidence.fault.upperBound)
-    }
-
-    /// Returns the longest gap between writes after the restart of the lost nodes; nil without
-    /// homes.
-    private func homeGap(_ evidence: Evidence) -> TimeSpan? {
+    /// Returns the longest gap after the restart of the lost nodes; nil without homes.
+    private func homeGap(_ evidence: Evidence, _ gaps: RoundGaps) -> TimeSpan? {
         guard !session.homes.cities.isEmpty, let back = evidence.observed.backAt else { return nil }
-        // Reads continue during a transfer of leadership, so only writes show the gap.
-        return DrillMeasures.worstGap(
-            in: evidence.recording.operations.filter(\.isWrite),
-            overlapping: back..<evidence.fault.upperBound,
-            from: evidence.start, to: evidence.fault.upperBound)
+        return gaps.longest(overlapping: back..<evidence.fault.upperBound)
     }
 
     private func wayHome(_ evidence: Evidence) -> WayHome {

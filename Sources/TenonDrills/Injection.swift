@@ -114,6 +114,9 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// A majority of the nodes is destroyed with all files. An operator recovers the survivors.
     case loseMajority = "lose-majority"
 
+    /// Whether even a correct cluster must refuse all writes, although its tablets answer reads.
+    func forbidsWrites(on target: FaultTarget) -> Bool { self == .fill && target == .all }
+
     /// Whether a node injects the fault into itself, on a ``FaultOrder``.
     var isByOrder: Bool {
         switch self {

@@ -36,10 +36,9 @@ enum RoundJudgement {
         recovery(round) + particulars(of: round) + wayHome(round)
     }
 
-    /// Checks the write RTO, because successful reads alone are no recovery. If all disks are full,
-    /// no node can write, so there is no bound.
+    /// Checks the write RTO. A fault that forbids all writes has no such bound.
     private static func recovery(_ round: DrillReport.Round) -> [String] {
-        if round.injection == .fill, round.target == .all { return [] }
+        if round.injection.forbidsWrites(on: round.target) { return [] }
         let bound =
             round.injection == .loseMajority
             ? recoverySecondsMax : round.target == .all ? restartSecondsMax : writeRtoSecondsMax
