@@ -1,5 +1,6 @@
 import TenonCore
 import TenonSimulator
+import TenonStore
 import TenonWire
 import Testing
 
@@ -13,7 +14,7 @@ import Testing
         let cluster = SimulatedCluster(options)
         try #require(cluster.form())
         cluster.run(for: .seconds(2))
-        try #require(cluster.becomeReady(Array(1...nodes)))
+        try cluster.awaitReady(Array(1...nodes))
         return cluster
     }
 
@@ -36,7 +37,7 @@ import Testing
         cluster.expectReady([1, 2, 3].filter { $0 != node }, for: .seconds(4))
         #expect(cluster.unreadiness(of: node).contains("no majority"))
         cluster.heal()
-        #expect(cluster.becomeReady([node]))
+        try cluster.awaitReady([node])
     }
 
     @Test func `a node that is connected through a relay stays ready`() throws {
@@ -78,8 +79,79 @@ import Testing
         let applied = try #require(cluster.status(leader)?.applied)
         #expect(cluster.start(late))
         cluster.host(late).diskStallsUntil = cluster.now + .seconds(5)
-        #expect(cluster.becomeReady([late]))
+        try cluster.awaitReady([late])
         #expect(try #require(cluster.status(late)?.applied) >= applied)
+    }
+
+    /// Returns a cluster whose node 3 is down. This node will need slow snapshots to catch up.
+    private func withAbsentNode(seed: UInt64) throws -> SimulatedCluster {
+        var options = ClusterOptions(seed: seed)
+        options.retainedLogBytes = 0
+        options.store.memtableBytesMax = 4 << 10
+        options.bulkDelay = .milliseconds(30)...(.milliseconds(60))
+        let cluster = SimulatedCluster(options)
+        try #require(cluster.form())
+        cluster.run(for: .seconds(2))
+        cluster.crash(3)
+        return cluster
+    }
+
+    @Test(arguments: 1...4 as ClosedRange<UInt64>, [["n"], ["a", "n", "x"]])
+    func `a restarted node is ready only with the tablets that were split off meanwhile`(
+        seed: UInt64, prefixes: [String]
+    ) throws {
+        let cluster = try withAbsentNode(seed: seed)
+        let tablets = [TabletID(3), TabletID(4)]
+        for (key, tablet) in zip(["w", "m"] as [Bytes], tablets) {
+            try #require(cluster.direct(.splitTablet(TabletID(2), at: key)) == nil)
+            cluster.run(for: .seconds(3))
+            try #require(cluster.leader(of: tablet) != nil)
+        }
+        for prefix in prefixes { cluster.fillMemtables(prefix: prefix) }
+        let missed = try tablets.map { try #require(cluster.status(1, $0)?.applied) }
+        #expect(cluster.start(3))
+        try cluster.awaitReady([3])
+        for (tablet, applied) in zip(tablets, missed) {
+            #expect(cluster.status(3, tablet)?.applied ?? 0 >= applied, "tablet \(tablet)")
+        }
+    }
+
+    @Test(arguments: 1...4 as ClosedRange<UInt64>)
+    func `an election does not make a node ready that is still behind`(seed: UInt64) throws {
+        let cluster = try withAbsentNode(seed: seed)
+        cluster.fillMemtables(prefix: "a")
+        let missed = try #require(cluster.status(1)?.applied)
+        #expect(cluster.start(3))
+        cluster.run(for: .seconds(1))
+        try #require(cluster.status(3)?.applied ?? 0 < missed)
+        let leader = try #require(cluster.leader())
+        // A slow log makes the election last longer than a round of the census.
+        cluster.host(3 - leader).logSlowness = .milliseconds(150)
+        cluster.crash(leader)
+        try cluster.awaitReady([3])
+        #expect(cluster.status(3)?.applied ?? 0 >= missed)
+    }
+
+    @Test func `all nodes stay ready during a split`() throws {
+        let cluster = try formed()
+        cluster.client.start(
+            .direct(.splitTablet(TabletID(2), at: "m")), tablet: .directory, within: .seconds(5)
+        ) { _ in }
+        cluster.expectReady([1, 2, 3], for: .seconds(5))
+        #expect(cluster.leader(of: TabletID(3)) != nil)
+    }
+
+    @Test func `a new voter whose tablet gets no leader delays readiness only briefly`() throws {
+        let cluster = try formed()
+        cluster.crash(3)
+        #expect(cluster.start(3))
+        let node = try #require(cluster.host(3).node)
+        var record = try #require(node.tablets.peek(TabletID(2))).record
+        record.tablet = TabletID(99)
+        node.awaitIfCatchingUp(record, now: cluster.now)
+        cluster.run(for: .seconds(1))
+        #expect(cluster.unreadiness(of: 3).contains("catching up"))
+        try cluster.awaitReady([3])
     }
 
     @Test func `a drained node is not ready`() throws {
@@ -96,8 +168,15 @@ extension SimulatedCluster {
         host(node).node?.unreadyReasons(now: now).joined(separator: "; ") ?? "it does not run"
     }
 
-    fileprivate func becomeReady(_ nodes: [Int]) -> Bool {
-        run(within: .seconds(15)) { nodes.allSatisfy { unreadiness(of: $0).isEmpty } }
+    /// Writes enough records for several flushes, so that the leader trims its log.
+    fileprivate func fillMemtables(prefix: String) {
+        let value = Bytes(String(repeating: "v", count: 200))
+        for number in 0..<100 { #expect(put(Bytes("\(prefix)\(number)"), value) != nil) }
+    }
+
+    fileprivate func awaitReady(_ nodes: [Int]) throws {
+        _ = run(within: .seconds(15)) { nodes.allSatisfy { unreadiness(of: $0).isEmpty } }
+        try #require(nodes.map(unreadiness).joined() == "")
     }
 
     fileprivate func expectReady(_ nodes: [Int], for span: TimeSpan) {

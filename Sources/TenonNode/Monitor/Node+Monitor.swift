@@ -12,6 +12,7 @@ struct NodeMonitor {
     /// The number of replicas that the node had at its start.
     let replicasAtStart: Int
     var census = ReplicaCensus()
+    var awaited = AwaitedReplicas()
     var contact = QuorumContact()
     var forecast = FailureForecast()
 }
@@ -57,20 +58,38 @@ extension Node {
         }
         if !monitor.contact.isRecent(now: now) {
             reasons.append("the node has reached no majority for 3 s")
-        } else if !hasHeardLeaders(now: now) || monitor.census.catchingUpCount > 0 {
+        } else if isCatchingUp(now: now) {
             reasons.append("the node's replicas are catching up after its start")
         }
         return reasons
     }
 
-    /// Whether the leaders have had the time to tell this node's replicas how far they are behind.
+    /// Whether this node may still lack writes from before its start.
+    private func isCatchingUp(now: Instant) -> Bool {
+        !hasHeardLeaders(now: now) || monitor.census.catchingUpCount > 0 || !monitor.awaited.isEmpty
+    }
+
+    /// Whether the leaders have had time to tell this node which replicas are behind or missing.
     private func hasHeardLeaders(now: Instant) -> Bool {
         let queueing = Node.electionSpread(of: monitor.replicasAtStart)
+        // An order to create a replica waits for its interval, and then for a turn of the leader.
+        let ordering = TimeSpan(
+            nanoseconds: Node.spreadInterval.nanoseconds + TurnSchedule.upkeepInterval.nanoseconds)
         return monitor.contact.began(
-            atLeast: max(configuration.timers.electionMin, queueing), before: now)
+            atLeast: max(configuration.timers.electionMin, queueing, ordering), before: now)
     }
 
     // MARK: Events
+
+    /// Makes a node that is catching up wait for a new voter, too. The voter's tablet may have
+    /// begun while the node was down. A ready node stays ready.
+    func awaitIfCatchingUp(_ record: ReplicaRecord, now: Instant) {
+        guard isCatchingUp(now: now), record.membership.isVoter(record.replica),
+            replicas.mayCreate(record)
+        else { return }
+        monitor.awaited.note(record.tablet, now: now)
+        tablets.peek(record.tablet)?.tally.isBehindSinceStart = true
+    }
 
     /// Notes the end of a tablet's turn.
     func observe(_ tablet: Tablet) {
@@ -136,6 +155,7 @@ extension Node {
         for id in monitor.census.takeRound() {
             if let tablet = tablets.peek(id) { count(tablet, now: now) }
         }
+        monitor.awaited.expire(now: now)
         noteContact(now: now)
         updateForecast(now: now)
         effects.slowOperations = monitor.requests.takeSlow(at: clock.eventTime, salt: keySalt)
@@ -161,10 +181,12 @@ extension Node {
             after: monitor.census.figures(of: tablet.id)?.lags ?? [], at: clock.eventTime)
         let isInGroup = tablet.raft.membership.incoming.count > 1
         if isInGroup { monitor.contact.note(tablet.raft.quorumHeardAt) }
+        let isBehind = tablet.tally.isBehindSinceStart && tablet.problem == nil
+        let isCatchingUp = isBehind && tablet.raft.leader != nil
+        if isCatchingUp { monitor.awaited.note(tablet.id, now: now) }
+        if !isBehind { monitor.awaited.forget(tablet.id) }
         monitor.census.count(
-            figures,
-            isCatchingUp: tablet.tally.isBehindSinceStart && tablet.raft.leader != nil
-                && tablet.problem == nil,
+            figures, isCatchingUp: isCatchingUp,
             isRestingInGroup: isInGroup && tablet.raft.isResting)
     }
 

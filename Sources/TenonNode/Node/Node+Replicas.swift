@@ -48,6 +48,7 @@ extension Node {
             // the directory chooses another number (Rule I3).
             return remove(record.tablet, record.replica, provedBy: configuration, now: now)
         }
+        awaitIfCatchingUp(record, now: now)
         // The replica of the parent tablet creates the new tablet itself when it applies the split.
         if let parent = scheduleTablet(record.parent), parent.problem == nil,
             parent.machine.appliedIndex < record.birth.index
@@ -84,6 +85,7 @@ extension Node {
     ) {
         replicas.endOpening(record.tablet)
         guard case .replicaOpened(let opened) = outcome else {
+            monitor.awaited.forget(record.tablet)
             return notice(
                 .warning, .replicaFailed, tablet: record.tablet,
                 "tablet \(record.tablet): no replica here: \(outcome)")
@@ -108,11 +110,13 @@ extension Node {
             applyKeyspace(to: tablet)
             apply(leaderPriority, to: tablet)
         } catch {
+            monitor.awaited.forget(record.tablet)
             return notice(
                 .error, .replicaFailed, tablet: record.tablet,
                 "tablet \(record.tablet): no replica here: \(error)")
         }
         reached(.replicaCreated)
+        awaitIfCatchingUp(record, now: now)
         log.append([
             .metadata(
                 key: ReplicaRecord.metadataKey(of: record.tablet), value: record.encoded())

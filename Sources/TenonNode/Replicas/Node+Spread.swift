@@ -12,7 +12,7 @@ import TenonRaft
 /// order.
 extension Node {
     /// Time after which members without a replica are told again to create it.
-    private static let spreadInterval = TimeSpan.milliseconds(500)
+    static let spreadInterval = TimeSpan.milliseconds(500)
 
     /// Notes that the directory needs a report about a tablet. If this node leads the tablet, the
     /// node also checks soon whether all members have a replica.
