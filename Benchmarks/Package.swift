@@ -1,6 +1,6 @@
 // swift-tools-version: 6.2
 // The engine's own source folders, reached through the link `Engine`: their interfaces are
-// `package`, which another package could not use (Docs/Decisions/0002-benchmarks.md).
+// `package`, which another package could not use (Docs/Design/Testing.md).
 import PackageDescription
 
 let strict: [SwiftSetting] = [

@@ -3,7 +3,7 @@ import TenonCore
 /// The nodes that joined the cluster a moment ago. They get no leadership for balance yet.
 ///
 /// Clients have no connection to such a node, so their requests would wait for a handshake. The
-/// node is also busy with its first copies of tablets (Decision 0054).
+/// node is also busy with its first copies of tablets (Docs/Design/Tablets.md).
 struct NewNodes: Sendable {
     /// The time for which a new node must have answered. Clients request the directory about every
     /// five seconds, and then connect to new nodes.

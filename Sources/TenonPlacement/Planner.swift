@@ -386,7 +386,7 @@ struct Planner {
     /// the largest difference in replicas. The exchange must not raise the cost under the policy.
     ///
     /// While a voter is down, the live voters stay. Otherwise, the replacement of the absent voter
-    /// would copy the tablet back to the node that has just deleted it (Docs/Decisions/0053).
+    /// would copy the tablet back to the node that has just deleted it (Docs/Design/Tablets.md).
     private func unevenPair(
         for tablet: Placement.Tablet, _ view: PolicyLayout
     ) -> (from: NodeID, to: NodeID)? {

@@ -4,7 +4,7 @@ import TenonCore
 /// hand over.
 ///
 /// Such a node is still making its connections, and its replicas are catching up. A transfer in
-/// this time stops the writes of its tablet for much longer than usual (Decision 0059).
+/// this time stops the writes of its tablet for much longer than usual (Docs/Design/Tablets.md).
 struct ReturnedNodes: Sendable {
     /// The shortest absence after which a node must wait. A shorter absence leaves little work.
     private static let absenceMin = TimeSpan.seconds(2)

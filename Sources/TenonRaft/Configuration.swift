@@ -41,7 +41,7 @@ extension Raft {
         /// its own.
         package var applyBytesMax = 4 << 20
         /// Bytes of entries in a log above which a learner without entries gets a snapshot instead
-        /// (Decision 0062).
+        /// (Docs/Design/Membership.md).
         package var replayBytesMax = 4 << 20
         /// The largest number of read tokens that wait for their read index. On a leader, a
         /// follower's request counts as one token. Above this bound, the replica rejects reads.

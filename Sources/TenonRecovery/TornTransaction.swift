@@ -1,6 +1,7 @@
 package import TenonCore
 
-/// A committed transaction whose writes some tablets may lose in a recovery (Decision 0013).
+/// A committed transaction whose writes some tablets may lose in a recovery
+/// (Docs/Design/Recovery.md).
 package struct TornTransaction: Hashable, Sendable {
     /// The version of all writes of the transaction.
     package var version: Timestamp

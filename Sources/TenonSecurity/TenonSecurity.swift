@@ -3,7 +3,7 @@
 // ## Purpose
 //
 // This module proves identities and protects connections. It is the only module that calls OpenSSL
-// (Decision 0039). The engine sees only the result: a `Credential`.
+// (Docs/Design/Access.md). The engine sees only the result: a `Credential`.
 //
 //     CertificateFolder ─▶ Credentials ─▶ TLSSession ─▶ TLSPeer ─▶ Credential
 //     ca.pem, *.pem, *.key                    ▲

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 @Suite(
-    "A node that leaves (Decision 0024)", .serialized, .timeLimit(.minutes(5)),
+    "A node that leaves", .serialized, .timeLimit(.minutes(5)),
     .enabled(if: Binary.isThere))
 struct RemovalTests {
     @Test("It stays while a tablet has no leader to say that nothing is on it, and says so")

@@ -105,7 +105,7 @@ struct ClusterChanges {
         for number in 0..<20 { #expect(cluster.text(of: Bytes("k\(number)")) == "v") }
     }
 
-    /// Decision 0062.
+    /// See Docs/Design/Membership.md.
     @Test func `a new replica gets the records of a long log in a snapshot`() throws {
         var options = ClusterOptions(seed: 1)
         (options.spareCount, options.retainedLogBytes) = (1, 64 << 10)

@@ -210,7 +210,7 @@ import Testing
     }
 }
 
-/// Decision 0062.
+/// See Docs/Design/Membership.md.
 @Suite struct `A member without entries` {
     /// Returns a group whose replica 3 has just reached its leader, and lacks an entry of `bytes`.
     private func makeGroup(_ membership: Membership, bytes: Int) throws -> TestGroup {

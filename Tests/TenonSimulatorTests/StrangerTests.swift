@@ -4,7 +4,7 @@ import Testing
 
 @testable import TenonSimulator
 
-/// The limit of a stranger's lies (Decision 0061).
+/// The limit of a stranger's lies (Docs/Design/Testing.md).
 @Suite struct `A stranger that claims to lead` {
     private let cluster = SimulatedCluster(ClusterOptions(seed: 1))
     private let leader: Int

@@ -153,8 +153,8 @@ extension Dispatch {
     }
 
     /// Connects to the nodes that have joined. They will soon lead tablets, and no call should wait
-    /// for a handshake then (Decision 0054). After a failure, the next directory causes another
-    /// attempt.
+    /// for a handshake then (Docs/Design/Tablets.md). After a failure, the next directory causes
+    /// another attempt.
     private mutating func openLinksToNewNodes(at now: Instant) {
         for link in links.indices where links[link].isNew && links[link].isMember {
             open(link, at: now)

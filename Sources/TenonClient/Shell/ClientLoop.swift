@@ -15,7 +15,7 @@ internal import TenonWire
 /// `@unchecked Sendable`: only code on `eventLoop` accesses the variables.
 final class ClientLoop: @unchecked Sendable {
     /// The number of resumed writers after which the loop sends their next calls. The nodes then
-    /// replicate these calls while the other writers run (Decision 0058).
+    /// replicate these calls while the other writers run (Docs/Design/Client.md).
     private static let writersPerSend = 128
 
     let eventLoop: any EventLoop

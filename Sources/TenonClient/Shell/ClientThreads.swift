@@ -5,8 +5,8 @@ internal import Synchronization
 /// The threads of all clients in this process. Each thread runs an event loop for one client.
 ///
 /// An event loop never stops, because tasks can reach it after the shutdown of its client
-/// (Docs/Decisions/0056). The next client reuses the loop. So the number of threads is the largest
-/// number of clients that were open at the same time.
+/// (Docs/Design/Client.md). The next client reuses the loop. So the number of threads is the
+/// largest number of clients that were open at the same time.
 enum ClientThreads {
     private static let idle = Mutex<[any EventLoop]>([])
 

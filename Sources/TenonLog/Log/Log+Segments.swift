@@ -159,7 +159,7 @@ extension Log {
                 try file.write([UInt8](repeating: 0, count: count), at: start)
                 try file.sync()
                 // Nothing reads the zeros, and they would push tables out of the page cache.
-                // Batches fill whole blocks, so an append needs no read (Decision 0055).
+                // Batches fill whole blocks, so an append needs no read (Docs/Design/Storage.md).
                 try file.dropFromCache(start..<start + count)
             }
             segment.zeroedBytes = start + count

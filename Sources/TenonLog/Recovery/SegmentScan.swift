@@ -63,7 +63,7 @@ struct SegmentScan: Sendable {
     }
 
     /// Drops the part after the last batch from the page cache. Only the scan reads this part
-    /// (Decision 0055).
+    /// (Docs/Design/Storage.md).
     func dropUnusedFromCache() throws(FileError) {
         guard end < file.zeroedBytes else { return }
         try file.file.dropFromCache(end..<file.zeroedBytes)

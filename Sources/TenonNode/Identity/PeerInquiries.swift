@@ -15,7 +15,7 @@ package import TenonWire
 ///
 /// The node does not wait for nodes that refuse the connection, and never longer than the shortest
 /// election timeout. Otherwise, two of three nodes could not start while the third node is down. If
-/// only this third node remembers the later boot, the copy is accepted (Decision 0019).
+/// only this third node remembers the later boot, the copy is accepted (Docs/Design/Membership.md).
 package struct PeerInquiries: Sendable {
     /// Maximum bytes that this node holds for a peer during an inquiry.
     package static let heldBytesMax = 8 << 20

@@ -1,6 +1,6 @@
 import TenonCore
 
-/// The replicas that must catch up before a restarted node is ready (Decision 0063).
+/// The replicas that must catch up before a restarted node is ready (Docs/Design/Membership.md).
 ///
 /// The ``ReplicaCensus`` counts a replica as behind only while the replica knows a leader. This
 /// list also covers a replica that does not exist yet, or whose tablet is changing its leader.

@@ -8,7 +8,8 @@ import TenonWire
 /// A removal message carries the number of a committed configuration that does not list the
 /// replica. If the replica's own log has a newer configuration, the replica stays (Rule C4).
 ///
-/// So no message removes a current voter. In short (Decision 0024 has the full argument):
+/// So no message removes a current voter. In short (Docs/Design/Membership.md has the full
+/// argument):
 ///
 /// 1. The numbers of replicas and configurations only rise.
 /// 2. A learner becomes a voter only when the configuration in force is durable in its log. This
@@ -134,7 +135,7 @@ extension Node {
         saidBy node: NodeID, now: Instant
     ) {
         // A tombstone forbids all lower numbers, too. With an invented number, this node could never
-        // get the tablet again (Decision 0060). A deleted tablet needs no more numbers.
+        // get the tablet again (Docs/Design/Membership.md). A deleted tablet needs no more numbers.
         guard configuration == .last || isGivenOut(replica, in: id) else {
             return reached(.removalRefused)
         }

@@ -154,7 +154,7 @@ extension Raft {
     }
 
     /// Whether a member without entries should get a snapshot, although the log has all entries
-    /// (Decision 0062).
+    /// (Docs/Design/Membership.md).
     ///
     /// Only learners wait for such a snapshot, because commits may depend on a voter. If the
     /// snapshot fails, the learner gets the entries.

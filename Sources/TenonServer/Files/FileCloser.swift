@@ -6,7 +6,7 @@ internal import Glibc
 ///
 /// When the last descriptor of a removed file is closed, the kernel frees the file's space. For a
 /// large table, this takes over 100 ms, and syncs of the log wait meanwhile. So the thread shortens
-/// the table step by step before it closes the table (Docs/Decisions/0051).
+/// the table step by step before it closes the table (Docs/Design/Storage.md).
 enum FileCloser {
     private static let queue = DispatchQueue(label: "tenon.close-files")
     /// The largest rate at which closed files free space: 400 MB/s.

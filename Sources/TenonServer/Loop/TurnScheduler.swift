@@ -4,7 +4,7 @@ internal import NIOCore
 ///
 /// SwiftNIO reads sockets only when no task is due. A node divides long work into a series of
 /// turns, in which each turn requests the next turn. Without pauses, the node would hear no client
-/// and no peer until the end of the series (Decision 0057).
+/// and no peer until the end of the series (Docs/Design/Runtime.md).
 ///
 /// Only code on the event loop may use the scheduler.
 final class TurnScheduler {

@@ -10,7 +10,7 @@ internal import TenonWire
 /// nor stop serving.
 ///
 /// The stranger may claim to lead, but never confirms an uncommitted entry. Raft trusts a leader,
-/// so no replica can detect this lie (Decision 0061).
+/// so no replica can detect this lie (Docs/Design/Testing.md).
 struct Stranger {
     private var draws: SeededGenerator
     private unowned let cluster: SimulatedCluster

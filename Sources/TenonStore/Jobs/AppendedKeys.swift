@@ -4,7 +4,7 @@ internal import TenonCore
 ///
 /// An import or a restore writes its records in about the order of their keys. Most keys of each
 /// flush then overlap no table. The flush writes these keys to level 1, where they need no merge.
-/// Only the few keys that arrived late go to level 0 (Docs/Decisions/0050).
+/// Only the few keys that arrived late go to level 0 (Docs/Design/Storage.md).
 enum AppendedKeys {
     /// Returns the prefixed key from which the flush writes to level 1; nil if all keys go to level
     /// 0.

@@ -20,7 +20,7 @@ internal import TenonCore
 ///
 /// A search compares the heads of a node, which lie together in memory, and rarely reads an entry
 /// before the result. So a search reads three or four places in memory, where a skip list reads
-/// about twenty (Docs/Decisions/0004-memtable.md).
+/// about twenty (Docs/Design/Storage.md).
 ///
 /// Without the skip, all heads would be equal if all keys began with the same eight bytes. The skip
 /// follows from the separators on both sides of the node: all keys between them begin with the

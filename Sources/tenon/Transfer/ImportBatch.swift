@@ -5,7 +5,7 @@ import TenonCore
 ///
 /// Unsorted records belong to many tablets, so only a large batch fills its requests. A batch of
 /// sorted records ends after one request. The requests of larger batches would overtake each other
-/// by a whole memtable, and the stores would have to merge their tables (Docs/Decisions/0050).
+/// by a whole memtable, and the stores would have to merge their tables (Docs/Design/Storage.md).
 struct ImportBatch {
     struct Record: Sendable {
         let key: Bytes
