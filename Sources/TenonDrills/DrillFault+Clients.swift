@@ -4,9 +4,6 @@ import TenonLocalCluster
 
 /// Clients that die in the middle of a transaction over tablets (Rule S10).
 extension DrillFault {
-    /// The longest time for which the locks of a dead client may delay another client.
-    private static let delayMax = TimeSpan.seconds(2)
-
     /// Lets clients die one after the other, for the duration of the fault. Each client leaves a
     /// locked key, which another client then writes.
     func killClients() async throws -> FaultObservation {
@@ -14,22 +11,19 @@ extension DrillFault {
             throw ClusterError.badSetting("this drill needs two tablets: run `tenon tablet split`")
         }
         var seen = FaultObservation()
-        var delays: [TimeSpan] = []
         let end = ContinuousClock.now + plan.duration
         repeat {
             // Consecutive numbers belong to different tablets.
             let keys = [0, 1].map {
-                session.load.keys.abandoned(3 * delays.count + $0, round: round)
+                session.load.keys.abandoned(3 * seen.lockWaits.count + $0, round: round)
             }
             try await abandonTransaction(on: keys)
             let diedAt = DrillClock.now
             seen.problems = try await problems(afterDeathOn: keys)
-            delays.append(DrillClock.now.since(diedAt))
+            seen.lockWaits.append(diedAt..<DrillClock.now)
         } while seen.problems.isEmpty && ContinuousClock.now < end
+        let delays = seen.lockWaits.map(\.length)
         let longest = delays.max() ?? .zero
-        if longest > DrillFault.delayMax {
-            seen.problems.append("a delay of \(longest.seconds) s; the bound is 2 s")
-        }
         seen.found = "\(delays.count) dead clients delayed others by at most \(longest.seconds) s"
         seen.endedAt = DrillClock.now
         return seen

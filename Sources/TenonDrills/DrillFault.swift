@@ -9,8 +9,10 @@ import TenonWire
 struct DrillFault: Sendable {
     let session: DrillSession
     let plan: PlannedRound
-    /// The number of the round, which is part of the round's keys.
+    /// The number of the attempt among all attempts of the run, which is part of its keys.
     let round: Int
+    /// The place of the round in the plan. A repetition strikes the same datacenter or city.
+    let turn: Int
     /// The seed of the random choices in this round.
     let seed: UInt64
 
@@ -46,7 +48,7 @@ struct DrillFault: Sendable {
         let struck = all.filter { leading.contains(session.number(of: $0)) }
         let domains = Set(struck.compactMap { $0.domain(at: level) }).sorted()
         guard !domains.isEmpty else { throw ClusterError.noLeader }
-        let domain = domains[(round - 1) % domains.count]
+        let domain = domains[turn % domains.count]
         return all.filter { $0.domain(at: level) == domain }
     }
 
@@ -197,6 +199,8 @@ struct FaultObservation: Sendable {
     var commandAt: Instant?
     /// The result of the recovery.
     var majorityLoss: MajorityLoss?
+    /// The periods in which a client waited for the lock of a dead client.
+    var lockWaits: [Range<Instant>] = []
     /// The cluster's reaction to the fault, as text for the report.
     var found: String?
     /// Violations, which fail the drill.

@@ -6,8 +6,7 @@ import TenonCore
 import TenonLocalCluster
 import TenonText
 
-/// The rate of a drill's load: half of the cluster's maximum, or a quarter if many nodes share a
-/// processor.
+/// The rate of a drill's load: normally a quarter of the cluster's maximum.
 ///
 /// Around a fault, the rate can be higher, so that enough writes are in flight when the fault
 /// begins. The rate is not always that high. Without spare processor time, nodes delay each other,
@@ -24,8 +23,6 @@ struct DrillRate: Sendable {
 
     /// The number of writes that should be in flight when a fault begins.
     static let writesInFlightMin = 100
-    /// The largest number of nodes per processor for a load of half the maximum.
-    private static let nodesPerProcessorMax = 4
     private static let callers = 256
     private static let measuredFor = Duration.seconds(3)
     private static let triedFor = Duration.milliseconds(1_500)
@@ -33,24 +30,28 @@ struct DrillRate: Sendable {
     /// grow without end.
     private static let percentMax = 90
 
-    /// Returns the rates for a round. If the round compares latencies, the rate is a quarter of the
-    /// maximum. At half of the maximum, a machine with two cores has no spare time, so the
-    /// scheduler would determine the highest latencies.
+    /// Returns the rates for a round. A round that compares latencies runs at an eighth of the
+    /// maximum. Batches shrink with the rate, so even a quarter keeps two cores nearly busy.
     func pace(in round: PlannedRound) -> DrillLoad.Pace {
-        guard RoundJudgement.comparesPuts(round) else {
-            return DrillLoad.Pace(perSecond: perSecond, perSecondAtFault: perSecondAtFault)
-        }
-        let quarter = maximumPerSecond / 4
-        return DrillLoad.Pace(perSecond: quarter, perSecondAtFault: quarter)
+        let normal = RoundJudgement.comparesPuts(round) ? maximumPerSecond / 8 : perSecond
+        return DrillLoad.Pace(
+            perSecond: normal,
+            perSecondAtFault: DrillRate.rises(in: round) ? perSecondAtFault : normal)
     }
 
-    /// Measures the maximum, and then finds the rates.
-    static func measure(_ session: DrillSession) async -> DrillRate {
+    /// Whether the rate rises around the fault. The higher rate fills the cores, which would decide
+    /// a bound for latency. The loss of a follower endangers no write in flight.
+    static func rises(in round: PlannedRound) -> Bool {
+        !RoundJudgement.judgesLatency(round) && round.target != .follower
+    }
+
+    /// Measures the maximum, and then finds the rates for `drill`.
+    static func measure(_ session: DrillSession, for drill: DrillPlan) async -> DrillRate {
         let maximum = max(100, await maximum(session))
-        let processors = ProcessInfo.processInfo.activeProcessorCount
-        let isCrowded = session.cluster.layout.nodes.count > nodesPerProcessorMax * processors
+        // These faults need a full log or large tables within seconds.
+        let needsData = drill.injections.contains { [.fill, .flipLog, .flipTable].contains($0) }
         var rate = DrillRate(
-            maximumPerSecond: maximum, perSecond: maximum / (isCrowded ? 4 : 2),
+            maximumPerSecond: maximum, perSecond: maximum / (needsData ? 2 : 4),
             perSecondAtFault: maximum / 2, writesInFlight: 0)
         while true {
             rate.writesInFlight = await writesInFlight(

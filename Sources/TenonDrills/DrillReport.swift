@@ -11,7 +11,7 @@ package struct DrillReport: Encodable, Sendable {
         case drill, layout, negativeControl, injection, commit, seed, configuration, rounds
         case gapSeconds, groups, lost, lostOutsideWindow, stale, counters, scenarios,
             linearizability
-        case historySha256, notes, failures, passed
+        case historySha256, notes, failures, passed, verdict, discardedRounds
     }
 
     var drill: String
@@ -26,7 +26,10 @@ package struct DrillReport: Encodable, Sendable {
     var commit: String
     var seed: UInt64
     var configuration: Configuration
+    /// The last attempt at each round.
     var rounds: [Round]
+    /// The attempts that were repeated, because the machine paused.
+    var discardedRounds: [Round]
     /// The gaps of the rounds against the drill's main target.
     var gapSeconds: Spread
     /// The gaps of the rounds, for each injection and target.
@@ -42,9 +45,11 @@ package struct DrillReport: Encodable, Sendable {
     var linearizability: String
     var historySha256: String
     var notes: [String]
-    /// The reasons for which the drill failed; empty if the drill passed.
-    var failures: [String]
+    /// The reasons for which the drill did not pass; empty if the drill passed.
+    package var failures: [String]
     package var passed: Bool
+    /// Tells a failed drill from an inconclusive drill.
+    package var verdict: DrillVerdict
     /// A time line in SVG format, for a drill with homes. The picture is stored in a separate file.
     package var picture: String?
 
@@ -82,9 +87,9 @@ package struct DrillReport: Encodable, Sendable {
         var faultSeconds: Double
         /// The longest time between two successful writes on the worst tablet, during the fault and
         /// the recovery.
-        var gapSeconds: Double
-        /// The time from the fault until every tablet accepts writes without a pause for at least a
-        /// second; nil if this did not happen.
+        var gapSeconds = 0.0
+        /// The longest time from the fault, or from a later stop of writes, until writes flow
+        /// again; nil if they did not. See ``RecoveryTime``.
         var writeRtoSeconds: Double?
         var acknowledged: Int
         var refused: Int
@@ -100,7 +105,7 @@ package struct DrillReport: Encodable, Sendable {
         var linearizability: String
         /// The number of new terms with a leader, from the fault to the end of the round, on the
         /// tablet with the most such terms.
-        var leaderChanges: Int
+        var leaderChanges = 0
         /// The time from the fault until every tablet had another leader than before; nil if a
         /// tablet kept its leader.
         var otherLeaderSeconds: Double?
@@ -108,14 +113,14 @@ package struct DrillReport: Encodable, Sendable {
         /// the fault after its first 8 s. Nil if the fault was shorter.
         var writeAvailability: Double?
         /// The 99th percentile of the latency of puts before the fault.
-        var putP99MillisBefore: Double
+        var putP99MillisBefore = 0.0
         /// The 99th percentile of the latency of puts during the fault.
-        var putP99MillisDuring: Double
+        var putP99MillisDuring = 0.0
         /// The median latency of puts during the fault.
-        var putP50MillisDuring: Double
+        var putP50MillisDuring = 0.0
         /// The largest difference between the time in an acknowledged version and the true time of
         /// the answer.
-        var versionErrorSeconds: Double
+        var versionErrorSeconds = 0.0
         /// The availability of each city's keys, from the fault on; nil without homes.
         var cities: [CityAvailability]?
         /// The longest time between two successful writes on the worst tablet, after the restart of
@@ -127,7 +132,25 @@ package struct DrillReport: Encodable, Sendable {
         /// The cluster's reaction to the fault.
         var found: String?
         /// The violations in this round, besides lost writes and stale reads.
-        var problems: [String]
+        var problems: [String] = []
+        /// The normal rate of the load in this round.
+        var operationsPerSecond = 0
+        /// The number of the round, from 1.
+        var round = 1
+        /// The number of the attempt at this round, from 1.
+        var attempt = 1
+        /// The pauses of the machine. All figures of the round include these pauses.
+        var pauses: [Pause] = []
+        /// The result of this attempt.
+        var verdict = DrillVerdict.passed
+    }
+
+    /// A pause of the machine during a round.
+    struct Pause: Encodable, Sendable {
+        var part: MachinePause.Part
+        /// The time from the fault to the start of the pause; negative for an earlier pause.
+        var fromSeconds: Double
+        var seconds: Double
     }
 
     struct CityAvailability: Encodable, Hashable, Sendable {
@@ -233,8 +256,13 @@ extension DrillReport {
         let verdict =
             passed
             ? "PASSED: lost \(lost)" + (lost > 0 ? ", all inside the stated window" : "")
-                + ", stale \(stale)" : "FAILED: " + failures.joined(separator: "; ")
-        return gaps + details + [
+                + ", stale \(stale)"
+            : "\(verdict.rawValue.uppercased()): " + failures.joined(separator: "; ")
+        let repeated = discardedRounds.map {
+            "round \($0.round) was repeated after attempt \($0.attempt): \($0.disturbance)"
+        }
+        let head = gaps + details + repeated
+        return head + [
             "load: \(configuration.operationsPerSecond) operations/s of at most "
                 + "\(configuration.maximumOperationsPerSecond), at a fault "
                 + "\(configuration.operationsPerSecondAtFault) with "

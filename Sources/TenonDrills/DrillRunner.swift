@@ -7,22 +7,20 @@ import TenonText
 
 /// Runs the rounds of a drill on a cluster, and collects the results.
 struct DrillRunner {
-    let scenario: DrillPlan
-    let rounds: [PlannedRound]
-    let session: DrillSession
-    let rate: DrillRate
-    let seed: UInt64
-    /// Receives progress messages for the user.
-    let progress: @Sendable (String) -> Void
+    private let request: ScenarioRun
+    private let session: DrillSession
+    private let rate: DrillRate
+    private let probe: PauseProbe
 
     private var random: SeededGenerator
     private var history: HistoryLog
+    /// All attempts in order, including the discarded attempts. Each attempt has its own keys.
     private var results: [DrillReport.Round] = []
     /// The operations of the counters' client in all rounds. The rounds share the counters, so a
     /// single check at the end covers the whole run.
     private var counterOperations: [HistoryOperation] = []
-    /// The newest acknowledged version of each key, and the round of the key.
-    private var acknowledged: [Bytes: (version: Timestamp, round: Int)] = [:]
+    /// The newest acknowledged version of each key, and the place of its attempt in `results`.
+    private var acknowledged: [Bytes: (version: Timestamp, place: Int)] = [:]
     private var failures: [String] = []
     /// The time line of the last round.
     private var timeLine: TimeLine?
@@ -30,10 +28,6 @@ struct DrillRunner {
     /// The shortest load before a fault. The drill adds a random time of up to a second, so that
     /// the fault meets timers in any phase.
     private static let leadTime = Duration.seconds(1)
-    /// The load before a fault, if the round compares latencies before and during the fault. This
-    /// is about as long as such a fault. A single second often contains none of the disk's slow
-    /// moments.
-    private static let comparedTime = Duration.seconds(10)
     /// The shortest load after a fault. This leaves time for a second window of ``RecoveryTime`` if
     /// writes do not flow in the first window.
     private static let tailTime = Duration.seconds(3)
@@ -45,19 +39,21 @@ struct DrillRunner {
     private static let pressTime = Duration.milliseconds(300)
     /// The longest additional wait for enough writes in flight, before a fault.
     private static let inFlightWait = Duration.seconds(2)
+    /// The largest number of sleeps after a fault, on a machine that keeps pausing.
+    private static let sleepsMax = 4
+
+    private var scenario: DrillPlan { request.plan }
 
     init(
-        scenario: DrillPlan, rounds: [PlannedRound], session: DrillSession, rate: DrillRate,
-        seed: UInt64, historyPath: String?, progress: @escaping @Sendable (String) -> Void
+        _ request: ScenarioRun, session: DrillSession, rate: DrillRate, probe: PauseProbe
     ) throws(ClusterError) {
-        self.scenario = scenario
-        self.rounds = rounds
+        self.request = request
         self.session = session
         self.rate = rate
-        self.seed = seed
-        self.progress = progress
-        random = SeededGenerator(seed: seed)
-        history = try HistoryLog(path: historyPath)
+        self.probe = probe
+        results = request.earlier?.attempts ?? []
+        random = SeededGenerator(seed: request.seed)
+        history = try HistoryLog(path: request.historyPath)
     }
 
     /// Runs all rounds, and then reads every written key back.
@@ -67,44 +63,63 @@ struct DrillRunner {
         let measured = session.load.recorder.take().operations
         counterOperations = measured.filter { $0.worker == session.load.configuration.workers }
         try history.append(counterOperations)
-        for (place, plan) in rounds.enumerated() {
-            progress(
-                "round \(place + 1) of \(rounds.count): "
-                    + "\(plan.injection.rawValue) \(plan.target.rawValue)")
-            let result: DrillReport.Round
-            do {
-                result = try await run(plan, number: place + 1)
-            } catch {
-                throw BrokenRound(round: place + 1, cause: error)
-            }
-            progress(
-                "  gap \(result.gapSeconds) s, \(result.acknowledged) writes, lost \(result.lost), "
-                    + "stale \(result.stale)"
-                    + (result.problems.isEmpty
-                        ? "" : "; " + result.problems.joined(separator: "; ")))
-            results.append(result)
+        for (place, plan) in request.rounds.enumerated() {
+            repeat {
+                try await attempt(plan, number: place + 1)
+            } while results.needsRepetition && plan.injection.isRepeatable
+            // One failed round proves a negative control.
+            if request.isNegativeControl, results.last?.verdict == .failed { break }
         }
-        progress("reading everything back")
+        request.progress("reading everything back")
         try await readAllBack()
-        progress("checking the counters")
+        request.progress("checking the counters")
         let counters = try await checkCounters()
         let scenarios = try await session.business?.verdicts()
         return DrillFindings(
-            rounds: results, counters: counters, historySha256: history.digest(),
+            attempts: results, counters: counters, historySha256: history.digest(),
             linearizability: overallLinearizability(), failures: failures,
             scenarios: scenarios, picture: timeLine?.svg)
     }
 
     // MARK: One round
 
-    private mutating func run(_ plan: PlannedRound, number: Int) async throws -> DrillReport.Round {
+    /// Runs a round once, and appends the result.
+    private mutating func attempt(_ plan: PlannedRound, number: Int) async throws {
+        let attempt = results.count { $0.round == number } + 1
+        request.progress(
+            "round \(number) of \(request.rounds.count): "
+                + "\(plan.injection.rawValue) \(plan.target.rawValue)"
+                + (attempt > 1 ? ", attempt \(attempt)" : ""))
+        let start = DrillClock.now
+        var result: DrillReport.Round
+        do {
+            result = try await evaluate(run(plan, number: number))
+        } catch {
+            throw BrokenRound(
+                round: number, cause: error, isSpoiled: isSpoiled(by: probe.pauses(since: start)))
+        }
+        (result.round, result.attempt) = (number, attempt)
+        let remarks = result.verdict == .inconclusive ? [result.disturbance] : result.problems
+        request.progress(
+            "  gap \(result.gapSeconds) s, \(result.acknowledged) writes, lost \(result.lost), "
+                + (["stale \(result.stale)"] + remarks).joined(separator: "; "))
+        results.append(result)
+    }
+
+    private func isSpoiled(by pauses: MachinePauses) -> Bool {
+        request.isNegativeControl && pauses.longest >= DrillVerdict.spoilingPause
+    }
+
+    private mutating func run(_ plan: PlannedRound, number: Int) async throws -> RoundEvidence {
+        let serial = results.count + 1
         let fault = DrillFault(
-            session: session, plan: plan, round: number, seed: seed &+ UInt64(number))
+            session: session, plan: plan, round: serial, turn: number - 1,
+            seed: request.seed &+ UInt64(number))
         let phase = Duration.milliseconds(Int(random.below(1_000)))
         let pace = rate.pace(in: plan)
         let session = session
         let watch = LeaderWatch()
-        async let loading: Void = session.run(round: number, pace: pace)
+        async let loading: Void = session.run(round: serial, pace: pace)
         async let watching: Void = watch.run(session)
         let start = DrillClock.now
         let nodes: [LocalCluster.Node]
@@ -114,10 +129,10 @@ struct DrillRunner {
         do {
             let isCompared = RoundJudgement.comparesPuts(plan)
             try await Task.sleep(
-                for: phase + (isCompared ? DrillRunner.comparedTime : DrillRunner.leadTime))
-            // The rate of a compared round does not rise. Only a stall would bring enough writes in
-            // flight, and the rest of this stall would count for the fault.
-            if !isCompared { try await DrillRunner.awaitWritesInFlight(session.load) }
+                for: phase + (isCompared ? RoundEvidence.comparedTime : DrillRunner.leadTime))
+            // If the rate does not rise, only a stall would bring enough writes in flight. The rest
+            // of this stall would count for the fault.
+            if DrillRate.rises(in: plan) { try await DrillRunner.awaitWritesInFlight(session.load) }
             // Choose the nodes only now, because leadership can move under load.
             nodes = try await fault.targets()
             wallTime = Date()
@@ -127,10 +142,10 @@ struct DrillRunner {
             if isCompared {
                 // The compared periods have equal lengths. A short stall weighs more in 2 s than in
                 // 10 s.
-                let left = (before + TimeSpan(DrillRunner.comparedTime)).since(DrillClock.now)
+                let left = (before + TimeSpan(RoundEvidence.comparedTime)).since(DrillClock.now)
                 try await Task.sleep(for: .nanoseconds(Int64(left.nanoseconds)))
             }
-            try await Task.sleep(for: tail(of: plan, pace))
+            try await sleepUnpaused(for: tail(of: plan, pace))
             injected = before..<DrillClock.now
         } catch {
             session.stopLoad()
@@ -144,12 +159,24 @@ struct DrillRunner {
         await loading
         await watching
         try fault.deleteLostDisks()
-        return try await evaluate(
-            Evidence(
-                plan: plan, number: number, nodes: nodes.map(\.name), wallTime: wallTime,
-                start: start, claims: watch.all, fault: injected, observed: observed,
-                leaders: watch.findings(since: injected.lowerBound),
-                recording: session.load.recorder.take()))
+        var evidence = RoundEvidence(
+            drill: scenario, plan: plan, nodes: nodes.map(\.name), tablets: Set(session.tablets),
+            wallTime: wallTime, start: start, claims: watch.all, fault: injected,
+            observed: observed, recording: session.load.recorder.take())
+        if !session.homes.cities.isEmpty { evidence.wayHome = wayHome(evidence) }
+        return evidence
+    }
+
+    /// Sleeps longer if the machine pauses, so that a pause does not use up the time in which
+    /// writes must flow again.
+    private func sleepUnpaused(for duration: Duration) async throws {
+        let start = DrillClock.now
+        var left = duration
+        for _ in 0..<DrillRunner.sleepsMax where left > .zero {
+            try await Task.sleep(for: left)
+            let slept = probe.pauses(since: start).unpaused(start..<DrillClock.now).length
+            left = duration - .nanoseconds(slept.nanoseconds)
+        }
     }
 
     /// Returns the duration of the load after the fault. This includes two windows of
@@ -170,52 +197,13 @@ struct DrillRunner {
         try await Task.sleep(for: pressTime)
         let least = DrillRate.writesInFlightMin
         while load.recorder.writesInFlight < least, DrillClock.now < deadline {
-            await Task.yield()
+            // A loop without a sleep would take a core from the nodes.
+            try await Task.sleep(for: .microseconds(500))
         }
     }
 
-    /// The observations of one round.
-    private struct Evidence {
-        var plan: PlannedRound
-        var number: Int
-        var nodes: [String]
-        var wallTime: Date
-        var start: Instant
-        /// The observed leaders of each tablet.
-        var claims: [TabletID: [LeaderWatch.Claim]]
-        /// The time from the injecting call to the end of the load.
-        var fault: Range<Instant>
-        var observed: FaultObservation
-        var leaders: LeaderWatch.Findings
-        var recording: Recording
-
-        var faultEnd: Instant { observed.endedAt ?? fault.upperBound }
-
-        /// The time from the start to the end of the load.
-        var load: Range<Instant> { start..<fault.upperBound }
-
-        /// The end of a fault that forbids all writes; nil for other faults.
-        var readOnlyEnd: Instant? { plan.injection.forbidsWrites(on: plan.target) ? faultEnd : nil }
-
-        /// Returns the period in which gaps count for the fault. With homes, gaps after the restart
-        /// of the lost nodes count separately.
-        func gapPeriod(_ homes: DrillHomes) -> Range<Instant> {
-            guard !homes.cities.isEmpty, let back = observed.backAt else { return fault }
-            return fault.lowerBound..<back
-        }
-
-        /// Measures of the operations before and during the fault. If the round compares latencies,
-        /// the second period lasts at least 10 s.
-        var measures: FaultMeasures {
-            let isCompared = RoundJudgement.comparesPuts(plan)
-            let least = fault.lowerBound + TimeSpan(DrillRunner.comparedTime)
-            return FaultMeasures(
-                recording.operations, from: start, fault: fault.lowerBound,
-                end: isCompared ? max(faultEnd, least) : faultEnd, wallTime: wallTime)
-        }
-    }
-
-    private mutating func evaluate(_ evidence: Evidence) async throws -> DrillReport.Round {
+    private mutating func evaluate(_ evidence: RoundEvidence) async throws -> DrillReport.Round {
+        let pauses = probe.pauses(since: evidence.start)
         let recording = evidence.recording
         let operations = recording.operations
         try history.append(operations)
@@ -229,21 +217,15 @@ struct DrillRunner {
         let certain =
             uncertain.isEmpty
             ? ofKeys : ofKeys.filter { $0.key.map { !uncertain.contains($0) } ?? false }
-        remember(certain, round: evidence.number)
+        remember(certain)
         let lost = DrillMeasures.lostWrites(in: ofKeys) { contents[$0] ?? nil }
         let verdict = RegisterCheck().verdict(of: certain)
-        let measures = evidence.measures
-        let gaps = RoundGaps(operations, tablets: Set(session.tablets), load: evidence.load)
-        var round = DrillReport.Round(
+        let round = DrillReport.Round(
             faultAt: evidence.wallTime.formatted(
                 Date.ISO8601FormatStyle(includingFractionalSeconds: true)),
             injection: evidence.plan.injection, target: evidence.plan.target,
             node: evidence.plan.target == .all ? "all" : evidence.nodes.joined(separator: ","),
             faultSeconds: evidence.faultEnd.since(evidence.fault.lowerBound).seconds,
-            gapSeconds: gaps.longest(overlapping: evidence.gapPeriod(session.homes)).seconds,
-            writeRtoSeconds: RecoveryTime.afterFault(
-                at: evidence.fault.lowerBound, in: operations, tablets: Set(session.tablets)
-            )?.seconds,
             acknowledged: recording.writes(.ok),
             refused: recording.writes(.fail) + recording.unsent,
             unknown: recording.writes(.unknown), lost: lost.count,
@@ -255,34 +237,11 @@ struct DrillRunner {
                 p50: recording.latency(percent: 50).milliseconds,
                 p99: recording.latency(percent: 99).milliseconds,
                 max: recording.latency(percent: 100).milliseconds),
-            linearizability: verdict.text, leaderChanges: evidence.leaders.changes,
-            otherLeaderSeconds: evidence.leaders.allElsewhereAfter?.seconds,
-            writeAvailability: measures.writeAvailability,
-            putP99MillisBefore: measures.putP99Before.milliseconds,
-            putP99MillisDuring: measures.putP99During.milliseconds,
-            putP50MillisDuring: measures.putP50During.milliseconds,
-            versionErrorSeconds: measures.versionErrorSeconds,
-            cities: availability(evidence), homeGapSeconds: homeGap(evidence, gaps)?.seconds,
-            homeSeconds: wayHome(evidence).seconds,
+            linearizability: verdict.text, cities: availability(evidence),
             found: evidence.observed.found,
-            problems: evidence.observed.problems)
-        round.problems += RoundJudgement.complaints(about: round) + complaints(evidence, gaps)
+            operationsPerSecond: rate.pace(in: evidence.plan).perSecond)
         timeLine = picture(evidence) ?? timeLine
-        return round
-    }
-
-    /// Returns the violations that the figures of the report alone do not show.
-    private func complaints(_ evidence: Evidence, _ gaps: RoundGaps) -> [String] {
-        var complaints = gaps.complaints(
-            overlapping: evidence.gapPeriod(session.homes), boundSeconds: scenario.gapBoundSeconds,
-            readOnlyEnd: evidence.readOnlyEnd)
-        complaints += acceptedWithoutMajority(evidence)
-        if !session.homes.cities.isEmpty {
-            let way = wayHome(evidence)
-            complaints += way.complaints
-            if scenario.followsWayHome { complaints += way.complaintsAboutFailover }
-        }
-        return complaints
+        return evidence.judging(round, pauses: pauses, isSpoiled: isSpoiled(by: pauses))
     }
 
     /// Returns the number of lost writes outside the time window that the operator was told.
@@ -294,20 +253,7 @@ struct DrillRunner {
         }
     }
 
-    private func acceptedWithoutMajority(_ evidence: Evidence) -> [String] {
-        guard let loss = evidence.observed.majorityLoss, let end = evidence.observed.commandAt
-        else { return [] }
-        let count = loss.impossibleWrites(in: evidence.recording.operations, stoppedAt: end)
-        return count == 0 ? [] : ["\(count) writes were accepted without a majority"]
-    }
-
-    /// Returns the longest gap after the restart of the lost nodes; nil without homes.
-    private func homeGap(_ evidence: Evidence, _ gaps: RoundGaps) -> TimeSpan? {
-        guard !session.homes.cities.isEmpty, let back = evidence.observed.backAt else { return nil }
-        return gaps.longest(overlapping: back..<evidence.fault.upperBound)
-    }
-
-    private func wayHome(_ evidence: Evidence) -> WayHome {
+    private func wayHome(_ evidence: RoundEvidence) -> WayHome {
         WayHome(
             homes: session.homes.cities, places: session.cities, claims: evidence.claims,
             struck: Set(
@@ -317,7 +263,7 @@ struct DrillRunner {
             homeAt: evidence.observed.homeAt)
     }
 
-    private func availability(_ evidence: Evidence) -> [DrillReport.CityAvailability]? {
+    private func availability(_ evidence: RoundEvidence) -> [DrillReport.CityAvailability]? {
         let cities = session.homes.cities.values.sorted()
         guard !cities.isEmpty else { return nil }
         let sent = evidence.recording.operations.filter {
@@ -340,7 +286,7 @@ struct DrillRunner {
     }
 
     /// Returns a time line of the round; nil without homes.
-    private func picture(_ evidence: Evidence) -> TimeLine? {
+    private func picture(_ evidence: RoundEvidence) -> TimeLine? {
         guard !session.homes.cities.isEmpty else { return nil }
         let back = evidence.observed.backAt ?? evidence.fault.upperBound
         let names = Dictionary(
@@ -356,11 +302,11 @@ struct DrillRunner {
 
     // MARK: Final checks
 
-    private mutating func remember(_ operations: [HistoryOperation], round: Int) {
+    private mutating func remember(_ operations: [HistoryOperation]) {
         for operation in operations where operation.isWrite && operation.result == .ok {
             guard let key = operation.key, let version = operation.version else { continue }
             if version > acknowledged[key]?.version ?? .zero {
-                acknowledged[key] = (version, round)
+                acknowledged[key] = (version, results.count)
             }
         }
     }
@@ -371,7 +317,9 @@ struct DrillRunner {
         let contents = try await session.keyspace.contents(of: acknowledged.keys.sorted())
         for (key, write) in acknowledged.sorted(by: { $0.key < $1.key }) {
             guard let now = contents[key] ?? nil, now.version >= write.version else {
-                results[write.round - 1].lost += 1
+                results[write.place].lost += 1
+                results[write.place].lostOutsideWindow? += 1
+                results[write.place].verdict = .failed
                 continue
             }
         }
@@ -411,13 +359,16 @@ struct DrillRunner {
 package struct BrokenRound: Error, CustomStringConvertible {
     package let round: Int
     package let cause: any Error
+    /// Whether the round is a negative control in which a pause can have caused the error.
+    package let isSpoiled: Bool
 
     package var description: String { "round \(round): \(cause)" }
 }
 
 /// The results of all rounds of a run.
 struct DrillFindings: Sendable {
-    var rounds: [DrillReport.Round]
+    /// All attempts in order, including the discarded attempts.
+    var attempts: [DrillReport.Round]
     var counters: DrillReport.Counters
     var historySha256: String
     var linearizability: String

@@ -23,9 +23,11 @@ struct FaultMeasures: Hashable, Sendable {
     /// - Parameters:
     ///   - start: the beginning of the load.
     ///   - wallTime: the wall clock time at `fault`.
+    ///   - pauses: subtracted from the latencies. The latency before the fault sets a bound, so it
+    ///     stays as measured.
     init(
         _ operations: [HistoryOperation], from start: Instant, fault: Instant, end: Instant,
-        wallTime: Date
+        wallTime: Date, without pauses: MachinePauses = .none
     ) {
         let writes = operations.filter(\.isWrite)
         // Writes near the end of the fault do not count, because their answers could come after the
@@ -36,12 +38,12 @@ struct FaultMeasures: Hashable, Sendable {
         if !counted.isEmpty {
             let served = counted.count { write in
                 guard write.result == .ok, let answered = write.answeredAt else { return false }
-                return answered.since(write.sentAt) <= FaultMeasures.patience
+                return pauses.latency(from: write.sentAt, to: answered) <= FaultMeasures.patience
             }
             writeAvailability = DrillReport.rounded(Double(served) / Double(counted.count))
         }
-        let before = FaultMeasures.puts(writes, sentIn: start..<max(start, fault))
-        let during = FaultMeasures.puts(writes, sentIn: fault..<max(fault, end))
+        let before = FaultMeasures.puts(writes, sentIn: start..<max(start, fault), without: .none)
+        let during = FaultMeasures.puts(writes, sentIn: fault..<max(fault, end), without: pauses)
         putP99Before = FaultMeasures.latency(before, percent: 99)
         putP99During = FaultMeasures.latency(during, percent: 99)
         putP50During = FaultMeasures.latency(during, percent: 50)
@@ -52,18 +54,23 @@ struct FaultMeasures: Hashable, Sendable {
                 ? Double(answered.since(fault).nanoseconds) / 1e9
                 : -Double(fault.since(answered).nanoseconds) / 1e9
             let claimed = Double(version.wallTime.milliseconds) / 1e3
-            let error = abs(claimed - wallTime.timeIntervalSince1970 - sinceFault)
+            let age = wallTime.timeIntervalSince1970 + sinceFault - claimed
+            // A pause delays the answer, but cannot explain a version from the future.
+            let paused =
+                answered.since(write.sentAt).seconds
+                - pauses.latency(from: write.sentAt, to: answered).seconds
+            let error = max(-age, age - paused)
             versionErrorSeconds = max(versionErrorSeconds, DrillReport.rounded(error))
         }
     }
 
     private static func puts(
-        _ writes: [HistoryOperation], sentIn range: Range<Instant>
+        _ writes: [HistoryOperation], sentIn range: Range<Instant>, without pauses: MachinePauses
     ) -> [TimeSpan] {
         writes.compactMap { write -> TimeSpan? in
             guard case .put = write.action, range.contains(write.sentAt), write.result == .ok
             else { return nil }
-            return write.answeredAt?.since(write.sentAt)
+            return write.answeredAt.map { pauses.latency(from: write.sentAt, to: $0) }
         }.sorted()
     }
 

@@ -132,6 +132,9 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// other targets.
     var meetsAll: Bool { self == .renew || self == .rotate }
 
+    /// Whether the fault can strike the same cluster again. A finished upgrade cannot be undone.
+    var isRepeatable: Bool { self != .upgrade }
+
     /// The default duration of the fault.
     var seconds: Int {
         switch self {

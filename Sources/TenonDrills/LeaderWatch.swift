@@ -65,11 +65,6 @@ final class LeaderWatch: Sendable {
     /// The recorded reports of each tablet.
     var all: [TabletID: [Claim]] { claims.withLock { $0 } }
 
-    /// Returns the changes of leadership since `fault`.
-    func findings(since fault: Instant) -> Findings {
-        Findings(claims.withLock { $0 }, since: fault)
-    }
-
     /// The changes of leadership after a fault.
     struct Findings: Hashable, Sendable {
         /// The number of new terms with a leader, on the tablet with the most such terms.
@@ -78,19 +73,22 @@ final class LeaderWatch: Sendable {
         /// kept its leader.
         var allElsewhereAfter: TimeSpan?
 
-        init(_ claims: [TabletID: [Claim]], since fault: Instant) {
+        init(
+            _ claims: [TabletID: [Claim]], since fault: Instant,
+            without pauses: MachinePauses = .none
+        ) {
             var latest: TimeSpan? = .zero
             for claims in claims.values {
                 let ordered = claims.sorted { $0.term < $1.term }
                 let before = ordered.last { $0.at < fault }
                 let after = ordered.filter { $0.at >= fault && $0.term > before?.term ?? 0 }
-                changes = max(changes, after.count)
+                changes = max(changes, after.count { !pauses.explainsElection(at: $0.at) })
                 let other = after.first { $0.node != before?.node }
                 guard let other, let known = latest else {
                     latest = nil
                     continue
                 }
-                latest = max(known, other.at.since(fault))
+                latest = max(known, pauses.unpaused(fault..<other.at).length)
             }
             allElsewhereAfter = latest
         }

@@ -3,6 +3,9 @@ import TenonCore
 
 /// The write RTO: the time from a fault until writes flow again. Writes *flow* if nearly all of
 /// them succeed, and no tablet has a long pause.
+///
+/// Writes can stop long after the fault, for example when a log becomes full. Such an interruption
+/// counts from its own start, and the write RTO is the longest interruption.
 enum RecoveryTime {
     /// The shortest time for which writes must flow.
     static let windowMin = TimeSpan.seconds(1)
@@ -26,27 +29,40 @@ enum RecoveryTime {
         max(windowMin, pauseMax(at: interval) * 2)
     }
 
-    /// Returns the time from `fault` to the start of the first window in which writes flow on all
-    /// tablets. Returns nil if the history has no such window.
+    /// Returns the longest time from `fault`, or from a later stop, until writes flow on all
+    /// tablets. Returns nil if writes never flow, or if a tablet stops for good.
     ///
-    /// - Complexity: O(n log n) for n operations.
+    /// - Parameter end: the end of the load; nil for the end of the last write.
+    /// - Complexity: O(n log n) for n operations, and O(n) for each later stop of a whole window.
     static func afterFault(
-        at fault: Instant, in history: [HistoryOperation], tablets: Set<TabletID>
+        at fault: Instant, until end: Instant? = nil, in history: [HistoryOperation],
+        tablets: Set<TabletID>
     ) -> TimeSpan? {
         var endings = Endings(history)
-        guard let last = endings.last else { return nil }
         let interval = endings.interval(before: fault, tabletCount: tablets.count)
-        let pauseMax = pauseMax(at: interval)
-        let window = window(at: interval)
-        var earliest = fault
-        // A window can begin only at the fault or at a successful write.
-        for start in [fault] + endings.successes where start >= earliest && start + window <= last {
-            guard
-                let next = endings.obstacle(from: start, to: start + window, pauseMax, tablets)
-            else { return start.since(fault) }
-            earliest = next
+        guard let end = end ?? endings.last,
+            var flowsAt = endings.firstFlow(from: fault, interval: interval, tablets)
+        else { return nil }
+        var longest = flowsAt.since(fault)
+        let rest = flowsAt..<max(flowsAt, end)
+        for stop in endings.stops(in: rest, longerThan: pauseMax(at: interval), tablets) {
+            longest = max(longest, stop.period.length)
+            // Short stops count singly. The handovers of a rolling restart are not one outage.
+            guard stop.period.length >= window(at: interval) else { continue }
+            if stop.isFinal { return nil }
+            guard stop.period.lowerBound >= flowsAt else { continue }
+            flowsAt =
+                endings.firstFlow(from: stop.period.upperBound, interval: interval, tablets) ?? end
+            longest = max(longest, flowsAt.since(stop.period.lowerBound))
         }
-        return nil
+        return longest
+    }
+
+    /// A period without a successful write on a tablet.
+    private struct Stop {
+        var period: Range<Instant>
+        /// Whether the tablet has no later successful write.
+        var isFinal: Bool
     }
 
     /// The writes of a history, in the order in which they ended.
@@ -72,6 +88,42 @@ enum RecoveryTime {
             let before = successes.prefix { $0 < fault }
             guard let first = before.first, before.count > 1 else { return .zero }
             return fault.since(first) * tabletCount / before.count
+        }
+
+        /// Returns the stops that begin within `period`, in the order of their starts.
+        func stops(
+            in period: Range<Instant>, longerThan pauseMax: TimeSpan, _ tablets: Set<TabletID>
+        ) -> [Stop] {
+            var latest = Dictionary(uniqueKeysWithValues: tablets.map { ($0, period.lowerBound) })
+            var stops: [Stop] = []
+            for case (let at, let tablet?) in moments where at >= period.lowerBound {
+                guard let last = latest[tablet] else { continue }
+                latest[tablet] = at
+                // After the end of the load, missing writes are no stop.
+                if min(at, period.upperBound).since(last) > pauseMax {
+                    stops.append(Stop(period: last..<at, isFinal: false))
+                }
+            }
+            for last in latest.values where period.upperBound.since(last) > pauseMax {
+                stops.append(Stop(period: last..<period.upperBound, isFinal: true))
+            }
+            return stops.sorted { $0.period.lowerBound < $1.period.lowerBound }
+        }
+
+        /// Returns the start of the first window in which writes flow; nil if there is none.
+        mutating func firstFlow(
+            from begin: Instant, interval: TimeSpan, _ tablets: Set<TabletID>
+        ) -> Instant? {
+            guard let last else { return nil }
+            let (pauseMax, window) = (pauseMax(at: interval), window(at: interval))
+            var earliest = begin
+            // A window can start only at the beginning or at a successful write.
+            for start in [begin] + successes where start >= earliest && start + window <= last {
+                guard let next = obstacle(from: start, to: start + window, pauseMax, tablets)
+                else { return start }
+                earliest = next
+            }
+            return nil
         }
 
         /// The first write at or after the last start. Later searches begin here, because starts

@@ -84,7 +84,12 @@ enum RoundJudgement {
     /// Returns the violations of bounds for the median of several rounds.
     static func complaints(aboutAll rounds: [DrillReport.Round]) -> [String] {
         let hung = rounds.filter { $0.injection == .hang && $0.target == .leader }
-        let spans = hung.compactMap(\.otherLeaderSeconds)
+        // A time from an inconclusive round must not raise the median above the bound.
+        let spans = hung.compactMap { round in
+            round.otherLeaderSeconds.map {
+                round.verdict == .inconclusive ? min($0, otherLeaderSecondsMax) : $0
+            }
+        }
         guard !spans.isEmpty else { return [] }
         let median = DrillReport.Spread(spans).median
         guard median > otherLeaderSecondsMax else { return [] }
@@ -92,6 +97,26 @@ enum RoundJudgement {
             "another led \(median) s after a disk hung (median); the bound is "
                 + "\(otherLeaderSecondsMax) s"
         ]
+    }
+
+    /// Whether the round exceeds ``otherLeaderSecondsMax``, which only the median must keep.
+    static func isHandoverLate(_ round: DrillReport.Round) -> Bool {
+        round.injection == .hang && round.target == .leader
+            && round.otherLeaderSeconds ?? 0 > otherLeaderSecondsMax
+    }
+
+    /// The longest time for which the locks of a dead client may delay another client.
+    static let lockWaitSecondsMax = 2.0
+
+    /// Returns a violation if a wait exceeds ``lockWaitSecondsMax``.
+    static func complaints(aboutLockWaits seconds: [Double]) -> [String] {
+        guard let longest = seconds.max(), longest > lockWaitSecondsMax else { return [] }
+        return ["a delay of \(longest) s; the bound is \(lockWaitSecondsMax) s"]
+    }
+
+    /// Whether the round has a bound for the latency of puts.
+    static func judgesLatency(_ round: PlannedRound) -> Bool {
+        comparesPuts(round) || [.delay, .lossy, .capped].contains(round.injection)
     }
 
     /// Whether the round compares the latencies of puts before and during the fault.

@@ -16,6 +16,8 @@ package struct ScenarioRun {
     package var cleansUp = false
     /// Whether the nodes break the rule that the drill checks. The run must then fail.
     package var isNegativeControl = false
+    /// The inconclusive report of the same run on another cluster, if this run repeats it.
+    package var earlier: DrillReport?
     /// Receives progress messages for the user.
     package var progress: @Sendable (String) -> Void = { _ in }
     /// Receives problems that do not fail the drill.
@@ -41,10 +43,10 @@ package struct ScenarioRun {
             warn: warn
         ) { session in
             progress("measuring the maximum throughput")
-            let rate = await DrillRate.measure(session)
-            var runner = try DrillRunner(
-                scenario: plan, rounds: rounds, session: session, rate: rate, seed: seed,
-                historyPath: historyPath, progress: progress)
+            let rate = await DrillRate.measure(session, for: plan)
+            let probe = try PauseProbe(in: cluster.directory)
+            defer { probe.stop() }
+            var runner = try DrillRunner(self, session: session, rate: rate, probe: probe)
             let findings = try await runner.run()
             var report = DrillReport(
                 plan, injections: injections, session: session, rate: rate, seed: seed,

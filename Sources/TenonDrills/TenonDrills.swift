@@ -15,6 +15,7 @@
 //
 //     results   HistoryRecorder: all operations ───────┐
 //               LeaderWatch: all leaders ──────────────┼─▶ DrillRunner ─▶ DrillReport
+//               PauseProbe: pauses of the machine ─────┤
 //               BusinessVerdict: checked sums ─────────┘
 //
 // ## Inputs
@@ -38,6 +39,8 @@
 //   window that the recovery plan states.
 // - An operation with an unknown outcome may have happened or not, and the checks accept both.
 //   Counters show whether repeated writes run only once (Rule S3).
+// - A round passes only with its times as measured. If a pause of the machine explains a missed
+//   bound, the round is repeated. No pause excuses a lost write, a stale read or a broken history.
 // - Each scenario names a planted fault (`DrillPlan.control`). On nodes with this fault, the drill
 //   must fail. Otherwise, the drill proves nothing.
 //
@@ -49,5 +52,6 @@
 // - `DrillFault.swift`: the injection of a fault, and the recovery of the cluster.
 // - `Load/DrillLoad.swift`: the open loop.
 // - `RoundJudgement.swift`: the bounds that a round must keep.
+// - `Verdict/MachinePauses.swift`: the part of a measured time that a pause explains.
 //
 // `Docs/Guides/Drills.md` explains how to run drills and how to write your own.

@@ -14,7 +14,7 @@ struct WayHome {
     /// The time at which the lost nodes were started again; nil if they were not.
     let backAt: Instant?
     /// The time at which all tablets were led from their homes again; nil if this did not happen.
-    let homeAt: Instant?
+    var homeAt: Instant?
 
     /// The longest time in which nodes may start, catch up and take back their tablets. If a node
     /// is not ready, the directory tries again after 2, 4 and 8 s.
@@ -24,6 +24,14 @@ struct WayHome {
     var seconds: Double? {
         guard let backAt, let homeAt else { return nil }
         return homeAt.since(backAt).seconds
+    }
+
+    /// Returns the same way with a return that is shorter by the pauses of the machine.
+    func without(_ pauses: MachinePauses) -> WayHome {
+        guard let backAt, let homeAt else { return self }
+        var way = self
+        way.homeAt = backAt + pauses.unpaused(backAt..<homeAt).length
+        return way
     }
 
     /// The violations on the way back.

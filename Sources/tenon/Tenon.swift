@@ -65,6 +65,7 @@ struct Tenon: AsyncParsableCommand {
               1   negative answer: the key is missing, or a condition does not hold
               2   not applied: the command changed nothing
               3   unknown: the command may have changed data
+              4   inconclusive: pauses of the machine have disturbed a drill
               64  wrong usage
             """,
         version: "tenon \(Release.version)",

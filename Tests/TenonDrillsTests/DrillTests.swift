@@ -17,7 +17,11 @@ struct DrillTests {
         let kill = rate.pace(in: PlannedRound(injection: .kill, target: .leader))
         #expect(kill.perSecond == 2_000 && kill.perSecondAtFault == 3_000)
         let hang = rate.pace(in: PlannedRound(injection: .hang, target: .follower))
-        #expect(hang.perSecond == 1_000 && hang.perSecondAtFault == 1_000)
+        #expect(hang.perSecond == 500 && hang.perSecondAtFault == 500)
+        for (injection, target) in [(Injection.kill, FaultTarget.follower), (.delay, .leader)] {
+            let pace = rate.pace(in: PlannedRound(injection: injection, target: target))
+            #expect(pace.perSecondAtFault == 2_000)
+        }
     }
 
     @Test("An open loop is due at its rate, whatever the answers do")

@@ -80,6 +80,8 @@ public struct Drill: Sendable {
         var configuration = cluster.clientConfiguration
         configuration.timeout = Drill.timeout
         let failures = Failures()
+        let probe = try PauseProbe(in: cluster.directory)
+        defer { probe.stop() }
         let start = DrillClock.now
         let faultStart = try await withTenonClient(
             endpoints: proxies.map(\.address), configuration: configuration
@@ -94,7 +96,8 @@ public struct Drill: Sendable {
         }
         return Report(
             operations, contents: contents, span: start..<end, faultStart: faultStart,
-            acknowledgedWrites: traffic.acknowledgedWrites, failedOperations: failures.count)
+            acknowledgedWrites: traffic.acknowledgedWrites, failedOperations: failures.count,
+            pauses: probe.pauses(since: start))
     }
 
     /// Runs the load and the fault at the same time. Returns the time at which the fault began.

@@ -1,6 +1,6 @@
 import Synchronization
 import TenonChecker
-import TenonCore
+package import TenonCore
 
 /// Collects the operations of the load. All tasks share a lock, and hold it only for an append.
 final class HistoryRecorder: Sendable {
@@ -90,8 +90,9 @@ struct Recording: Sendable {
 }
 
 /// The clock for all times of a drill: the monotonic `ContinuousClock` of this machine.
-enum DrillClock {
-    static var now: Instant {
+package enum DrillClock {
+    /// The current time.
+    package static var now: Instant {
         let (seconds, attoseconds) = origin.duration(to: ContinuousClock.now).components
         return Instant(
             nanoseconds: UInt64(seconds) * 1_000_000_000 + UInt64(attoseconds / 1_000_000_000))

@@ -32,8 +32,10 @@ package struct RestoreDrill {
         /// The time for the check of the files, the writes and the comparison.
         var restoreSeconds = 0.0
         var secondsPerGiB = 0.0
-        var failures: [String] = []
+        package var failures: [String] = []
         package var passed = false
+        /// Never inconclusive, because this drill has no bound for a time.
+        package var verdict = DrillVerdict.failed
     }
 
     /// A new folder for both clusters and the backup.
@@ -77,6 +79,7 @@ package struct RestoreDrill {
             report.acknowledged == 0 ? "no write was acknowledged" : nil,
         ].compactMap(\.self)
         report.passed = report.failures.isEmpty
+        report.verdict = report.passed ? .passed : .failed
         return report
     }
 

@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import TenonClient
 import TenonCore
+import TenonDrills
 import TenonLocalCluster
 import TenonText
 
@@ -69,6 +70,11 @@ struct Bench: AsyncParsableCommand {
     var dir: String?
     @Flag(help: "Accept a file system in memory (tmpfs).")
     var allowVolatile = false
+    @Option(
+        help: ArgumentHelp(
+            "Also report latencies without the pauses of this machine and of this folder's disk.",
+            valueName: "folder"))
+    var probe: String?
     @Flag(help: "Print JSON.")
     var json = false
 
@@ -160,8 +166,11 @@ struct Bench: AsyncParsableCommand {
             keys: BenchKeys(
                 count: UInt64(keys), valueSize: valueSize, prefix: Bytes(keyPrefix)),
             seconds: seconds, rate: rate, isSkewed: skewed)
+        var pauseProbe: PauseProbe?
+        try await reportingClusterErrors { pauseProbe = try probe.map(PauseProbe.init) }
+        defer { pauseProbe?.stop() }
         let report = try await BenchWatches(count: watches, plan: plan).during(like: client) {
-            try await BenchRun(client: client, plan: plan).run()
+            try await BenchRun(client: client, plan: plan, probe: pauseProbe).run()
         }
         print(json ? report.json.text : report.text)
         guard report.isVerified else {

@@ -2,6 +2,7 @@ import Foundation
 import Histogram
 import TenonClient
 import TenonCore
+import TenonDrills
 import TenonText
 import TenonWire
 import TenonOperations
@@ -10,6 +11,8 @@ import TenonOperations
 struct BenchRun {
     let client: TenonClient
     let plan: BenchPlan
+    /// Watches the machine for pauses; nil without `--probe`.
+    let probe: PauseProbe?
 
     /// Runs the benchmark.
     ///
@@ -22,14 +25,20 @@ struct BenchRun {
         let before = try await StatusReport(asking: client)
         let cpuBefore = BenchRun.cpuSeconds
         let watch = Stopwatch()
+        let start = DrillClock.now
         let results = await work(keyspace)
         let seconds = watch.seconds
         let cpu = BenchRun.cpuSeconds - cpuBefore
+        let pauses = probe?.pauses(since: start)
         let after = try await StatusReport(asking: client)
         let comparison = try await data.compare(results.flatMap(\.written))
-        return BenchReport(
+        var report = BenchReport(
             plan: plan, seconds: seconds, results: results, comparison: comparison,
             nodes: BenchReport.nodes(before: before, after: after), clientCPUSeconds: cpu)
+        report.pauses = pauses.map {
+            BenchPauses($0, start: start, results: results, seconds: plan.seconds)
+        }
+        return report
     }
 
     private func work(_ keyspace: Keyspace) async -> [BenchWorker.Result] {
@@ -85,6 +94,8 @@ struct BenchReport: Sendable {
     let parts: [BenchPart]
     let nodes: [Node]
     let clientCPUSeconds: Double
+    /// The pauses of the machine; nil without `--probe`.
+    var pauses: BenchPauses?
 
     /// Whether every value that was read is correct.
     var isVerified: Bool { mismatches == 0 }
@@ -151,7 +162,7 @@ extension BenchReport {
             .init("clientCpuSeconds", .decimal(clientCPUSeconds, digits: 3)),
         ]
         if let rate = plan.rate { members.append(.init("rate", .decimal(rate, digits: 1))) }
-        return .object(members)
+        return .object(members + (pauses?.members ?? []))
     }
 
     private static func json(_ node: Node) -> JSON {
@@ -174,6 +185,7 @@ extension BenchReport {
             "values compared: \(comparison.compared), wrong: \(mismatches)",
             "client CPU: \(JSON.decimal(clientCPUSeconds, digits: 2).text) s",
         ]
+        if let pauses { lines.append(pauses.line) }
         if parts.count > 1 {
             let rows = parts.map(\.row)
             lines += ["", TextTable(header: BenchPart.header, rows: rows).description, ""]

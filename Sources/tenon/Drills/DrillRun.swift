@@ -16,6 +16,9 @@ struct DrillRun: AsyncParsableCommand {
             power or kernel. The exit code is 1 if an acknowledged write is lost, or if an \
             interruption exceeds its bound.
 
+            If a pause of the machine explains a missed time bound, the round is repeated, at most \
+            twice. If the round stays disturbed, the drill is inconclusive, and the exit code is 4.
+
             With `scenario NAME`, workloads of a bank run beside the load of the drill that --under \
             names: transfer, clearing, journal, queries, burst, end-of-day, or all of them.
 
@@ -59,6 +62,9 @@ struct DrillRun: AsyncParsableCommand {
 
     @Option(help: "Write the JSON report to this file.")
     var report: String?
+
+    @Option(help: "Write the verdict to this file, as JUnit XML.")
+    var junit: String?
 
     @Option(help: "Write all operations to this file, for `tenon-sim check`.")
     var history: String?
@@ -161,46 +167,87 @@ struct DrillRun: AsyncParsableCommand {
         guard let plan = DrillPlan.named(drill) else { return }
         if negativeControl { NegativeControl.plant(plan.control) }
         try await reportingClusterErrors {
-            try checkReportPath()
+            // If a signal ends the drill, the file must not show the result of an earlier run.
+            var result = JUnitReport(name: title)
+            try write(result)
+            let start = ContinuousClock.now
             do {
-                let isRestore = plan.name == DrillPlan.restore.name
-                let hasPassed = isRestore ? try await runRestore(plan) : try await runRounds(plan)
-                if negativeControl, !hasPassed {
-                    Console.note("NEGATIVE CONTROL FAILED AS IT MUST: \(plan.control)")
-                }
-                if hasPassed != negativeControl { return }
-            } catch let error as BrokenRound where negativeControl {
-                Console.note("round \(error.round) did not come to an end: \(error.cause)")
-                return Console.note("NEGATIVE CONTROL FAILED AS IT MUST: \(plan.control)")
+                try checkReportPath()
+                let outcome = try await outcome(of: plan)
+                result.verdict = outcome.verdict
+                (result.message, result.output) = (outcome.reason, outcome.text)
+            } catch {
+                result.message = "\(error)"
+                Console.note("tenon: \(error)")
             }
-            if negativeControl {
-                Console.note("VOID: \(drill) passes although \(plan.control) is planted")
+            result.seconds = start.duration(to: .now) / .seconds(1)
+            try write(result)
+            switch result.verdict {
+            case .passed: return
+            case .failed: throw Exit.negative
+            case .inconclusive: throw Exit.inconclusive
+            case nil: throw Exit.notApplied
             }
-            throw ExitCode(1)
         }
     }
 
-    /// Runs the rounds of a drill, and returns whether it has passed.
-    private func runRounds(_ plan: DrillPlan) async throws -> Bool {
-        let result = try await onCluster(of: plan) { try await run(plan, on: $0) }
-        try present(result)
-        return result.passed
+    /// The verdict of a run, its reason, and the report for a person.
+    private typealias Outcome = (verdict: DrillVerdict, reason: String, text: String)
+
+    /// The name of the run in a JUnit file.
+    private var title: String {
+        (scenario.map { "\($0) under " } ?? "") + drill + (negativeControl ? ".control" : "")
     }
 
-    /// Runs the drill `restore`, and returns whether it has passed. It destroys its cluster, so it
-    /// never uses the cluster of `--dir`.
-    private func runRestore(_ plan: DrillPlan) async throws -> Bool {
+    private func write(_ result: JUnitReport) throws(ClusterError) {
+        if let junit { try LocalFile.write(result.xml, to: junit) }
+    }
+
+    /// Runs the drill. A negative control passes if its drill fails.
+    private func outcome(of plan: DrillPlan) async throws -> Outcome {
+        let outcome: Outcome
+        do {
+            let isRestore = plan.name == DrillPlan.restore.name
+            outcome = isRestore ? try await runRestore(plan) : try await runRounds(plan)
+        } catch let error as BrokenRound where negativeControl {
+            let text = "round \(error.round) did not come to an end: \(error.cause)"
+            Console.note(text)
+            outcome = (error.isSpoiled ? .inconclusive : .failed, text, text)
+        }
+        guard negativeControl else { return outcome }
+        let reason =
+            switch outcome.verdict {
+            case .failed: "NEGATIVE CONTROL FAILED AS IT MUST: \(plan.control)"
+            case .passed: "VOID: \(drill) passes although \(plan.control) is planted"
+            case .inconclusive: "NEGATIVE CONTROL INCONCLUSIVE: the machine paused"
+            }
+        Console.note(reason)
+        return (outcome.verdict.ofNegativeControl, reason, outcome.text)
+    }
+
+    /// Runs the rounds of a drill. A disturbed upgrade is repeated on a new cluster.
+    private func runRounds(_ plan: DrillPlan) async throws -> Outcome {
+        var result = try await onCluster(of: plan) { try await run(plan, on: $0, after: nil) }
+        while result.needsRepetition {
+            result = try await onCluster(of: plan) { try await run(plan, on: $0, after: result) }
+        }
+        try present(result)
+        return (result.verdict, result.failures.joined(separator: "; "), result.table)
+    }
+
+    /// Runs the drill `restore`. It destroys its cluster, so it never uses the cluster of `--dir`.
+    private func runRestore(_ plan: DrillPlan) async throws -> Outcome {
         var drill = RestoreDrill(
             in: temporary, try request(for: plan), seed: seed ?? .random(in: 1...1 << 32)
         ) { if !json { Console.note($0) } }
         var result = try await drill.run(bytes: Int(clamping: size?.bytes ?? 256 << 20))
         result.negativeControl = negativeControl ? plan.control : nil
-        removeTemporary(afterPassing: result.passed)
+        removeTemporary(after: result.verdict)
         print(json ? try JSONText.encode(result, pretty: false) : result.text)
         if let report {
             try LocalFile.write(try JSONText.encode(result, pretty: true) + "\n", to: report)
         }
-        return result.passed
+        return (result.verdict, result.failures.joined(separator: "; "), result.text)
     }
 
     /// Runs `body` on the cluster of `--dir`, or on a temporary cluster if that cluster does not
@@ -230,7 +277,7 @@ struct DrillRun: AsyncParsableCommand {
         }
         let report = try await LocalCluster.withOwned(
             directory: temporary, request: request(for: plan), body)
-        removeTemporary(afterPassing: report.passed)
+        removeTemporary(after: report.verdict)
         return report
     }
 
@@ -261,17 +308,20 @@ struct DrillRun: AsyncParsableCommand {
     }
 
     /// After an unexpected failure, the data and logs of the nodes stay, as after an error.
-    private func removeTemporary(afterPassing hasPassed: Bool) {
-        if hasPassed || negativeControl {
+    private func removeTemporary(after verdict: DrillVerdict) {
+        if verdict != .failed || negativeControl {
             try? LocalFile.remove(temporary)
         } else {
             Console.note("the data and logs of the nodes are in \(temporary)")
         }
     }
 
-    private func run(_ plan: DrillPlan, on cluster: LocalCluster) async throws -> DrillReport {
+    private func run(_ plan: DrillPlan, on cluster: LocalCluster, after earlier: DrillReport?)
+        async throws -> DrillReport
+    {
         var run = ScenarioRun(plan, rounds: planned(plan))
         run.workloads = scenarios
+        run.earlier = earlier
         if let seed { run.seed = seed }
         run.historyPath = history
         run.cleansUp = usesRunningCluster
@@ -279,7 +329,10 @@ struct DrillRun: AsyncParsableCommand {
         if !json { run.progress = { Console.note($0) } }
         run.warn = { Console.note($0) }
         let report = try await run.report(on: cluster)
-        if run.cleansUp, !negativeControl { await record(report, of: plan) }
+        // An inconclusive drill must neither raise nor end an alert.
+        if run.cleansUp, !negativeControl, report.verdict != .inconclusive {
+            await record(report, of: plan)
+        }
         return report
     }
 

@@ -13,6 +13,8 @@ enum Exit {
     static let notApplied = ExitCode(2)
     /// A write that may have taken effect.
     static let unknown = ExitCode(3)
+    /// A drill without a result, because the machine paused.
+    static let inconclusive = ExitCode(4)
     /// A wrong command line.
     static let usage = ExitCode(64)
 }
