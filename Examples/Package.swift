@@ -15,7 +15,4 @@ let package = Package(
         .target(
             name: "Support",
             dependencies: [.product(name: "TenonClient", package: "tenon")]),
-        .testTarget(
-            name: "FailoverTests",
-            dependencies: [.product(name: "TenonDrills", package: "tenon")]),
     ])

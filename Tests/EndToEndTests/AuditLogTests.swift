@@ -5,7 +5,7 @@ import TenonWire
 import Testing
 
 /// The audit log of real nodes.
-@Suite(.serialized, .timeLimit(.minutes(10)), .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct AuditLogTests {
     @Test
     func `every acknowledged write of a strict keyspace is in the chain, also across a crash`()
@@ -15,11 +15,12 @@ struct AuditLogTests {
             try await cluster.succeed("audit", "mode", "default", "strict")
             var versions: [String] = []
             try await withTenonClient(
-                endpoints: [cluster.endpoint(of: "n1")], certificates: cluster.certificates
+                endpoints: [cluster.endpoint(of: "n1")], certificates: cluster.certificates,
+                configuration: Patience.client
             ) { client in
                 for number in 0..<90 {
                     versions.append(
-                        "\(try await client.keyspace("default").put(["0", "P", "z"][number % 3], "1", timeout: .seconds(30)))"
+                        "\(try await client.keyspace("default").put(["0", "P", "z"][number % 3], "1"))"
                     )
                     if number == 45 { _ = try await cluster.killLeader() }
                 }
@@ -64,15 +65,17 @@ struct AuditLogTests {
             try await cluster.succeed("put", "kept", "1")
             try await cluster.succeed("audit", "mode", "default", "all")
             try await withTenonClient(
-                endpoints: [cluster.endpoints], certificates: cluster.certificates
+                endpoints: [cluster.endpoints], certificates: cluster.certificates,
+                configuration: Patience.client
             ) { client in
                 try await client.injectFault(FaultOrder(.disk(DiskDisorder(.fill))), on: NodeID(1))
                 var generator = SeededGenerator(seed: 1)
                 let noise = (0..<1 << 20).map { _ in UInt8(truncatingIfNeeded: generator.next()) }
                 #expect(
-                    await Eventually.holds(within: .seconds(90)) {
-                        _ = try? await client.keyspace("default").put("noise", noise)
-                        _ = try? await client.keyspace("default").get("other")
+                    await Eventually.holds {
+                        _ = try? await client.keyspace("default").put(
+                            "noise", noise, timeout: .seconds(5))
+                        _ = try? await client.keyspace("default").get("other", timeout: .seconds(5))
                         return cluster.log(of: "n1").contains("the audit log is not writable")
                     })
                 #expect(try await cluster.succeed("get", "kept") == "1\n")

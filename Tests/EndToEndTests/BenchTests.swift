@@ -1,6 +1,6 @@
 import Testing
 
-@Suite("Benchmarks", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
+@Suite("Benchmarks", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct BenchTests {
     @Test func `a benchmark stores its keys again if their values have another size`()
         async throws

@@ -1,5 +1,6 @@
 import Foundation
 import Glibc
+import Synchronization
 
 /// The program under test: `TENON_BINARY`, or the release build of this package.
 enum Binary {
@@ -63,6 +64,12 @@ final class RunningProcess: Sendable {
     private let start: ContinuousClock.Instant
     private let output: Task<Ending, Never>
     private let errors: Task<Ending, Never>
+    private let errorsSoFar = Transcript()
+
+    /// The bytes that an output has had up to now.
+    private final class Transcript: Sendable {
+        let bytes = Mutex(Data())
+    }
 
     /// All bytes of an output, and the time at which the program closed it.
     private struct Ending {
@@ -82,8 +89,12 @@ final class RunningProcess: Sendable {
         start = .now
         try process.run()
         // Both are read at once, or a full pipe would stop the program.
-        output = Task { await Blocking.run { RunningProcess.readAll(outputPipe) } }
-        errors = Task { await Blocking.run { RunningProcess.readAll(errorPipe) } }
+        output = Task {
+            await Blocking.run { RunningProcess.readAll(outputPipe, into: Transcript()) }
+        }
+        errors = Task { [errorsSoFar] in
+            await Blocking.run { RunningProcess.readAll(errorPipe, into: errorsSoFar) }
+        }
     }
 
     func write(_ text: String) {
@@ -101,8 +112,20 @@ final class RunningProcess: Sendable {
         if process.isRunning { _ = Glibc.kill(process.processIdentifier, SIGKILL) }
     }
 
+    /// Whether standard error contains `text`, now or within ``Patience``.
+    func comesToSay(_ text: String) async -> Bool {
+        await Eventually.holds {
+            errorsSoFar.bytes.withLock { $0.range(of: Data(text.utf8)) != nil }
+        }
+    }
+
+    /// Waits for the end of the program. Kills the program if the test is cancelled.
     func finish() async -> Binary.Result {
-        let output = await output.value
+        let output = await withTaskCancellationHandler {
+            await self.output.value
+        } onCancel: {
+            kill()
+        }
         let errors = await errors.value
         let process = process
         await Blocking.run { process.waitUntilExit() }
@@ -113,9 +136,11 @@ final class RunningProcess: Sendable {
             duration: max(output.time, errors.time) - start)
     }
 
-    private static func readAll(_ pipe: Foundation.Pipe) -> Ending {
-        let bytes = pipe.fileHandleForReading.readDataToEndOfFile()
-        return Ending(bytes: bytes, time: .now)
+    private static func readAll(_ pipe: Foundation.Pipe, into transcript: Transcript) -> Ending {
+        while case let piece = pipe.fileHandleForReading.availableData, !piece.isEmpty {
+            transcript.bytes.withLock { $0.append(piece) }
+        }
+        return Ending(bytes: transcript.bytes.withLock { $0 }, time: .now)
     }
 }
 

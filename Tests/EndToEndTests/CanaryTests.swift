@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 /// Keys, values and secrets with a known text must appear in no output and on no wire.
-@Suite(.serialized, .timeLimit(.minutes(10)), .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct CanaryTests {
     private static let key = "canary-key-16byt"
     private static let value = "canary-value"
@@ -19,7 +19,8 @@ struct CanaryTests {
             let token = try await cluster.succeed("access", "token", "create", "admin")
                 .trimmingCharacters(in: .newlines)
             let asAdmin = narrow.environment.merging(["TENON_TOKEN": token]) { $1 }
-            #expect(try await Binary.run(["put", key, value], environment: asAdmin).exitCode == 0)
+            let put = Patience.added(to: ["put", key, value])
+            #expect(try await Binary.run(put, environment: asAdmin).exitCode == 0)
             try await cluster.succeed("tablet", "split", "default", "--at", key)
             try await cluster.succeed("cert", "renew", "n1")
             var outputs = try await [

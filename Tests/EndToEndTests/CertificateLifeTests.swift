@@ -6,56 +6,76 @@ import TenonWire
 import Testing
 
 /// Certificates of real nodes and clients that change, break and expire.
-@Suite(.serialized, .timeLimit(.minutes(10)), .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct CertificateLifeTests {
     @Test func `a client is disconnected on the date, and returns with new files`() async throws {
         try await TestCluster.with(nodes: 1) { cluster in
             let payments = try await cluster.client("payments", roles: "all-data")
-            try await cluster.succeed("cert", "client", "payments", "--for", "8s")
-            try await withTenonClient(
-                endpoints: [cluster.endpoints], certificates: payments.certificates
-            ) { client in
-                func problem() async -> String? {
-                    do { try await client.keyspace("default").put("a", "1") } catch {
-                        return "\(error)"
+            let hasExpiredInUse = try await Eventually.holds(doublingSeconds: 5) { lifetime in
+                try await cluster.succeed("cert", "client", "payments", "--for", "\(lifetime)s")
+                return try await withTenonClient(
+                    endpoints: [cluster.endpoints], certificates: payments.certificates
+                ) { client in
+                    func problem() async -> String? {
+                        do { try await client.keyspace("default").put("a", "1") } catch {
+                            return "\(error)"
+                        }
+                        return nil
                     }
-                    return nil
+                    guard await problem() == nil else { return false }
+                    #expect(
+                        await Eventually.holds {
+                            await problem()?.contains("the certificate expired on") == true
+                        })
+                    #expect(cluster.log(of: "n1").contains("client/payments expires within a day"))
+                    try await cluster.succeed("cert", "client", "payments")
+                    #expect(await Eventually.holds { await problem() == nil })
+                    return true
                 }
-                #expect(await problem() == nil)
-                #expect(
-                    await Eventually.holds {
-                        await problem()?.contains("the certificate expired on") == true
-                    })
-                #expect(cluster.log(of: "n1").contains("client/payments expires within a day"))
-                try await cluster.succeed("cert", "client", "payments")
-                #expect(await Eventually.holds { await problem() == nil })
             }
+            #expect(hasExpiredInUse)
         }
     }
 
     @Test func `links outlive expired certificates, and new files end the outage`() async throws {
         try await TestCluster.with { cluster in
             let list = "n1=a:1,n2=a:2,n3=a:3"
-            try await cluster.succeed("cert", "node", "--cluster", list, "--for", "20s")
-            try await cluster.cluster("restart", "n1", "n2", "n3")
-            try await withTenonClient(
-                endpoints: [cluster.endpoint(of: "n1")], certificates: cluster.certificates
-            ) { client in
-                for node in try await client.describe().nodes {
-                    #expect(
-                        await Eventually.holds { (try? await client.status(of: node.id)) != nil })
-                }
-                #expect(
-                    try await Eventually.holds {
-                        try await cluster.failure("node", "list").contains(
-                            "certificate has expired")
-                    })
-                #expect(
-                    await Eventually.holds { cluster.log(of: "n1").contains("node/1 has expired") })
-                try await client.keyspace("default").put("a", "kept")
+            let isWritten = try await Eventually.holds(doublingSeconds: 15) { lifetime in
+                try await cluster.succeed(
+                    "cert", "node", "--cluster", list, "--for", "\(lifetime)s")
+                let restart = try await cluster.tenon(
+                    "cluster", "restart", "n1", "n2", "n3", "--dir", cluster.folder)
+                guard restart.exitCode == 0 else { return false }
+                return try await write(to: cluster, afterExpiryIn: .seconds(lifetime))
             }
+            try #require(isWritten)
             try await cluster.succeed("cert", "node", "--cluster", list)
             #expect(try await cluster.comesToShow("kept", "get", "a"))
+        }
+    }
+
+    /// Connects to all nodes, and writes after their certificates have expired. Returns false if
+    /// the certificates expire before the client is connected.
+    private func write(to cluster: TestCluster, afterExpiryIn lifetime: Duration) async throws
+        -> Bool
+    {
+        try await withTenonClient(
+            endpoints: [cluster.endpoint(of: "n1")], certificates: cluster.certificates
+        ) { client in
+            for node: UInt32 in 1...3 {
+                let isConnected = await Eventually.holds(within: lifetime) {
+                    (try? await client.status(of: NodeID(node))) != nil
+                }
+                guard isConnected else { return false }
+            }
+            #expect(await Eventually.holds { cluster.log(of: "n1").contains("node/1 has expired") })
+            let isRefused = try await Eventually.holds {
+                try await cluster.failure("node", "list", "--timeout", "5s").contains(
+                    "certificate has expired")
+            }
+            #expect(isRefused)
+            try await client.keyspace("default").put("a", "kept", timeout: Patience.time)
+            return true
         }
     }
 
@@ -82,7 +102,10 @@ struct CertificateLifeTests {
     @Test func `a node whose clock jumps by two years keeps accepting clients`() async throws {
         try await TestCluster.with(options: ["enable-fault-injection"]) { cluster in
             let first = cluster.endpoint(of: "n1")
-            try await withTenonClient(endpoints: [first], certificates: cluster.certificates) {
+            try await withTenonClient(
+                endpoints: [first], certificates: cluster.certificates,
+                configuration: Patience.client
+            ) {
                 try await $0.injectFault(
                     FaultOrder(.clock(ClockDisorder(shiftMilliseconds: 730 * 86_400_000))),
                     on: NodeID(1))
@@ -105,7 +128,8 @@ struct CertificateLifeTests {
             for role in AccessRole.builtIn.map(\.name) {
                 let view = try await cluster.client(role, roles: role)
                 try await withTenonClient(
-                    endpoints: [cluster.endpoints], certificates: view.certificates
+                    endpoints: [cluster.endpoints], certificates: view.certificates,
+                    configuration: Patience.client
                 ) { client in
                     let fault = FaultOrder(.link(LinkDisorder(peer: NodeID(2))))
                     let done = [

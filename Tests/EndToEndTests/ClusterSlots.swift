@@ -1,6 +1,34 @@
-/// How many clusters may run at once, first come, first served. Two cores that start a dozen of
-/// them give no process its turn in time, and what is asserted of deadlines says nothing then.
-actor ClusterSlots {
+import Testing
+
+/// Lets each test of a suite wait until few enough other tests run their clusters.
+struct ClusterSlotTrait: SuiteTrait, TestTrait, TestScoping {
+    var isRecursive: Bool { true }
+
+    /// The scope surrounds the test and not its cases, so the wait counts against no time limit.
+    func scopeProvider(for test: Test, testCase: Test.Case?) -> Self? {
+        !test.isSuite && testCase == nil ? self : nil
+    }
+
+    @concurrent func provideScope(
+        for test: Test, testCase: Test.Case?,
+        performing function: @concurrent @Sendable () async throws -> Void
+    ) async throws {
+        await ClusterSlots.shared.take()
+        var failure: (any Error)?
+        do { try await function() } catch { failure = error }
+        await ClusterSlots.shared.giveBack()
+        if let failure { throw failure }
+    }
+}
+
+extension Trait where Self == ClusterSlotTrait {
+    /// Marks a serialized suite whose tests start real nodes.
+    static var clusterSlot: Self { Self() }
+}
+
+/// How many clusters may run at once, first come, first served. With a dozen clusters on two
+/// cores, heartbeats are so late that no leader lasts.
+private actor ClusterSlots {
     static let shared = ClusterSlots(4)
 
     private var free: Int

@@ -3,7 +3,7 @@ import TenonDrills
 import Testing
 
 @Suite(
-    "A cluster of real processes", .serialized, .timeLimit(.minutes(5)),
+    "A cluster of real processes", .serialized, .clusterSlot, .hangLimit,
     .enabled(if: Binary.isThere))
 struct ClusterTests {
     @Test("What is put is read, conditions hold, what is deleted is gone", arguments: [1, 8])
@@ -44,7 +44,7 @@ struct ClusterTests {
     func importAcrossKill() async throws {
         try await TestCluster.with { cluster in
             let process = try RunningProcess(
-                ["import", "-", "--format", "tsv"],
+                Patience.added(to: ["import", "-", "--format", "tsv"]),
                 environment: cluster.environment)
             let lines = (0..<20_000).map { "row-\($0)\t\($0)\n" }
             process.write(lines[..<10_000].joined())
@@ -108,7 +108,11 @@ struct ClusterTests {
             layout.nodes[1].number = nil
             try JSONEncoder().encode(layout).write(to: file)
             // The command fails if a node does not answer.
-            try await cluster.cluster("status")
+            #expect(
+                try await Eventually.holds {
+                    try await cluster.tenon("cluster", "status", "--dir", cluster.folder).exitCode
+                        == 0
+                })
         }
     }
 
@@ -126,6 +130,7 @@ struct ClusterTests {
             let value = Binary.output(of: [
                 "setpriv", "--reuid", "65534", "--regid", "65534", "--clear-groups",
                 program, "get", "a", "--endpoints", cluster.endpoints, "--certs", certificates,
+                "--timeout", "\(Patience.seconds)s",
             ])
             #expect(value == "1\n")
         }

@@ -3,18 +3,16 @@ import TenonClient
 import Testing
 
 /// Transactions over tablets, watches, expiry and locks on real nodes.
-@Suite(.serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct CoordinationTests {
     /// Runs `body` on three tablets. The keys `!…` and `~…` are in different tablets.
     private func withKeys(nodes: Int = 3, _ body: (TestCluster, Keyspace) async throws -> Void)
         async throws
     {
         try await TestCluster.with(nodes: nodes, tablets: 3) { cluster in
-            var configuration = TenonClient.Configuration()
-            configuration.timeout = .seconds(60)
             try await withTenonClient(
                 endpoints: cluster.endpoints.split(separator: ",").map(String.init),
-                certificates: cluster.certificates, configuration: configuration
+                certificates: cluster.certificates, configuration: Patience.client
             ) { try await body(cluster, $0.keyspace("default")) }
         }
     }
@@ -155,39 +153,55 @@ struct CoordinationTests {
         async throws
     {
         try await withKeys { cluster, keys in
-            let script =
-                "echo $PPID $TENON_LOCK_TOKEN $TENON_LOCK_VALUE > \(cluster.folder)/held; exec sleep 600"
-            async let holder = cluster.tenon(
-                "lock", "!lock", "--lease", "2s", "--", "sh", "-c", script)
-            var words: [String] = []
-            let isHeld = await Eventually.holds {
-                let text = try? String(contentsOfFile: cluster.folder + "/held", encoding: .utf8)
-                words = (text ?? "").split(whereSeparator: \.isWhitespace).map(String.init)
-                return words.count == 3
+            let isRenewed = try await Eventually.holds(doublingSeconds: 2) {
+                try await takeOverLock(leaseSeconds: $0, in: cluster, keys)
             }
-            try #require(isHeld)
-            // The holder renews its lock for longer than the lease.
-            let busy = await #expect(throws: TenonError.self) {
-                try await keys.withLock("!lock", waitingAtMost: .seconds(3)) { _ in }
-            }
-            #expect(busy?.kind == .conflict)
-            let process = try #require(pid_t(words[0]))
-            kill(process, SIGSTOP)
-            defer { kill(process, SIGCONT) }
-            try await keys.withLock("!lock") { [words] lock in
-                #expect(lock.token.rawValue > UInt64(words[1]) ?? .max)
-                let late = try await keys.transaction(
-                    if: [.key("!lock", .value(words[2]))], then: [.put("~report", "first")])
-                let own = try await keys.transaction(
-                    if: [lock.condition], then: [.put("~report", "second")])
-                #expect(!late.succeeded && own.succeeded)
-            }
-            kill(process, SIGCONT)
-            // The pipes of the command close only when its program has ended as well.
-            let first = try await holder
-            #expect(first.exitCode == 3 && first.errors.contains("lockLost"), "\(first.errors)")
-            #expect(
-                try await keys.getMany(["!lock", "~report"]).map { $0?.text } == [nil, "second"])
+            #expect(isRenewed)
         }
+    }
+
+    /// Returns false if the holder loses its lock even before the pause.
+    private func takeOverLock(leaseSeconds: Int, in cluster: TestCluster, _ keys: Keyspace)
+        async throws -> Bool
+    {
+        let file = "\(cluster.folder)/held-\(leaseSeconds)"
+        let script = "echo $PPID $TENON_LOCK_TOKEN $TENON_LOCK_VALUE > \(file); exec sleep 600"
+        async let holder = cluster.tenon(
+            "lock", "!lock", "--lease", "\(leaseSeconds)s", "--timeout", "\(Patience.seconds)s",
+            "--", "sh", "-c", script)
+        var words: [String] = []
+        let isHeld = await Eventually.holds {
+            let text = try? String(contentsOfFile: file, encoding: .utf8)
+            words = (text ?? "").split(whereSeparator: \.isWhitespace).map(String.init)
+            return words.count == 3
+        }
+        try #require(isHeld)
+        // The holder renews its lock for longer than the lease.
+        do {
+            try await keys.withLock("!lock", waitingAtMost: .seconds(leaseSeconds + 1)) { _ in }
+            let early = try await holder
+            #expect(early.errors.contains("lockLost"), "\(early.errors)")
+            return false
+        } catch let error as TenonError {
+            #expect(error.kind == .conflict)
+        }
+        let process = try #require(pid_t(words[0]))
+        kill(process, SIGSTOP)
+        defer { kill(process, SIGCONT) }
+        try await keys.withLock("!lock", lease: Patience.time) { [words] lock in
+            #expect(lock.token.rawValue > UInt64(words[1]) ?? .max)
+            let late = try await keys.transaction(
+                if: [.key("!lock", .value(words[2]))], then: [.put("~report", "first")])
+            let own = try await keys.transaction(
+                if: [lock.condition], then: [.put("~report", "second")])
+            #expect(!late.succeeded && own.succeeded)
+        }
+        kill(process, SIGCONT)
+        // The pipes of the command close only when its program has ended as well.
+        let first = try await holder
+        #expect(first.exitCode == 3 && first.errors.contains("lockLost"), "\(first.errors)")
+        #expect(
+            try await keys.getMany(["!lock", "~report"]).map { $0?.text } == [nil, "second"])
+        return true
     }
 }

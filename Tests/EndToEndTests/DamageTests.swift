@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 @Suite(
-    "Damaged files", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
+    "Damaged files", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct DamageTests {
     @Test("A log with a torn tail is cut there, and says so")
     func tornTail() async throws {
@@ -27,6 +27,7 @@ struct DamageTests {
             for number in 0..<5 {
                 #expect(try await cluster.tenon("put", "k\(number)", "v").exitCode == 0)
             }
+            try await cluster.awaitLevelReplicas()
             try await cluster.cluster("kill", "n1")
             try LogFiles(of: "n1", in: cluster).changeByte(of: marker)
             try await cluster.restart("n1")

@@ -16,18 +16,10 @@ final class DocumentedHosts {
     static var canRun: Bool { geteuid() == 0 }
 
     static func with(_ body: (DocumentedHosts) async throws -> Void) async throws {
-        await ClusterSlots.shared.take()
         let hosts = DocumentedHosts()
-        var failure: (any Error)?
-        do {
-            try hosts.start()
-            try await body(hosts)
-        } catch {
-            failure = error
-        }
-        hosts.stop()
-        await ClusterSlots.shared.giveBack()
-        if let failure { throw failure }
+        defer { hosts.stop() }
+        try hosts.start()
+        try await body(hosts)
     }
 
     private func start() throws {

@@ -3,7 +3,7 @@ import Testing
 
 /// Every command of the tutorial and the guides does what the document shows.
 @Suite(
-    "Commands in documents", .serialized, .timeLimit(.minutes(5)),
+    "Commands in documents", .serialized, .clusterSlot, .hangLimit,
     .enabled(if: Binary.isThere && DocumentedHosts.canRun))
 struct DocumentedSessionTests {
     @Test(
@@ -30,7 +30,8 @@ struct DocumentedSessionTests {
                 var last: (exitCode: Int32, output: String) = (0, "")
                 let isAsShown = try await Eventually.holds(within: step.patience) {
                     last = try await hosts.run(step)
-                    return (mayFail || last.exitCode == 0) && step.matches(last.output)
+                    let isDone = last.exitCode == 0 || step.isSlowDrill(last.exitCode, last.output)
+                    return (mayFail || isDone) && step.matches(last.output)
                 }
                 try #require(
                     isAsShown,
@@ -42,6 +43,15 @@ struct DocumentedSessionTests {
                     """)
             }
         }
+    }
+
+    @Test func `a documented drill may be slow, but may lose no write`() {
+        let step = DocumentedSession.Step(
+            line: 1, host: "", command: "tenon drill run leader-kill", varies: true)
+        let gap = "round 1: a gap of 9.5 s; the bound is 8.0 s"
+        #expect(step.isSlowDrill(1, "table\nFAILED: \(gap); \(gap)\n"))
+        #expect(!step.isSlowDrill(1, "FAILED: 1 acknowledged writes lost; \(gap)\n"))
+        #expect(!step.isSlowDrill(1, "FAILED: \(gap); 1 stale reads\n"))
     }
 
     @Test func `a session is read with its hosts, long commands and outputs`() throws {
@@ -70,6 +80,14 @@ struct DocumentedSessionTests {
 }
 
 extension DocumentedSession.Step {
+    /// Whether the step is a drill that is inconclusive, or has missed only bounds for time.
+    /// `deploy/drills/all` judges these bounds, without other tests beside it.
+    fileprivate func isSlowDrill(_ exitCode: Int32, _ output: String) -> Bool {
+        guard command.hasPrefix("tenon drill run") else { return false }
+        let onlyBounds = /(?m)^FAILED: (?:[^;\n]+; the bound is [\d.]+ s(?:; )?)+$/
+        return exitCode == 4 || (exitCode == 1 && output.contains(onlyBounds))
+    }
+
     /// How long the output may take until it is the documented one: for commands that only look,
     /// or that change nothing until they succeed.
     fileprivate var patience: Duration {
@@ -77,6 +95,6 @@ extension DocumentedSession.Step {
             "explain", "node list", "tablet list", "topology", "cluster status", "get", "status",
             "audit list", "backup list", "upgrade check", "restore",
         ]
-        return looks.contains { command.hasPrefix("tenon " + $0) } ? .seconds(15) : .zero
+        return looks.contains { command.hasPrefix("tenon " + $0) } ? Patience.time : .zero
     }
 }

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 @Suite(
-    "Faults by order", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
+    "Faults by order", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct FaultInjectionTests {
     @Test("A node that was not told to take orders refuses them and says what to do")
     func denied() async throws {
@@ -50,7 +50,7 @@ struct FaultInjectionTests {
     @Test func `a dead node does not keep the faults of the others`() async throws {
         try await TestCluster.with(options: ["enable-fault-injection"]) { cluster in
             try await cluster.cluster("kill", "n1")
-            let clear = try await cluster.tenon("drill", "clear", "--timeout", "2s")
+            let clear = try await cluster.tenon("drill", "clear")
             #expect([2, 3].contains(clear.exitCode), "\(clear.errors)")
             #expect(clear.errors.contains("cannot clear the faults of n1"), "\(clear.errors)")
             #expect(clear.output.contains("n2 has no faults"), "\(clear.output)")
@@ -75,14 +75,15 @@ struct FaultInjectionTests {
             let wrong = try await cluster.tenon(
                 "drill", "inject", "clients", "--node", "n9", "--cut")
             #expect(wrong.exitCode == 2)
-            let order = try await cluster.tenon(
-                "drill", "inject", "clients", "--node", "n1", "--for", "2s", "--cut")
-            #expect(order.exitCode == 0, "\(order.errors)")
-            let get = try await cluster.tenon("get", "a", "--timeout", "300ms")
-            #expect(get.exitCode == 2, "\(get.errors)")
+            let isSilent = try await Eventually.holds(doublingSeconds: 2) { seconds in
+                try await cluster.succeed(
+                    "drill", "inject", "clients", "--node", "n1", "--for", "\(seconds)s", "--cut")
+                return try await cluster.tenon("get", "a", "--timeout", "300ms").exitCode == 2
+            }
+            #expect(isSilent)
             // It ends by itself: a new client cannot even learn whom to order.
-            let isOver = try await Eventually.holds {
-                try await cluster.tenon("put", "a", "1", "--timeout", "300ms").exitCode == 0
+            let isOver = try await Eventually.holds(doublingSeconds: 1) {
+                try await cluster.tenon("put", "a", "1", "--timeout", "\($0)s").exitCode == 0
             }
             #expect(isOver)
         }

@@ -4,7 +4,7 @@ import Testing
 
 /// Programs as a new user writes them: `import TenonClient` alone gives all names.
 @Suite(
-    "First programs", .serialized, .timeLimit(.minutes(2)), .enabled(if: Binary.isThere))
+    "First programs", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct FirstProgramTests {
     private struct Account: Codable, Equatable {
         var owner: String
@@ -14,8 +14,10 @@ struct FirstProgramTests {
     private func withAccounts(_ body: @Sendable (Keyspace) async throws -> Void) async throws {
         try await TestCluster.with { cluster in
             let endpoints = cluster.endpoints.split(separator: ",").map(String.init)
-            try await withTenonClient(endpoints: endpoints, certificates: cluster.certificates) {
-                tenon in
+            try await withTenonClient(
+                endpoints: endpoints, certificates: cluster.certificates,
+                configuration: Patience.client
+            ) { tenon in
                 try await body(tenon.keyspace("default"))
             }
         }

@@ -4,7 +4,7 @@ import Testing
 
 @Suite(
     "Data folders that are not what they were (Rules I1, I2)", .serialized,
-    .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
+    .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct FolderTests {
     private let files = FileManager.default
 
@@ -32,9 +32,7 @@ struct FolderTests {
             let read = try await cluster.tenon(
                 "get", "old", "--timeout", "1s", "--endpoints", cluster.endpoint(of: "n1"))
             #expect(read.exitCode == 2, "\(read.output)\(read.errors)")
-            stranger.kill()
-            let said = await stranger.finish().errors
-            #expect(said.contains("it belongs to cluster"), "\(said)")
+            #expect(await stranger.comesToSay("it belongs to cluster"))
         }
     }
 
@@ -55,9 +53,7 @@ struct FolderTests {
             }
             #expect(isRefused, "\(cluster.log(of: "n2"))")
             #expect(try await cluster.tenon("put", "a", "2").exitCode == 0)
-            clone.kill()
-            let said = await clone.finish().errors
-            #expect(said.contains("cloned"), "\(said)")
+            #expect(await clone.comesToSay("cloned"))
             try expectToldOnce("cloned", by: "n2", in: cluster)
         }
     }

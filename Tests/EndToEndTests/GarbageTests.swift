@@ -3,7 +3,7 @@ import Testing
 
 /// The nodes run without TLS, so that the bytes reach the decoder of frames.
 @Suite(
-    "Garbage on a port", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
+    "Garbage on a port", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct GarbageTests {
     /// A frame's header: the length after it, a checksum, what is said to follow.
     private static func frameHeader(length: UInt32) -> [UInt8] {
@@ -38,10 +38,14 @@ struct GarbageTests {
             let lines = cluster.log(of: node).split(separator: "\n")
                 .filter { $0.contains("closing the connection") }
             #expect(lines.count == GarbageTests.garbage.count, "\(lines.joined(separator: "\n"))")
+            // A close after the timeout for a hello is no warning.
             #expect(lines.allSatisfy { $0.contains("warning") })
             #expect(try await cluster.tenon("put", "a", "1").exitCode == 0)
-            let status = try await Binary.run(["cluster", "status", "--dir", cluster.folder])
-            #expect(status.exitCode == 0, "\(status.output)")
+            #expect(
+                try await Eventually.holds {
+                    try await cluster.tenon("cluster", "status", "--dir", cluster.folder).exitCode
+                        == 0
+                })
         }
     }
 
@@ -65,12 +69,10 @@ struct GarbageTests {
             }
             // The node looks at its own size ten times a second.
             #expect(try await cluster.tenon("put", "a", "1").exitCode == 0)
-            var after: UInt64 = 0
-            let isBounded = try await Eventually.holds(within: .seconds(3)) {
-                after = try await residentBytes()
-                return after > 0 && after < before + 48 << 20
-            }
-            #expect(isBounded, "\(before) B before, \(after) B with \(open.count) half frames")
+            let after = try await residentBytes()
+            #expect(
+                after > 0 && after < before + 48 << 20,
+                "\(before) B before, \(after) B with \(open.count) half frames")
             #expect(try await cluster.tenon("get", "a").output == "1\n")
         }
     }

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@Suite("Imports", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
+@Suite("Imports", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct ImportTests {
     /// Runs an import of `lines` from a file.
     private func run(
@@ -10,7 +10,7 @@ struct ImportTests {
         let path = cluster.folder + "/input-\(UUID().uuidString)"
         try Data(lines.joined(separator: [10])).write(to: URL(fileURLWithPath: path))
         return try await Binary.run(
-            ["import", path, "--format", "tsv"] + arguments,
+            Patience.added(to: ["import", path, "--format", "tsv"] + arguments),
             environment: cluster.environment)
     }
 

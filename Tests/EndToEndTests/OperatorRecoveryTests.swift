@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 @Suite(
-    "Recovery by an operator (Rule C10)", .serialized, .timeLimit(.minutes(5)),
+    "Recovery by an operator (Rule C10)", .serialized, .clusterSlot, .hangLimit,
     .enabled(if: Binary.isThere))
 struct OperatorRecoveryTests {
     private let files = FileManager.default
@@ -13,6 +13,9 @@ struct OperatorRecoveryTests {
             for key in ["a", "m", "z"] {
                 #expect(try await cluster.tenon("put", key, "1").exitCode == 0)
             }
+            try await cluster.awaitLevelReplicas()
+            let names = cluster.data(of: "n2") + "/directory"
+            try #require(await Eventually.holds { files.fileExists(atPath: names) })
             let lost = ["n1", "n3"]
             // One that runs is not lost, and a survivor that runs is in the way.
             #expect(try await recover(cluster, "--lost", "n1,n3").errors.contains("stop the node"))
@@ -55,7 +58,7 @@ struct OperatorRecoveryTests {
             #expect(unknown.exitCode == 2 && unknown.errors.contains("n9"), "\(unknown.errors)")
             let needless = try await recover(cluster, "--lost", "n1", "--confirm", "yes")
             #expect(needless.exitCode == 1, "\(needless.errors)")
-            #expect(try await cluster.tenon("put", "a", "1", "--timeout", "20s").exitCode == 0)
+            #expect(try await cluster.tenon("put", "a", "1").exitCode == 0)
         }
     }
 
@@ -110,6 +113,7 @@ struct OperatorRecoveryTests {
             let data = cluster.data(of: "n2")
             let isNamed = await Eventually.holds { files.fileExists(atPath: data + "/directory") }
             try #require(isNamed)
+            try await cluster.awaitLevelReplicas()
             try await cluster.cluster("stop")
             func dryRun() async throws -> Plan {
                 let dry = try await recover(cluster, "--lost", "n1,n3", "--json")
@@ -139,6 +143,7 @@ struct OperatorRecoveryTests {
             // after the cluster serves.
             let isNamed = await Eventually.holds { files.fileExists(atPath: data + "/directory") }
             try #require(isNamed)
+            try await cluster.awaitLevelReplicas()
             try await cluster.cluster("stop")
             func run(_ arguments: String...) async throws -> Binary.Result {
                 try await Binary.run(["recover"] + arguments)
@@ -168,7 +173,7 @@ struct OperatorRecoveryTests {
             let node = try cluster.serve("n2", data: data)
             defer { node.kill() }
             let read = try await cluster.tenon(
-                "get", "a", "--timeout", "20s", "--endpoints", cluster.endpoint(of: "n2"))
+                "get", "a", "--endpoints", cluster.endpoint(of: "n2"))
             #expect(read.output == "1\n", "\(read.errors)")
         }
     }

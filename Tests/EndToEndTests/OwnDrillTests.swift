@@ -4,20 +4,12 @@ import Testing
 
 /// Drills that a test of another package runs on real nodes.
 @Suite(
-    "Drills of your own", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
+    "Drills of your own", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct OwnDrillTests {
     private struct WrongSum: Error {}
 
     private func withCluster(_ body: (LocalCluster) async throws -> Void) async throws {
-        await ClusterSlots.shared.take()
-        var failure: (any Error)?
-        do {
-            try await LocalCluster.withCluster(nodes: 3, program: Binary.path, body)
-        } catch {
-            failure = error
-        }
-        await ClusterSlots.shared.giveBack()
-        if let failure { throw failure }
+        try await LocalCluster.withCluster(nodes: 3, program: Binary.path, body)
     }
 
     @Test func `a crash of all nodes under load loses no write`() async throws {
@@ -34,7 +26,7 @@ struct OwnDrillTests {
             let report = try await drill.run(on: cluster)
             #expect(report.lostWrites.isEmpty && report.staleReads.isEmpty)
             #expect(report.acknowledgedWrites > 10)
-            // Nobody could write while all nodes were down.
+            // Nobody could write while all nodes were down. The drill gives up after a minute.
             #expect(report.longestGap > .milliseconds(100) && report.longestGap < .seconds(60))
         }
     }
@@ -61,7 +53,9 @@ struct OwnDrillTests {
             // Without the folder of `admin`, the cluster cannot create a client of its own.
             let moved = cluster.directory + "/moved"
             try FileManager.default.moveItem(atPath: #require(cluster.certificates), toPath: moved)
-            try await withTenonClient(endpoints: cluster.endpoints, certificates: moved) { client in
+            try await withTenonClient(
+                endpoints: cluster.endpoints, certificates: moved, configuration: Patience.client
+            ) { client in
                 let (grown, new) = try await cluster.addNode(using: client)
                 let renewed = try await grown.removeNode(
                     grown.node("n1"), replacement: new, using: client)
@@ -78,7 +72,7 @@ struct OwnDrillTests {
             #expect(leader != .leader)
             try await cluster.resume(leader)
             _ = try await cluster.withClient { tenon in
-                try await tenon.keyspace("default").put("alice", "100")
+                try await tenon.keyspace("default").put("alice", "100", timeout: Patience.time)
             }
         }
     }

@@ -2,7 +2,8 @@ import Foundation
 import Testing
 
 @Suite(
-    "Scripts through tenon pipe", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere)
+    "Scripts through tenon pipe", .serialized, .clusterSlot, .hangLimit,
+    .enabled(if: Binary.isThere)
 )
 struct PipeTests {
     @Test("Requests are answered by id, a malformed line is answered and skipped")
@@ -17,7 +18,7 @@ struct PipeTests {
                 {"id":5,"op":"scan","prefix":"","wait":true}
 
                 """
-            let result = try await cluster.tenon("pipe", input: input)
+            let result = try await cluster.pipe(input)
             #expect(result.exitCode == 0, "\(result.errors)")
             let answers = try result.output.split(separator: "\n").map { line in
                 try #require(

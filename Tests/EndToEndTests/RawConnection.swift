@@ -15,7 +15,7 @@ final class RawConnection {
                 descriptor, generic, socklen_t(MemoryLayout<sockaddr_in>.size)) == 0
         }
         guard isConnected else { return nil }
-        var limit = timeval(tv_sec: 5, tv_usec: 0)
+        var limit = timeval(tv_sec: Patience.seconds, tv_usec: 0)
         _ = unsafe setsockopt(
             descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, socklen_t(MemoryLayout<timeval>.size))
     }
@@ -29,13 +29,13 @@ final class RawConnection {
         }
     }
 
-    /// Whether the other end closes within five seconds; what it says before is passed over.
+    /// Whether the other end closes within ``Patience``; what it says before is passed over.
     func isClosedByPeer() -> Bool {
         var buffer = [UInt8](repeating: 0, count: 4_096)
         while true {
             let count = unsafe recv(descriptor, &buffer, buffer.count, 0)
             if count == 0 { return true }
-            // A close with bytes unread is a reset; EAGAIN is the five seconds.
+            // A close with bytes unread is a reset; EAGAIN is the timeout.
             if count < 0 { return errno == ECONNRESET }
         }
     }

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 @Suite(
-    "What a cluster has after it stood still", .serialized, .timeLimit(.minutes(5)),
+    "What a cluster has after it stood still", .serialized, .clusterSlot, .hangLimit,
     .enabled(if: Binary.isThere))
 struct RecoveryTests {
     @Test("After all nodes were killed at once everything acknowledged is there")
@@ -44,11 +44,12 @@ struct RecoveryTests {
             #expect(try await cluster.tenon("put", "a", "1").exitCode == 0)
             try await cluster.cluster("kill", "n1")
             try await cluster.cluster("kill", "n2")
-            let put = try await cluster.tenon("put", "a", "2", "--timeout", "2s")
+            // The timeout exceeds the default, so the duration shows that the option counts.
+            let put = try await cluster.tenon("put", "a", "2", "--timeout", "6s")
             // 3 when the entry was in the leader's hands: it may be committed one day.
             #expect([2, 3].contains(put.exitCode), "\(put.errors)")
             #expect(put.errors.contains("unavailable"), "\(put.errors)")
-            #expect(put.duration >= .seconds(2) && put.duration < .seconds(4))
+            #expect(put.duration >= .seconds(6) && put.duration < Patience.time)
             let get = try await cluster.tenon("get", "a", "--timeout", "1s")
             #expect(get.exitCode == 2, "\(get.errors)")
             #expect(get.errors.contains("unavailable"), "\(get.errors)")
@@ -109,7 +110,7 @@ struct RecoveryTests {
             let lines = (0..<count).map { "aa\($0 % 40)\t\($0)\(value)\n" }
             // A log of this size may be full for a moment on a slow disk.
             var problem = ""
-            let isImported = try await Eventually.holds(within: .seconds(60)) {
+            let isImported = try await Eventually.holds {
                 let imported = try await cluster.tenon(
                     "import", "-", "--format", "tsv", "--in-flight", "8", input: lines.joined())
                 problem = imported.errors

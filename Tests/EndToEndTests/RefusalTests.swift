@@ -3,7 +3,7 @@ import TenonDrills
 import TenonLocalCluster
 import Testing
 
-@Suite("What a node refuses", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
+@Suite("What a node refuses", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct RefusalTests {
     @Test("A port in use, a folder in use and a folder of another node are errors at once")
     func wrongFolders() async throws {

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 @Suite(
-    "A node that leaves", .serialized, .timeLimit(.minutes(5)),
+    "A node that leaves", .serialized, .clusterSlot, .hangLimit,
     .enabled(if: Binary.isThere))
 struct RemovalTests {
     @Test("It stays while a tablet has no leader to say that nothing is on it, and says so")
@@ -16,14 +16,20 @@ struct RemovalTests {
             let keeper = try await holder(of: "single", in: cluster)
             let leaving = keeper == "n3" ? "n4" : "n3"
             try await cluster.cluster("kill", keeper)
-            let early = try await cluster.tenon("node", "remove", leaving, "--wait", "6s")
-            #expect(early.exitCode == 1)
-            #expect(early.errors.contains("must confirm this"), "\(early.errors)")
+            var reason = ""
+            let isExplained = try await Eventually.holds(doublingSeconds: 6) { seconds in
+                let early = try await cluster.tenon(
+                    "node", "remove", leaving, "--wait", "\(seconds)s")
+                try #require(early.exitCode == 1, "\(early.errors)")
+                reason = early.errors
+                return reason.contains("must confirm this")
+            }
+            #expect(isExplained, "\(reason)")
             #expect(try await cluster.tenon("node", "list").output.contains("leaving"))
             try await cluster.cluster("restart", keeper)
             // The removal ends by itself, so a second order may find no such node.
             #expect(
-                try await Eventually.holds(within: .seconds(60)) {
+                try await Eventually.holds {
                     let list = try await cluster.tenon("node", "list")
                     return list.exitCode == 0 && !list.output.contains(" \(leaving) ")
                 })

@@ -4,7 +4,7 @@ import TenonWire
 import Testing
 
 @Suite(
-    "Backup and restore with real nodes", .serialized, .timeLimit(.minutes(5)),
+    "Backup and restore with real nodes", .serialized, .clusterSlot, .hangLimit,
     .enabled(if: Binary.isThere))
 struct RestoreTests {
     private let backup = NSTemporaryDirectory() + "tenon-backup-\(UUID().uuidString)"
@@ -14,17 +14,15 @@ struct RestoreTests {
     {
         try await withTenonClient(
             endpoints: cluster.endpoints.components(separatedBy: ","),
-            certificates: cluster.certificates
+            certificates: cluster.certificates, configuration: Patience.client
         ) { try await body($0.keyspace("default")) }
     }
 
     @Test func `the drill restores the second before a bad delete`() async throws {
-        await ClusterSlots.shared.take()
-        let result = try? await Binary.run([
+        let result = try await Binary.run([
             "drill", "run", "restore", "--size", "8MiB", "--serve-option", "allow-volatile",
         ])
-        await ClusterSlots.shared.giveBack()
-        #expect(result?.output.contains("PASSED") == true, "\(result as Any)")
+        #expect(result.output.contains("PASSED"), "\(result)")
     }
 
     @Test func `a new cluster gets tablets, lifetimes and rules, and runs no write twice`()
@@ -119,7 +117,10 @@ struct RestoreTests {
             try await withKeyspace(cluster) { keyspace in
                 version = try await keyspace.put("a", "wanted")
                 // Without the backup's hold, the history floor would pass the wanted value.
-                while try await keyspace.put("a", "later").earlier(by: .seconds(4)) < version {}
+                let isOld = try await Eventually.holds {
+                    try await keyspace.put("a", "later").earlier(by: .seconds(4)) >= version
+                }
+                #expect(isOld)
             }
             try FileManager.default.moveItem(atPath: backup + "-away", toPath: backup)
             let restore = [

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@Suite("Scenario suite", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
+@Suite("Scenario suite", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct ScenarioSuiteTests {
     private struct Report: Decodable {
         struct Verdict: Decodable {

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 @Suite(
-    "Tablets that are split", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere)
+    "Tablets that are split", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere)
 )
 struct SplitTests {
     /// `count` puts, each sent when the one before is answered.
@@ -17,7 +17,7 @@ struct SplitTests {
     @Test("A tablet is split twice while it is written to: every write is there")
     func underLoad() async throws {
         try await TestCluster.with { cluster in
-            async let writes = cluster.tenon("pipe", input: puts(2_000, value: "v"))
+            async let writes = cluster.pipe(puts(2_000, value: "v"))
             let first = try await cluster.tenon("tablet", "split", "default", "--at", "w0100")
             #expect(first.exitCode == 0, "\(first.errors)")
             let second = try await cluster.tenon(
@@ -60,7 +60,7 @@ struct SplitTests {
                 return "{\"id\":\(number),\"op\":\"put\",\"keyspace\":\"big\","
                     + "\"key\":\"k\(1_000 + number)\",\"value\":\"\(value)\"}\n"
             }.joined()
-            let answers = try await cluster.tenon("pipe", input: puts)
+            let answers = try await cluster.pipe(puts)
             let lines = answers.output.split(separator: "\n")
             #expect(lines.count == 150 && lines.allSatisfy { $0.contains("\"ok\":true") })
             let isSplit = try await Eventually.holds {

@@ -2,7 +2,7 @@ import Foundation
 import Testing
 
 @Suite(
-    "Stale reads of real processes", .serialized, .timeLimit(.minutes(5)),
+    "Stale reads of real processes", .serialized, .clusterSlot, .hangLimit,
     .enabled(if: Binary.isThere))
 struct StaleReadTests {
     @Test(
@@ -20,17 +20,20 @@ struct StaleReadTests {
             _ = try await cluster.killLeader()
             #expect(try await cluster.tenon("put", "a", "2", "--timeout", "2s").exitCode != 0)
             #expect(try await cluster.tenon("get", "a", "--timeout", "2s").exitCode == 2)
-            let bounded = try await cluster.tenon(
-                "get", "a", "--stale-within", "500ms", "--timeout", "2s")
-            #expect(bounded.exitCode == 2)
-            #expect(bounded.errors.contains("any age"), "\(bounded.errors)")
+            let isAdvised = try await Eventually.holds(doublingSeconds: 1) { seconds in
+                let bounded = try await cluster.tenon(
+                    "get", "a", "--stale-within", "500ms", "--timeout", "\(seconds)s")
+                try #require(bounded.exitCode == 2)
+                return bounded.errors.contains("any age")
+            }
+            #expect(isAdvised)
             let stale = try await cluster.tenon("get", "a", "--stale")
             #expect(stale.output == "1\n")
             #expect(stale.errors.contains("stale: at most"), "\(stale.errors)")
             let scan = try await cluster.tenon("scan", "--stale")
             #expect(scan.output == "a\t1\n")
-            let piped = try await cluster.tenon(
-                "pipe", input: "{\"id\":1,\"op\":\"get\",\"key\":\"a\",\"stale\":true}\n")
+            let piped = try await cluster.pipe(
+                "{\"id\":1,\"op\":\"get\",\"key\":\"a\",\"stale\":true}\n")
             #expect(piped.output.contains("\"stale\":{\"withinMs\":"), "\(piped.output)")
             #expect(piped.output.contains("\"value\":\"1\""))
         }

@@ -7,7 +7,7 @@ import TenonWire
 import Testing
 
 /// Connections that a real node must refuse, each with the message that the other end gets.
-@Suite(.serialized, .timeLimit(.minutes(10)), .enabled(if: Binary.isThere))
+@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct TLSRefusalTests {
     /// Connects with `openssl s_client`, sends `bytes`, and returns its output when the node
     /// closes.
@@ -16,8 +16,8 @@ struct TLSRefusalTests {
     ) async throws -> String {
         try Data(bytes).write(to: URL(filePath: cluster.folder + "/input"))
         return await Binary.shell(
-            "cd \(cluster.folder)/certs; timeout 20 openssl s_client -ign_eof -CAfile ca.pem "
-                + "-connect \(cluster.endpoint(of: "n1")) \(options) < ../input")
+            "cd \(cluster.folder)/certs; timeout \(Patience.seconds) openssl s_client -ign_eof "
+                + "-CAfile ca.pem -connect \(cluster.endpoint(of: "n1")) \(options) < ../input")
     }
 
     private func options(_ files: String) -> String {

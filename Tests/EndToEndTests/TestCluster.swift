@@ -26,7 +26,6 @@ struct TestCluster: Sendable {
         options: [String] = [], topology: String? = nil,
         _ body: (TestCluster) async throws -> Void
     ) async throws {
-        await ClusterSlots.shared.take()
         let folder = NSTemporaryDirectory() + "tenon-e2e-\(UUID().uuidString)"
         var failure: (any Error)?
         do {
@@ -39,9 +38,9 @@ struct TestCluster: Sendable {
             failure = error
             tellLogs(in: folder, nodes: nodes)
         }
-        _ = try? await Binary.run(["cluster", "stop", "--dir", folder])
+        // A task of its own also stops the nodes of a cancelled test.
+        _ = await Task { try? await Binary.run(["cluster", "stop", "--dir", folder]) }.value
         try? FileManager.default.removeItem(atPath: folder)
-        await ClusterSlots.shared.giveBack()
         if let failure { throw failure }
     }
 
@@ -75,14 +74,21 @@ struct TestCluster: Sendable {
         var certs: String?
     }
 
-    /// Runs a client command on this cluster.
+    /// Runs a client command on this cluster. A command that is to time out needs `--timeout`.
     func tenon(_ arguments: String..., input: String = "") async throws -> Binary.Result {
         try await tenon(arguments: arguments, input: input)
     }
 
     func tenon(arguments: [String], input: String = "") async throws -> Binary.Result {
         try await Binary.run(
-            arguments, environment: environment, input: input)
+            Patience.added(to: arguments), environment: environment, input: input)
+    }
+
+    /// Runs `tenon pipe`. Each line that begins with an ID gets ``Patience`` as its timeout.
+    func pipe(_ requests: String) async throws -> Binary.Result {
+        let patient = "{\"timeoutMs\":\(Patience.seconds * 1_000),\"id\":"
+        return try await tenon(
+            "pipe", input: requests.replacingOccurrences(of: "{\"id\":", with: patient))
     }
 
     /// Runs a client command that must succeed, and returns its output.
@@ -102,7 +108,7 @@ struct TestCluster: Sendable {
         return result.exitCode == 0 ? "no failure" : result.errors
     }
 
-    /// Whether the output of a command contains `text`, now or within half a minute.
+    /// Whether the output of a command contains `text`, now or within ``Patience``.
     func comesToShow(_ text: String, _ arguments: String...) async throws -> Bool {
         try await Eventually.holds { try await tenon(arguments: arguments).output.contains(text) }
     }
@@ -131,6 +137,16 @@ struct TestCluster: Sendable {
             try await tenon("status", "--endpoints", endpoint(of: node)).exitCode == 0
         }
         try #require(isUp, "\(node) does not answer: \(log(of: node))")
+    }
+
+    /// Waits until all three nodes have applied each acknowledged write, and not only a majority.
+    func awaitLevelReplicas() async throws {
+        let areLevel = try await Eventually.holds {
+            try await report().replicas.values.allSatisfy {
+                $0.count == 3 && Set($0.map(\.applied)).count == 1
+            }
+        }
+        try #require(areLevel)
     }
 
     /// The node that led when this was called, killed with SIGKILL.

@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@Suite("Cities on one machine", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
+@Suite("Cities on one machine", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct TopologyTests {
     private static func file(_ name: String) -> String {
         URL(filePath: #filePath)

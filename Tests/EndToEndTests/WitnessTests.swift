@@ -1,7 +1,7 @@
 import Foundation
 import Testing
 
-@Suite("A witness", .serialized, .timeLimit(.minutes(5)), .enabled(if: Binary.isThere))
+@Suite("A witness", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct WitnessTests {
     private static let topology = URL(filePath: #filePath)
         .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()

@@ -7,14 +7,42 @@ import Testing
 @testable import TenonClient
 
 /// The whole client against real sockets.
-@Suite(.timeLimit(.minutes(5))) struct ClientTests {
+@Suite struct ClientTests {
+    /// The longest wait for an answer. It guards only against hangs.
+    private static let patience = Duration.seconds(600)
+
+    /// Settings with which a slow machine causes neither a timeout nor a repeated request.
+    private static var patient: TenonClient.Configuration {
+        var configuration = TenonClient.Configuration()
+        configuration.timeout = patience
+        configuration.connectTimeout = patience
+        configuration.silenceBound = patience
+        return configuration
+    }
+
+    /// Lets `call` time out, and returns its error. Doubles the timeout until `hasGotFar` says
+    /// that the call had the time to reach the state under test.
+    private func timeOut(
+        _ call: (Duration) async throws -> Void, until hasGotFar: (TenonError) -> Bool
+    ) async throws -> TenonError {
+        var timeout = Duration.milliseconds(100)
+        while true {
+            let error = try await #require(throws: TenonError.self) { try await call(timeout) }
+            if hasGotFar(error) { return error }
+            timeout *= 2
+            try #require(timeout < Self.patience / 2, "\(error)")
+        }
+    }
+
     private func withCluster(
         nodes: Int = 3, border: Bytes? = nil, host: String = "127.0.0.1",
         _ body: (FakeCluster, TenonClient) async throws -> Void
     ) async throws {
         let cluster = try await FakeCluster(nodes: nodes, border: border, host: host)
         do {
-            try await withTenonClient(endpoints: cluster.endpoints) { try await body(cluster, $0) }
+            try await withTenonClient(endpoints: cluster.endpoints, configuration: Self.patient) {
+                try await body(cluster, $0)
+            }
         } catch {
             try await cluster.stop()
             throw error
@@ -134,27 +162,26 @@ import Testing
 
     @Test func `An answer that never comes is unknown at the deadline`() async throws {
         try await withCluster(nodes: 1) { cluster, tenon in
-            cluster.set { $0.faults = [.swallowAnswer] }
-            do {
-                try await tenon.keyspace("default").put("a", "1", timeout: .milliseconds(300))
-                Issue.record("put without an answer")
-            } catch let error as TenonError {
-                #expect(error.kind == .unavailable)
-                #expect(error.outcome == .unknown)
+            cluster.set { $0.faultOf = { _ in .swallowAnswer } }
+            let error = try await timeOut {
+                try await tenon.keyspace("default").put("a", "1", timeout: $0)
+            } until: { error in
+                error.outcome == .unknown || cluster.state.withLock { $0.writesRun > 0 }
             }
+            #expect(error.kind == .unavailable)
+            #expect(error.outcome == .unknown)
         }
     }
 
     @Test func `Nobody there is unavailable at the deadline and says why`() async throws {
         try await withTenonClient(endpoints: ["127.0.0.1:1"]) { tenon in
-            do {
-                try await tenon.keyspace("default").put("a", "1", timeout: .milliseconds(200))
-                Issue.record("put to nobody")
-            } catch let error as TenonError {
-                #expect(error.kind == .unavailable)
-                #expect(error.outcome == .notApplied)
-                #expect(error.message.contains("connection refused"))
+            let error = try await timeOut {
+                try await tenon.keyspace("default").put("a", "1", timeout: $0)
+            } until: {
+                $0.message.contains("connection refused")
             }
+            #expect(error.kind == .unavailable)
+            #expect(error.outcome == .notApplied)
         }
     }
 
@@ -182,7 +209,7 @@ import Testing
             let keys = tenon.keyspace("default")
             try await keys.put("a", "0")
             cluster.set { $0.faults = [.swallowAnswer] }
-            let task = Task { try await keys.put("a", "1", timeout: .seconds(30)) }
+            let task = Task { try await keys.put("a", "1") }
             while cluster.state.withLock({ $0.writesRun }) < 2 { await Task.yield() }
             task.cancel()
             let result = await task.result
@@ -284,7 +311,7 @@ import Testing
             let prefix = [UInt8](repeating: 7, count: Limits.keyBytesMax - 2)
             let longest = (0..<300).map { Bytes(prefix + [UInt8($0 / 256), UInt8($0 % 256)]) }
             try await keys.put(longest[299], "last")
-            let values = try await keys.getMany(longest, timeout: .seconds(60))
+            let values = try await keys.getMany(longest)
             #expect(values.count == 300)
             #expect(values.last??.bytes == "last")
             let short = (0..<5_000).map { Bytes("\($0)") }
@@ -309,10 +336,12 @@ import Testing
     @Test func `A read of many keys asks all tablets before the first has answered`() async throws {
         try await withCluster(border: "m") { cluster, tenon in
             cluster.state.withLock { $0.faultOf = { _ in .swallowAnswer } }
-            await #expect(throws: TenonError.self) {
-                try await tenon.keyspace("default").getMany(["a", "z"], timeout: .seconds(2))
+            _ = try await timeOut { timeout in
+                cluster.set { $0.tabletsAsked = [] }
+                _ = try await tenon.keyspace("default").getMany(["a", "z"], timeout: timeout)
+            } until: { _ in
+                cluster.state.withLock { $0.tabletsAsked.count == 2 }
             }
-            #expect(cluster.state.withLock { $0.tabletsAsked.count } == 2)
         }
     }
 
@@ -327,10 +356,11 @@ import Testing
             try await keys.put("first", "1")
             cluster.set { state in
                 let next = state.requests
-                state.faultOf = { $0 > next + 1 ? .swallowAnswer : nil }
+                // Alone, this refusal would say that nothing was applied.
+                state.faultOf = { $0 > next + 1 ? .refuse(Refusal(.invalid, "no")) : nil }
             }
             await #expect {
-                try await keys.putMany(records, timeout: .milliseconds(300))
+                try await keys.putMany(records)
             } throws: { ($0 as? TenonError)?.outcome == .unknown }
             await #expect {
                 try await keys.putMany([("a", Bytes([UInt8](repeating: 7, count: 5 << 20)))])
@@ -366,14 +396,14 @@ import Testing
 
     @Test func `A client at its bound refuses as overloaded and goes on`() async throws {
         let cluster = try await FakeCluster(nodes: 1)
-        var configuration = TenonClient.Configuration()
+        var configuration = Self.patient
         configuration.callsInFlightMax = 1
         try await withTenonClient(endpoints: cluster.endpoints, configuration: configuration) {
             tenon in
             let keys = tenon.keyspace("default")
             try await keys.put("a", "0")
             cluster.set { $0.faults = [.swallowAnswer] }
-            let stuck = Task { try await keys.put("a", "1", timeout: .seconds(60)) }
+            let stuck = Task { try await keys.put("a", "1") }
             while cluster.state.withLock({ $0.writesRun }) < 2 { await Task.yield() }
             await #expect { try await keys.get("a") } throws: {
                 ($0 as? TenonError)?.kind == .overloaded
@@ -420,8 +450,7 @@ import Testing
     }
 
     /// `withTenonClient` ends the client as well.
-    @Test(.timeLimit(.minutes(1)))
-    func `A client can be shut down twice, and from two tasks`() async throws {
+    @Test func `A client can be shut down twice, and from two tasks`() async throws {
         let tenon = try TenonClient(endpoints: [Endpoint("127.0.0.1:1")])
         async let other: Void = tenon.shutdown()
         await tenon.shutdown()

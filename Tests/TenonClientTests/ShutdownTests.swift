@@ -4,7 +4,7 @@ import Testing
 @testable import TenonClient
 
 /// Each test runs in its own process, because all clients of a process share the idle threads.
-@Suite(.timeLimit(.minutes(5))) struct ShutdownTests {
+@Suite struct ShutdownTests {
     /// The client looks up the host on another thread, and the result arrives after the shutdown.
     @Test func `A shutdown during the lookup of a host prints no error`() async throws {
         let result = try await #require(

@@ -4,7 +4,7 @@ import Testing
 
 @testable import tenon
 
-@Suite(.timeLimit(.minutes(5))) struct BenchWorkerTests {
+@Suite struct BenchWorkerTests {
     @Test func `a benchmark's client pauses after a call that is refused at once`() async throws {
         let client = try TenonClient(endpoints: [Endpoint("127.0.0.1:1")])
         await client.shutdown()

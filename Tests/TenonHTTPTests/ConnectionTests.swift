@@ -1,3 +1,4 @@
+import Glibc
 import NIOCore
 import NIOPosix
 import TenonClient
@@ -9,7 +10,7 @@ import Testing
 @testable import TenonHTTP
 
 /// Clients that misbehave, against a server with short deadlines and without a node.
-@Suite(.timeLimit(.minutes(2))) struct ConnectionTests {
+@Suite struct ConnectionTests {
     private typealias Socket = NIOAsyncChannel<ByteBuffer, ByteBuffer>
 
     private static let lastRequest = "GET /health/live HTTP/1.1\r\nConnection: close\r\n\r\n"
@@ -70,7 +71,11 @@ import Testing
     ])
     func `a connection that stalls is closed, and its memory is freed`(text: String) async throws {
         try await withServer(deadline: .milliseconds(200)) { server, port in
-            _ = try await exchange(text, at: port)
+            do {
+                _ = try await exchange(text, at: port)
+            } catch let error as IOError where error.errnoCode == ECONNRESET {
+                // The text has arrived after the deadline, so the close is a reset.
+            }
             _ = try await exchange("", at: port)
             #expect(
                 try await server.loop.submit { server.bounds.reserve(body: HTTPBounds.bytesMax) }

@@ -39,13 +39,13 @@ import Testing
             firstIssue: client.clusterTime, lowWaterMark: SequenceNumber(1))
         let command = Command(
             operation: .put(key: key, value: value, condition: .none), session: session)
-        let deadline = ContinuousClock.now + .seconds(10)
+        let deadline = ContinuousClock.now + .seconds(LoopbackClient.patienceSeconds)
         while ContinuousClock.now < deadline {
             let answer = try client.ask(
                 .write(command: Bytes(command.encoded())), tablet: InitialDirectory.firstTablet)
             if case .outcome(.written, _) = answer { return }
         }
-        Issue.record("the node took no write within ten seconds")
+        Issue.record("the node took no write")
     }
 
     private func answerBytes(_ client: LoopbackClient) throws -> Int {
@@ -87,7 +87,7 @@ import Testing
                 Array(repeating: .get(key: "big", at: nil), count: readCount),
                 tablet: InitialDirectory.firstTablet)
             var most = 0
-            let deadline = ContinuousClock.now + .seconds(10)
+            let deadline = ContinuousClock.now + .seconds(LoopbackClient.patienceSeconds)
             while most < 16 << 20, ContinuousClock.now < deadline {
                 most = max(most, try answerBytes(writer))
             }

@@ -16,6 +16,9 @@ extension sockaddr_in {
 final class LoopbackClient {
     struct Failure: Error { let reason: String }
 
+    /// The longest wait for a node. It guards only against hangs.
+    static let patienceSeconds = 300
+
     private let descriptor: Int32
     private var decoder = FrameDecoder()
     private var lastRequest: UInt64 = 0
@@ -39,7 +42,7 @@ final class LoopbackClient {
                 descriptor, generic, socklen_t(MemoryLayout<sockaddr_in>.size)) == 0
         }
         guard isConnected else { throw Failure(reason: "cannot connect: errno \(errno)") }
-        var limit = timeval(tv_sec: 10, tv_usec: 0)
+        var limit = timeval(tv_sec: Self.patienceSeconds, tv_usec: 0)
         _ = unsafe setsockopt(
             descriptor, SOL_SOCKET, SO_RCVTIMEO, &limit, socklen_t(MemoryLayout<timeval>.size))
         var writer = ByteWriter()
@@ -75,7 +78,8 @@ final class LoopbackClient {
         for body in bodies {
             lastRequest += 1
             let header = RequestHeader(
-                epoch: .first, timeoutMilliseconds: 60_000, tablet: tablet, generation: .first)
+                epoch: .first, timeoutMilliseconds: UInt32(Self.patienceSeconds * 1_000),
+                tablet: tablet, generation: .first)
             writer.frame(.request, id: RequestID(lastRequest)) {
                 Request(header: header, body: body).encode(to: &$0)
             }

@@ -5,7 +5,7 @@ import Testing
 @testable import TenonServer
 
 /// Turns on a real event loop.
-@Suite(.timeLimit(.minutes(5))) struct TurnSchedulerTests {
+@Suite struct TurnSchedulerTests {
     /// Requests one turn after the other, until a connection has been accepted.
     private final class BusyNode {
         /// The number of turns after which the node gives up. The turns take about 2 s together.
