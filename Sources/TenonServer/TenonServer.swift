@@ -47,7 +47,6 @@ internal import Glibc
 package import Logging
 internal import NIOCore
 internal import NIOPosix
-import ServiceLifecycle
 import TenonCore
 import TenonLog
 import TenonNode
@@ -89,7 +88,7 @@ package struct ServerError: Error, Sendable, CustomStringConvertible {
 }
 
 /// One node of a cluster, with real files, sockets and threads.
-package struct TenonServer: Service {
+package struct TenonServer: Sendable {
     private let settings: ServeSettings
     private let logger: Logger
 
@@ -101,10 +100,10 @@ package struct TenonServer: Service {
         self.logger = logger
     }
 
-    /// Serves until a graceful shutdown is requested, or until the node must end.
+    /// Serves until `stopRequest` returns, or until the node must end.
     ///
     /// - Throws: ``ServerError`` with the reason, if the node cannot start or must end.
-    package func run() async throws {
+    package func run(until stopRequest: @escaping @Sendable () async -> Void) async throws {
         if !settings.allowsCoreDumps { try ProcessResources.forbidCoreDumps() }
         let (driver, listener) = try await begin()
         if settings.takesFaults {
@@ -115,11 +114,12 @@ package struct TenonServer: Service {
             logger.warning(
                 "security: \(NodeStatus.insecure): every client on this machine is admin")
         }
-        let error = try await withGracefulShutdownHandler {
-            try await driver.whenHalted.get()
-        } onGracefulShutdown: {
-            drainThenHalt(driver)
+        let stopper = Task {
+            await stopRequest()
+            if !Task.isCancelled { drainThenHalt(driver) }
         }
+        let error = try await driver.whenHalted.get()
+        stopper.cancel()
         try await end(driver, listener)
         if let error { throw error }
         logger.info("node \(settings.name) stopped")

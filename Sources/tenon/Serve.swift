@@ -1,7 +1,6 @@
 internal import ArgumentParser
 internal import Foundation
 internal import Logging
-internal import ServiceLifecycle
 internal import TenonCore
 internal import TenonDrills
 import TenonServer
@@ -107,17 +106,12 @@ struct Serve: AsyncParsableCommand {
         }
         logger.logLevel = level
         try await joinCluster(settings, logger)
-        let group = ServiceGroup(
-            configuration: ServiceGroupConfiguration(
-                services: [
-                    .init(
-                        service: TenonServer(settings: settings, logger: logger),
-                        successTerminationBehavior: .gracefullyShutdownGroup,
-                        failureTerminationBehavior: .cancelGroup)
-                ],
-                gracefulShutdownSignals: [.sigterm, .sigint], logger: logger))
+        // A signal during the start waits in the sequence until the node runs.
+        let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
         do {
-            try await group.run()
+            try await TenonServer(settings: settings, logger: logger).run {
+                for await _ in signals { break }
+            }
         } catch let error as ServerError {
             Console.note("tenon: \(error)")
             throw error.exitCode

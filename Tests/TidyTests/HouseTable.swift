@@ -72,10 +72,7 @@ enum HouseTable {
                 "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode", "TenonText",
                 "CTenon",
             ],
-            products: [
-                "NIOCore", "NIOPosix", "Logging", "Configuration", "ServiceLifecycle",
-                "SystemPackage",
-            ],
+            products: ["NIOCore", "NIOPosix", "Logging", "Configuration", "SystemPackage"],
             toolchain: ["Glibc", "Synchronization", "Dispatch", "FoundationEssentials"]),
         "TenonClient": Row(
             targets: [
@@ -103,9 +100,7 @@ enum HouseTable {
                 "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
                 "TenonCore",
             ],
-            products: [
-                "ArgumentParser", "Histogram", "Logging", "ServiceLifecycle", "UnixSignals",
-            ],
+            products: ["ArgumentParser", "Histogram", "Logging", "UnixSignals"],
             toolchain: ["Glibc", "Synchronization", "Foundation", "Dispatch"]),
         "tenon-sim": Row(
             targets: ["TenonSimulator", "TenonHistory", "TenonChecker", "TenonCore"],
