@@ -16,6 +16,7 @@
                   tenon-sim planted --jobs 2
                   tenon-sim planted --only voteNotPersisted --ranges 1 --seeds-max 200
                   tenon-sim planted --ranges 1 --known Tests/PlantedSeeds.json
+                  tenon-sim planted --no-search --known Tests/PlantedSeeds.json
                 """)
 
         @Option(help: "Seeds that a fault may need.")
@@ -37,6 +38,9 @@
                 """)
         var known: String?
 
+        @Flag(help: "Run only the seeds of --known, and leave that file unchanged.")
+        var noSearch = false
+
         @Option(help: "This scenario for all of them, in place of each one's own.")
         var scenario: String?
 
@@ -55,6 +59,7 @@
         func validate() throws {
             guard (1...64).contains(jobs) else { throw ValidationError("--jobs: 1 to 64") }
             guard ranges > 0, seedsMax > 0 else { throw ValidationError("nothing to run") }
+            if noSearch, known == nil { throw ValidationError("--no-search needs --known FILE") }
             if let name = only.first(where: { PlantedFault(name: $0) == nil }) {
                 throw ValidationError("--only: there is no fault \(name)")
             }
@@ -90,6 +95,7 @@
             var seeds: [UInt64] = []
             var checks: [String: Int] = [:]
             var firstSeed: UInt64?
+            let ranges = noSearch ? 1 : ranges
             for range in 0..<ranges {
                 let first = 1 + UInt64(range) * 1_000_000
                 if range == 0, let known,
@@ -100,6 +106,7 @@
                     checks[caught.check, default: 0] += 1
                     continue
                 }
+                if noSearch { break }
                 let all = first...(first + seedsMax - 1)
                 guard let caught = try firstCatch(of: fault, in: all, scenario) else { continue }
                 if range == 0 { firstSeed = caught.seed }

@@ -13,7 +13,7 @@ struct Sweep: ParsableCommand {
 
             EXAMPLES
               tenon-sim sweep --seeds 1..10000 --jobs 2
-              tenon-sim sweep --seeds 1..999999 --minutes 60 --jobs 2 --report Docs/Sweep.json
+              tenon-sim sweep --seeds 1..999999 --minutes 60 --jobs 2 --report sweep.json
               tenon-sim sweep --seeds 1..200 --scenario damage
             """)
 
