@@ -62,14 +62,11 @@ struct SourceFile: Sendable {
     let code: [String]
     /// ``code`` in one piece.
     private let wholeCode: String
-    /// The text of all comments.
-    let comments: String
 
     init(path: String, text: String) {
         self.path = path
         lines = text.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
         wholeCode = CodeMask.mask(text)
-        comments = CodeMask.comments(text)
         code = wholeCode.split(separator: "\n", omittingEmptySubsequences: false).map(String.init)
     }
 
@@ -134,29 +131,15 @@ enum CodeMask {
 
     /// Returns the source with its comments and the contents of its strings blanked out.
     static func mask(_ source: String) -> String {
-        keep(source) { if case .code = $0 { true } else { false } }
-    }
-
-    /// Returns the source with everything but its comments blanked out.
-    static func comments(_ source: String) -> String {
-        keep(source) {
-            switch $0 {
-            case .lineComment, .blockComment: true
-            case .code, .text: false
-            }
-        }
-    }
-
-    private static func keep(_ source: String, _ isKept: (Place) -> Bool) -> String {
         let bytes = Array(source.utf8)
         var masked = bytes
         var place = Place.code
         var index = 0
         while index < bytes.count {
             let length = step(bytes, at: index, &place)
-            let isHere = isKept(place)
+            let isCode = if case .code = place { true } else { false }
             for offset in index..<min(index + length, bytes.count)
-            where !isHere && bytes[offset] != newline {
+            where !isCode && bytes[offset] != newline {
                 masked[offset] = space
             }
             index += length
