@@ -11,7 +11,7 @@ import Testing
         return scenario
     }
 
-    /// `deploy/test` sweeps all scenarios with the same checks, in a build with the optimizer.
+    /// `deploy/test --all` sweeps all scenarios with the same checks.
     @Test(arguments: ["everything", "members-everything", "split-sessions", "witness"])
     func `a short run of a scenario keeps all promises`(name: String) throws {
         let scenario = short(try #require(ScenarioCatalogue.scenario(named: name)))

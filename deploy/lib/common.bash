@@ -6,6 +6,9 @@ fail() {
     exit 1
 }
 
+# Prints the comment at the top of the running script, and exits.
+show_help() { exec sed -n '2,/^set/{s/^#$//p; s/^# //p}' "$0"; }
+
 # Seconds since an arbitrary moment, for how long a step took.
 now() {
     local uptime
@@ -15,8 +18,9 @@ now() {
 
 # Sets TENON_ENDPOINTS and TENON_CERTS from a file with the output of `tenon cluster start`.
 use_cluster() {
-    # shellcheck source=/dev/null
-    source <(grep '^export TENON_' "$1")
+    local exports
+    exports=$(grep '^export TENON_' "$1") || fail "$1 names no cluster"
+    eval "$exports"
 }
 
 # Prints how often a replica of the local cluster in the folder $1 has missed its leader.
@@ -38,7 +42,7 @@ require_packages() {
     local missing=() package
     for package in "$@"; do
         dpkg-query --show --showformat='${db:Status-Status}\n' "$package" 2> /dev/null \
-            | grep -qx installed || missing+=("$package")
+            | grep -x installed > /dev/null || missing+=("$package")
     done
     [ ${#missing[@]} -eq 0 ] && return
     echo "installing ${missing[*]}"
@@ -57,6 +61,13 @@ as_root() {
     fi
 }
 
+# Runs `swift` with huge pages and larger caches for malloc, which saves the compiler processor time.
+# The programs that it builds are the same.
+tuned_swift() {
+    local malloc=glibc.malloc
+    GLIBC_TUNABLES=$malloc.hugetlb=1:$malloc.tcache_count=4096:$malloc.top_pad=33554432 swift "$@"
+}
+
 # Runs `swift build` with these arguments and shows how far it is: a first build takes minutes.
 # On a terminal the line changes in place; elsewhere a new line appears every half minute.
 build() {
@@ -65,7 +76,7 @@ build() {
     log=$(mktemp)
     begin=$(now)
     echo "building $title"
-    swift build "$@" > "$log" 2>&1 &
+    tuned_swift build "$@" > "$log" 2>&1 &
     while kill -0 $! 2> /dev/null; do
         sleep 1
         seconds=$(($(now) - begin))
@@ -74,7 +85,7 @@ build() {
             printf '\r  %d:%02d  step %s ' $((seconds / 60)) $((seconds % 60)) "${step:-0}"
         elif [ $((seconds / 30)) -gt "$shown" ]; then
             shown=$((seconds / 30))
-            echo "  ${seconds} s, step ${step:-0}; a first build takes 5 to 10 minutes"
+            echo "  ${seconds} s, step ${step:-0}; a first build takes several minutes"
         fi
     done
     [ ! -t 1 ] || printf '\r\033[K'
