@@ -6,7 +6,7 @@ import shutil
 from axe_core_python.selenium import Axe
 from selenium import webdriver
 
-from cluster import eventually
+from cluster import PATIENCE, eventually
 
 SCREENS = ["overview", "keyspaces", "network", "tablets", "drills", "events"]
 # The colour scheme and the width of each look.
@@ -20,6 +20,7 @@ class Browser(webdriver.Chrome):
             options.add_argument(argument)
         options.set_capability("goog:loggingPrefs", {"browser": "ALL", "performance": "ALL"})
         super().__init__(options, webdriver.ChromeService(shutil.which("chromedriver")))
+        self.set_script_timeout(PATIENCE)
         self.look("light")
 
     def look(self, name):
@@ -45,7 +46,7 @@ class Browser(webdriver.Chrome):
     def text(self):
         return self.execute_script("return document.body.innerText")
 
-    def expect(self, text, seconds=30):
+    def expect(self, text, seconds=PATIENCE):
         try:
             eventually(lambda: text in self.text, seconds)
         except AssertionError as error:

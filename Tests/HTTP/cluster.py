@@ -1,5 +1,6 @@
 """A cluster of real nodes, and requests to their HTTP addresses."""
 
+import errno
 import http.client
 import json
 import os
@@ -15,9 +16,13 @@ import uuid
 
 ROOT = pathlib.Path(__file__).resolve().parents[2]
 TENON = os.environ["TENON_BINARY"]
+# The longest wait in seconds. It guards only against hangs: Benchmarks/responsiveness judges speed.
+PATIENCE = 120
+# The commands that accept --timeout, and end as soon as they have their answers.
+PATIENT_COMMANDS = {"access", "audit", "console", "drill", "export", "keyspace", "put", "status", "tablet"}
 
 
-def eventually(condition, seconds=30):
+def eventually(condition, seconds=PATIENCE):
     """Returns the first true result of `condition`. Only another process can make it true."""
     end = time.monotonic() + seconds
     while not (result := condition()):
@@ -26,9 +31,25 @@ def eventually(condition, seconds=30):
     return result
 
 
+def reserve(port):
+    """Whether `port` was free. As in `LoopbackPorts`, a closed connection then reserves it for a minute."""
+    with socket.socket() as listener:
+        try:
+            listener.bind(("127.0.0.1", port))
+        except OSError as error:
+            if error.errno != errno.EADDRINUSE:
+                raise
+            return False
+        listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+        listener.listen()
+        with socket.create_connection(("127.0.0.1", port)):
+            listener.accept()[0].close()
+    return True
+
+
 def free_port():
-    with socket.create_server(("127.0.0.1", 0)) as listener:
-        return listener.getsockname()[1]
+    """Returns a port that neither another test nor an outgoing connection takes."""
+    return eventually(lambda: reserve(port := 10_000 + secrets.randbelow(22_000)) and port)
 
 
 def uuid7(seconds_ahead=0):
@@ -65,10 +86,10 @@ class Cluster:
         self.environment.update(
             TENON_ENDPOINTS=",".join(started["endpoints"]), TENON_CERTS=started["certs"],
             TENON_CA=f"{self.folder}/certs")
-        self.origins = {node["name"]: node["http"] for node in self.status()}
+        self.origins = {node["name"]: node["http"] for node in self.full_status()}
         self.admin = self.token("admin")
         self.monitor = self.token("watcher", "monitor")
-        eventually(lambda: all(self.is_ready(node) for node in self.origins), 60)
+        eventually(lambda: all(self.is_ready(node) for node in self.origins))
 
     def stop(self):
         self.control("stop")
@@ -76,6 +97,8 @@ class Cluster:
 
     def tenon(self, *arguments):
         """Runs a command that must succeed, and returns its output."""
+        if arguments[0] in PATIENT_COMMANDS and arguments[:2] != ("drill", "run"):
+            arguments += ("--timeout", f"{PATIENCE}s")
         done = subprocess.run(
             [TENON, *map(str, arguments)], env=self.environment, capture_output=True, text=True)
         assert done.returncode == 0, f"{arguments}: {done.stdout}{done.stderr}"
@@ -90,6 +113,14 @@ class Cluster:
 
     def status(self):
         return json.loads(self.tenon("status", "--json"))["nodes"]
+
+    def full_status(self):
+        """Returns a status in which all nodes answer. A client gives up on a very busy node."""
+        def attempt():
+            nodes = self.status()
+            return all(node["reachable"] for node in nodes) and nodes
+
+        return eventually(attempt)
 
     def leader(self):
         """Returns the name of the node that leads the first tablet of the keyspace `default`."""
@@ -113,7 +144,9 @@ class Cluster:
         """Sends a request as `admin`, or with `token`. An empty token sends no token."""
         token = self.admin if token is None else token
         login = {"Authorization": f"Bearer {token}"} if token else {}
-        connection = http.client.HTTPConnection(*self.address(node), timeout=20)
+        if path.startswith("/v1/kv/") and "timeoutMs" not in path:
+            path += f"{'&' if '?' in path else '?'}timeoutMs={PATIENCE * 1000}"
+        connection = http.client.HTTPConnection(*self.address(node), timeout=PATIENCE)
         return request(connection, method, path, body, login | dict(headers))
 
     def is_ready(self, node):

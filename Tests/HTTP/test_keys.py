@@ -7,7 +7,7 @@ import re
 import socket
 import subprocess
 
-from cluster import ROOT, ClusterTest, eventually, uuid7
+from cluster import PATIENCE, ROOT, ClusterTest, eventually, uuid7
 
 KEYS = "/v1/kv/default"
 
@@ -15,7 +15,7 @@ KEYS = "/v1/kv/default"
 class Keys(ClusterTest):
     def op(self, request, headers=(), **options):
         headers = {"Content-Type": "application/json"} | dict(headers)
-        return self.ask("POST", "/v1/op", json.dumps(request), headers, **options)
+        return self.ask("POST", "/v1/op", json.dumps(request | {"timeoutMs": PATIENCE * 1000}), headers, **options)
 
     def test_any_bytes_return_from_any_node(self):
         value, path = os.urandom(4 << 20), f"{KEYS}/a//../%FF"
@@ -100,17 +100,25 @@ class Keys(ClusterTest):
         self.assertEqual(self.op({"op": "get", "key": "x3"}).json["value"], "2")
 
     def test_a_key_from_the_future_or_the_past_writes_nothing(self):
-        for seconds, status in (60, 422), (-3600, 409):
+        for seconds, status in (3600, 422), (-3600, 409):
             headers = {"Idempotency-Key": uuid7(seconds)}
             self.assertEqual(self.ask("PUT", f"{KEYS}/never", "1", headers).status, status)
         self.assertEqual(self.ask("GET", f"{KEYS}/never").status, 404)
 
     def test_without_a_majority_the_status_tells_the_outcome(self):
-        leader, path = self.cluster.leader(), f"{KEYS}/doubt?timeoutMs=300"
-        self.ask("PUT", path, "1", node=leader)
+        path = f"{KEYS}/doubt"
         self.addCleanup(self.cluster.heal)
-        self.cluster.tenon("drill", "inject", "disk", "--node", "all", "--hang", "--log-only")
-        written = self.ask("PUT", path, "2", node=leader)
+        # On a slow machine, the leader can resign or the timeout can end before the write arrives.
+        for milliseconds in (300 << doublings for doublings in range(8)):
+            self.cluster.heal()
+            leader = self.cluster.leader()
+            self.assertEqual(self.ask("PUT", path, "1", node=leader).status, 200)
+            self.cluster.tenon("drill", "inject", "disk", "--node", "all", "--hang", "--log-only")
+            written = self.ask("PUT", f"{path}?timeoutMs={milliseconds}", "2", node=leader)
+            if written.json["outcome"] != "notApplied":
+                break
+            self.cluster.heal()
+            self.assertEqual(self.ask("GET", path).body, b"1")
         self.assertEqual((written.status, written.json["outcome"]), (504, "unknown"))
         self.assertEqual(self.ask("GET", "/health/live", node=leader, token="").status, 200)
 

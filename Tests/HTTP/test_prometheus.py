@@ -2,7 +2,6 @@
 
 import json
 import re
-import shutil
 import subprocess
 import urllib.parse
 import urllib.request
@@ -23,7 +22,8 @@ class Prometheus(ClusterTest):
             settings = settings.replace(f"127.0.0.1:760{number}", origins[f"n{number}"][len("http://"):])
         (folder / "prometheus.yml").write_text(settings)
         (folder / "prometheus.token").write_text(cls.cluster.monitor)
-        shutil.copy(FILES / "alerts.yml", folder)
+        # promtool checks the real delays of the alerts under virtual time.
+        (folder / "alerts.yml").write_text(ALERTS.replace("for: 1m", "for: 10s"))
         cls.address = f"127.0.0.1:{free_port()}"
         server = subprocess.Popen(
             ["prometheus", f"--config.file={folder}/prometheus.yml", f"--storage.tsdb.path={folder}/series",
@@ -70,8 +70,9 @@ class Prometheus(ClusterTest):
         self.assertEqual(load.wait(), 0)
         eventually(lambda: self.query("tenon_backup_interval_seconds"))
         for expression in expressions + selectors:
+            query = expression.replace("$job", "tenon").replace("$__rate_interval", "10m")
             with self.subTest(expression):
-                self.assertTrue(self.query(expression.replace("$job", "tenon").replace("$__rate_interval", "1m")))
+                eventually(lambda: self.query(query))
 
     def test_4_a_killed_leader_fires_the_right_alert_until_its_runbook_is_done(self):
         def pages():
@@ -79,12 +80,11 @@ class Prometheus(ClusterTest):
             return {alert["labels"]["alertname"]: alert for alert in alerts
                     if (alert["state"], alert["labels"]["severity"]) == ("firing", "page")}
 
-        self.assertEqual(pages(), {})
+        eventually(lambda: not pages())
         self.cluster.tenon("tablet", "transfer", 2, "--to", "n2")
-        self.assertEqual(self.cluster.control("kill", "leader").split()[0], "n2")
-        eventually(lambda: len(pages()) > 1, 90)
-        self.assertEqual(set(pages()), {"TenonNodeDown", "TenonNoSpareFailure"})
-        alert = pages()["TenonNodeDown"]
+        self.cluster.control("kill", "n2")
+        expected = {"TenonNodeDown", "TenonNoSpareFailure"}
+        alert = eventually(lambda: set(firing := pages()) == expected and firing["TenonNodeDown"])
         self.assertIn(alert["labels"]["instance"], self.cluster.origins["n2"])
         self.assertEqual(alert["annotations"]["runbook_url"],
                          self.cluster.origins["n1"] + "/console/runbooks#a-node-is-down")

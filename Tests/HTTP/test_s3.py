@@ -62,7 +62,7 @@ class S3(ClusterTest):
             return boto3.client(service, "us-east-1", endpoint_url=f"http://127.0.0.1:{port}",
                                 aws_access_key_id=key["AccessKeyId"], aws_secret_access_key=key["SecretAccessKey"])
 
-        eventually(listens, 60)
+        eventually(listens)
         iam = client("iam", {"AccessKeyId": "none", "SecretAccessKey": "none"})
         iam.create_user(UserName="agent")
         iam.put_user_policy(UserName="agent", PolicyName="all", PolicyDocument=json.dumps(
