@@ -10,7 +10,7 @@ import TenonText
 ///
 /// Around a fault, the rate can be higher, so that enough writes are in flight when the fault
 /// begins. The rate is not always that high. Without spare processor time, nodes delay each other,
-/// which separate machines would not do (Decision 0023).
+/// which separate machines would not do.
 struct DrillRate: Sendable {
     /// The throughput of 256 concurrent callers without pauses, in operations per second.
     var maximumPerSecond: Int

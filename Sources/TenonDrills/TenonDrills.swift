@@ -33,7 +33,8 @@
 //
 // - The load is an open loop. Operations start at a fixed rate, and latencies count from the due
 //   time, so a stalled cluster cannot hide its delays.
-// - A fault strikes while many writes are in flight, if the machine can carry them (Decision 0023).
+// - A fault strikes while many writes are in flight, unless the round judges latency or strikes a
+//   follower.
 // - After each round, and again at the end, the drill reads the written keys. Each key must have
 //   its newest acknowledged write, or a newer value. Only `majority-loss` may lose writes, within a
 //   window that the recovery plan states.
