@@ -63,22 +63,36 @@ struct DrillRunner {
         let measured = session.load.recorder.take().operations
         counterOperations = measured.filter { $0.worker == session.load.configuration.workers }
         try history.append(counterOperations)
-        for (place, plan) in request.rounds.enumerated() {
-            repeat {
-                try await attempt(plan, number: place + 1)
-            } while results.needsRepetition && plan.injection.isRepeatable
-            // One failed round proves a negative control.
-            if request.isNegativeControl, results.last?.verdict == .failed { break }
+        var counters = DrillReport.Counters(
+            acknowledged: 0, foundApplied: 0, sum: 0, answersDropped: 0)
+        var scenarios: [BusinessVerdict]?
+        do {
+            try await runRounds()
+            request.progress("reading everything back")
+            try await readAllBack()
+            request.progress("checking the counters")
+            counters = try await checkCounters()
+            scenarios = try await session.business?.verdicts()
+        } catch {
+            // An error of a damaged cluster must not hide the failure that came first.
+            guard results.contains(where: { $0.verdict == .failed }) else { throw error }
+            failures.append("the drill ended early: \(error)")
         }
-        request.progress("reading everything back")
-        try await readAllBack()
-        request.progress("checking the counters")
-        let counters = try await checkCounters()
-        let scenarios = try await session.business?.verdicts()
         return DrillFindings(
             attempts: results, counters: counters, historySha256: history.digest(),
             linearizability: overallLinearizability(), failures: failures,
             scenarios: scenarios, picture: timeLine?.svg)
+    }
+
+    /// Runs the rounds, until one has wrong data or proves a negative control.
+    private mutating func runRounds() async throws {
+        for (place, plan) in request.rounds.enumerated() {
+            repeat {
+                try await attempt(plan, number: place + 1)
+            } while results.needsRepetition && plan.injection.isRepeatable
+            guard let last = results.last, last.verdict == .failed else { continue }
+            if request.isNegativeControl || last.hasWrongData(mayLose: scenario.mayLose) { return }
+        }
     }
 
     // MARK: One round

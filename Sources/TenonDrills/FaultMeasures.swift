@@ -64,7 +64,8 @@ struct FaultMeasures: Hashable, Sendable {
         }
     }
 
-    private static func puts(
+    /// Returns the latencies of the successful puts in ascending order.
+    static func puts(
         _ writes: [HistoryOperation], sentIn range: Range<Instant>, without pauses: MachinePauses
     ) -> [TimeSpan] {
         writes.compactMap { write -> TimeSpan? in
@@ -74,7 +75,8 @@ struct FaultMeasures: Hashable, Sendable {
         }.sorted()
     }
 
-    private static func latency(_ sorted: [TimeSpan], percent: Int) -> TimeSpan {
+    /// Returns a percentile of sorted latencies.
+    static func latency(_ sorted: [TimeSpan], percent: Int) -> TimeSpan {
         guard let last = sorted.indices.last else { return .zero }
         return sorted[min(last, sorted.count * percent / 100)]
     }

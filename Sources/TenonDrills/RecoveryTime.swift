@@ -51,8 +51,10 @@ enum RecoveryTime {
             guard stop.period.length >= window(at: interval) else { continue }
             if stop.isFinal { return nil }
             guard stop.period.lowerBound >= flowsAt else { continue }
-            flowsAt =
-                endings.firstFlow(from: stop.period.upperBound, interval: interval, tablets) ?? end
+            let next = endings.firstFlow(from: stop.period.upperBound, interval: interval, tablets)
+            // Just before the end of the load, writes have no time to show that they flow.
+            if next == nil, stop.period.upperBound + window(at: interval) * 3 < end { return nil }
+            flowsAt = next ?? end
             longest = max(longest, flowsAt.since(stop.period.lowerBound))
         }
         return longest

@@ -42,6 +42,9 @@ struct RoundEvidence {
         let unpaused = pauses.all.isEmpty ? measured : timing(round, without: pauses)
         measured.verdict = DrillVerdict(
             measured: measured, unpaused: unpaused, mayLose: drill.mayLose, isSpoiled: isSpoiled)
+        if measured.verdict == .passed, needsRaisedBound(unpaused, pauses) {
+            measured.verdict = .inconclusive
+        }
         measured.pauses = pauses.all.map { pause in
             let (begin, origin) = (pause.period.lowerBound, fault.lowerBound)
             return DrillReport.Pause(
@@ -50,6 +53,16 @@ struct RoundEvidence {
                 seconds: pause.length.seconds)
         }
         return measured
+    }
+
+    /// Whether the puts keep their bound only because pauses have slowed the puts before the fault.
+    private func needsRaisedBound(_ unpaused: DrillReport.Round, _ pauses: MachinePauses) -> Bool {
+        guard RoundJudgement.comparesPuts(plan) else { return false }
+        let before = FaultMeasures.puts(
+            recording.operations, sentIn: start..<fault.lowerBound, without: pauses)
+        var round = unpaused
+        round.putP99MillisBefore = FaultMeasures.latency(before, percent: 99).milliseconds
+        return !RoundJudgement.slowPuts(round).isEmpty
     }
 
     /// Returns `round` with its times and its problems, after subtracting `pauses`.

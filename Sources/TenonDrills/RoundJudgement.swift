@@ -129,7 +129,8 @@ enum RoundJudgement {
         }
     }
 
-    private static func slowPuts(_ round: DrillReport.Round) -> [String] {
+    /// Returns a violation if the fault has raised the p99 of puts too far.
+    static func slowPuts(_ round: DrillReport.Round) -> [String] {
         let bound = max(putP99MillisFloor, round.putP99MillisBefore * putP99FactorMax)
         guard round.putP99MillisDuring > bound else { return [] }
         return [

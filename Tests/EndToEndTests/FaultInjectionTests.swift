@@ -75,10 +75,14 @@ struct FaultInjectionTests {
             let wrong = try await cluster.tenon(
                 "drill", "inject", "clients", "--node", "n9", "--cut")
             #expect(wrong.exitCode == 2)
-            let isSilent = try await Eventually.holds(doublingSeconds: 2) { seconds in
+            let isSilent = try await Eventually.holds(doublingSeconds: 1) { seconds in
+                // The timeout proves silence only if it suffices without the fault.
+                let before = try await cluster.tenon("get", "a", "--timeout", "\(seconds)s")
+                guard before.exitCode == 1 else { return false }
                 try await cluster.succeed(
-                    "drill", "inject", "clients", "--node", "n1", "--for", "\(seconds)s", "--cut")
-                return try await cluster.tenon("get", "a", "--timeout", "300ms").exitCode == 2
+                    "drill", "inject", "clients", "--node", "n1", "--for", "\(seconds * 3)s",
+                    "--cut")
+                return try await cluster.tenon("get", "a", "--timeout", "\(seconds)s").exitCode == 2
             }
             #expect(isSilent)
             // It ends by itself: a new client cannot even learn whom to order.

@@ -71,8 +71,8 @@ struct VerdictTests {
         var log = PauseLog(start: .zero)
         for turn in [49, 149, 170] { log.noteTurn(of: .disk, at: at(turn)) }
         for turn in [40, 80, 120] { log.noteTurn(of: .scheduler, at: at(turn)) }
-        let late = MachinePause(part: .disk, period: at(49)..<at(149))
-        let overdue = MachinePause(part: .scheduler, period: at(120)..<at(200))
+        let late = MachinePause(part: .disk, period: at(69)..<at(149))
+        let overdue = MachinePause(part: .scheduler, period: at(140)..<at(200))
         #expect(log.pauses(in: at(0)..<at(200)).all == [late, overdue])
         #expect(log.pauses(in: at(150)..<at(200)).all == [overdue])
     }
@@ -104,6 +104,21 @@ struct VerdictTests {
             evidence.recording.operations = puts(stops: stop, latencyInFault: 100)
         }
         #expect(slow.verdict == .failed)
+    }
+
+    @Test func `a pause before the fault does not let a slow node pass`() {
+        let stop = [5_000..<5_300]
+        let verdicts = [2, 100].map { latency in
+            judged(.diskStall, .stall100, .follower, paused: stop) { evidence, _ in
+                evidence.recording.operations = puts(stops: stop, latencyInFault: latency)
+            }.verdict
+        }
+        #expect(verdicts == [.passed, .inconclusive])
+    }
+
+    @Test func `writes that only trickle after a late stop have no RTO`() {
+        let trickle = stride(from: 22_000, to: 30_000, by: 500).map { $0..<$0 + 490 }
+        #expect(judged(.diskFull, .fill, stops: [20_000..<22_000] + trickle).writeRtoSeconds == nil)
     }
 
     @Test func `a pause can explain the other bounds for times`() {
@@ -158,7 +173,7 @@ struct VerdictTests {
         let late = judged(stops: [12_000..<14_000], isSpoiled: true)
         #expect(late.verdict.ofNegativeControl == .inconclusive)
         #expect(judged(isSpoiled: true) { $1.lost = 1 }.verdict.ofNegativeControl == .passed)
-        #expect(judged().verdict.ofNegativeControl == .failed)
+        #expect(judged(isSpoiled: true).verdict.ofNegativeControl == .failed)
     }
 
     @Test func `a disturbed round is repeated at most twice`() {

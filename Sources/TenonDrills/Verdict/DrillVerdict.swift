@@ -12,7 +12,7 @@ public enum DrillVerdict: String, Codable, Sendable {
 
 extension DrillVerdict {
     /// The largest number of attempts at a round: the first attempt and two repetitions.
-    static let attemptsMax = 3
+    package static let attemptsMax = 3
 
     /// The shortest pause that spoils a negative control. A control often fails by a timeout of the
     /// drill, and such a pause can cause a timeout too.
@@ -30,10 +30,8 @@ extension DrillVerdict {
             RoundJudgement.isHandoverLate(measured) && !RoundJudgement.isHandoverLate(unpaused)
         if measured.hasWrongData(mayLose: mayLose) {
             self = .failed
-        } else if isSpoiled {
-            self = .inconclusive
         } else if !measured.keepsBounds {
-            self = unpaused.keepsBounds ? .inconclusive : .failed
+            self = unpaused.keepsBounds || isSpoiled ? .inconclusive : .failed
         } else {
             self = isLateByPause ? .inconclusive : .passed
         }
@@ -51,7 +49,7 @@ extension DrillVerdict {
 
 extension DrillReport.Round {
     /// Whether the round has a lost write, a stale read or a broken history.
-    fileprivate func hasWrongData(mayLose: Bool) -> Bool {
+    func hasWrongData(mayLose: Bool) -> Bool {
         (mayLose ? lostOutsideWindow ?? lost : lost) > 0 || stale > 0
             || linearizability.hasPrefix("violated")
     }
@@ -63,6 +61,7 @@ extension DrillReport.Round {
         var missed = problems
         if writeRtoSeconds == nil { missed.append("writes did not flow again") }
         if RoundJudgement.isHandoverLate(self) { missed.append("another node led too late") }
+        if missed.isEmpty { missed.append("a pause before the fault has raised the bound") }
         let longest = MachinePause.Part.allCases.compactMap { part in
             pauses.filter { $0.part == part }.map(\.seconds).max().map { "\(part) up to \($0) s" }
         }

@@ -17,8 +17,6 @@ package final class PauseProbe: Sendable {
     private let log = Mutex(PauseLog(start: DrillClock.now))
     private let isStopped = StopFlag()
 
-    /// The sleep of each thread between two turns.
-    private static let sleepMicroseconds: UInt32 = 20_000
     /// The size of the synced block.
     private static let blockBytes = 4_096
 
@@ -55,7 +53,7 @@ package final class PauseProbe: Sendable {
 
     private func watch(_ part: MachinePause.Part, turn: () -> Void) {
         while !isStopped.isSet {
-            usleep(PauseProbe.sleepMicroseconds)
+            usleep(UInt32(PauseLog.sleep.nanoseconds / 1_000))
             turn()
             log.withLock { $0.noteTurn(of: part, at: DrillClock.now) }
         }
@@ -68,8 +66,10 @@ struct PauseLog: Sendable {
     private var lastTurns: [MachinePause.Part: Instant] = [:]
     private var ended: [MachinePause] = []
 
-    /// The shortest time between two turns that is a pause. Shorter delays are normal under load.
-    static let pauseMin = TimeSpan.milliseconds(50)
+    /// The sleep of each thread between two turns, which is not part of a pause.
+    static let sleep = TimeSpan.milliseconds(20)
+    /// The shortest delay of a turn that is a pause. Shorter delays are normal under load.
+    static let pauseMin = TimeSpan.milliseconds(30)
     /// The largest number of recorded pauses. Further pauses excuse nothing.
     private static let pausesMax = 100_000
 
@@ -92,8 +92,8 @@ struct PauseLog: Sendable {
     }
 
     private func pause(of part: MachinePause.Part, until now: Instant) -> MachinePause? {
-        let last = lastTurns[part] ?? start
-        guard now.since(last) >= PauseLog.pauseMin else { return nil }
-        return MachinePause(part: part, period: last..<now)
+        let due = (lastTurns[part] ?? start) + PauseLog.sleep
+        guard now.since(due) >= PauseLog.pauseMin else { return nil }
+        return MachinePause(part: part, period: due..<now)
     }
 }

@@ -204,7 +204,7 @@ struct DrillRun: AsyncParsableCommand {
     }
 
     /// Runs the drill. A negative control passes if its drill fails.
-    private func outcome(of plan: DrillPlan) async throws -> Outcome {
+    private func outcome(of plan: DrillPlan, attempt: Int = 1) async throws -> Outcome {
         let outcome: Outcome
         do {
             let isRestore = plan.name == DrillPlan.restore.name
@@ -212,6 +212,11 @@ struct DrillRun: AsyncParsableCommand {
         } catch let error as BrokenRound where negativeControl {
             let text = "round \(error.round) did not come to an end: \(error.cause)"
             Console.note(text)
+            if error.isSpoiled, attempt < DrillVerdict.attemptsMax {
+                Console.note("the machine paused, so the control is repeated")
+                removeTemporary(after: .inconclusive)
+                return try await self.outcome(of: plan, attempt: attempt + 1)
+            }
             outcome = (error.isSpoiled ? .inconclusive : .failed, text, text)
         }
         guard negativeControl else { return outcome }
