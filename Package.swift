@@ -300,22 +300,8 @@ let package = Package(
     ]
 )
 
-// The builds of `deploy/test`. No other build gets an unsafe flag.
-switch Context.environment["TENON_TEST_BUILD"] {
-case "checked":
-    // The simulator and the computing tests spend their time in the engine, so it is optimised.
-    // All other code takes longer to optimise than to run.
-    let engine: Set<String> = [
-        "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonPlacement", "TenonWire",
-        "TenonKV", "TenonDirectory", "TenonNode", "TenonChecker", "TenonSimulator",
-    ]
-    for target in package.targets where engine.contains(target.name) {
-        target.swiftSettings?.append(.unsafeFlags(["-O"]))
-    }
-case "sanitized":
-    // SwiftPM builds all tests, whichever of them run.
+// `deploy/test --sanitize` runs only these tests, and SwiftPM would build all others too.
+if Context.environment["TENON_THREADED_TESTS_ONLY"] != nil {
     let threaded: Set<String> = ["TenonClientTests", "TenonServerTests", "EndToEndTests"]
     package.targets.removeAll { $0.isTest && !threaded.contains($0.name) }
-default:
-    break
 }

@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# Builds and runs the Swift tests. Package.swift describes the values of TENON_TEST_BUILD.
+# Builds and runs the Swift tests. The current folder must be the repository.
 
 # One compiler run for each module is the cheapest way to a clean debug build.
 readonly whole_modules=(
@@ -12,8 +12,13 @@ readonly checked=.build-checked
 
 # Runs `swift $1` on the checked build. Different flags would compile everything again.
 swift_checked() {
-    TENON_TEST_BUILD=checked tuned_swift "$1" "${whole_modules[@]}" --traits PlantedFaults \
-        --scratch-path "$checked" --explicit-target-dependency-import-check error "${@:2}"
+    # The driver would look for the toolchain's libraries beside the frontend.
+    local resources
+    resources=$(swiftc -print-target-info | awk -F '"' '$2 == "runtimeResourcePath" { print $4 }')
+    tuned_swift "$1" "${whole_modules[@]}" --traits PlantedFaults --scratch-path "$checked" \
+        -Xswiftc -driver-use-frontend-path -Xswiftc "$PWD/deploy/lib/optimise-engine" \
+        -Xswiftc -resource-dir -Xswiftc "$resources" \
+        --explicit-target-dependency-import-check error "${@:2}"
 }
 
 # Runs tests of the build in the folder $1, and fails if no test matches the filters.
