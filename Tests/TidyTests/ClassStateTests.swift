@@ -48,8 +48,8 @@ struct ClassState {
 
     static func all(in file: SourceFile) -> [ClassState] {
         file.code.enumerated().compactMap { start, line in
-            guard let match = line.firstMatch(of: /^(?:[a-z()@]+ )*class (\w+)/),
-                line.hasSuffix("{")
+            guard line.hasSuffix("{"), line.contains("class "),
+                let match = line.firstMatch(of: /^(?:[a-z()@]+ )*class (\w+)/)
             else { return nil }
             let body = file.code[(start + 1)...].prefix { !$0.hasPrefix("}") }
             return ClassState(name: String(match.1), properties: body.count(where: isStored))

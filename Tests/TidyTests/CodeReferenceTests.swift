@@ -70,7 +70,8 @@ private struct CodeReference: Equatable {
             let declaration = /\b(?:func|var|let|struct|class|enum|case|actor|init)\s+(\w+)/
             return candidates.contains { file in
                 file.code.contains { line in
-                    line.matches(of: declaration).contains { $0.1 == member }
+                    line.contains(member)
+                        && line.matches(of: declaration).contains { $0.1 == member }
                 }
             }
         }

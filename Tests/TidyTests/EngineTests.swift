@@ -11,34 +11,41 @@ struct EngineTests {
     func isThere() { #expect(files.count > 20) }
 
     @Test("The engine starts no task and sleeps nowhere")
-    func tasks() { expectNone(/\bTask\s*[.{(<]|\bTaskGroup\b|\bDispatchQueue\b|\bThread\b/) }
+    func tasks() { expectNone(#"\bTask\s*[.{(<]|\bTaskGroup\b|\bDispatchQueue\b|\bThread\b"#) }
 
     @Test("The engine prints nothing")
-    func prints() { expectNone(/(?:^|[^.\w])(?:debugPrint|print|dump)\(/) }
+    func prints() { expectNone(#"(?:^|[^.\w])(?:debugPrint|print|dump)\("#) }
 
     @Test("The engine reads no clock")
     func clocks() {
         expectNone(
-            /\bContinuousClock\b|\bSuspendingClock\b|\bclock_gettime\b|\bgettimeofday\b|\bDate\(/)
+            #"\bContinuousClock\b|\bSuspendingClock\b|\bclock_gettime\b|\bgettimeofday\b|\bDate\("#)
     }
 
     @Test("The engine draws no random number without a generator that it was given")
     func randomness() {
-        expectNone(/\bSystemRandomNumberGenerator\b|\.shuffled\(\)|\.randomElement\(\)/)
-        expectNone(/\.random\(in: [^,)]*\)|\bgetrandom\b|\barc4random/)
+        expectNone(#"\bSystemRandomNumberGenerator\b|\.shuffled\(\)|\.randomElement\(\)"#)
+        expectNone(#"\.random\(in: [^,)]*\)|\bgetrandom\b|\barc4random"#)
     }
 
     @Test("The engine identifies no object by its address, which a later object can get")
-    func addresses() { expectNone(/\bObjectIdentifier\b/) }
+    func addresses() { expectNone(#"\bObjectIdentifier\b"#) }
 
     @Test("The engine decides nothing with floating point")
-    func floatingPoint() { expectNone(/\b(?:Double|Float|Float16|Float32|Float64)\b/) }
+    func floatingPoint() { expectNone(#"\b(?:Double|Float|Float16|Float32|Float64)\b"#) }
 
     @Test("The engine does not walk a dictionary or a set where the order could reach an effect")
     func unorderedWalks() {
         for file in files {
             for place in UnorderedWalk.places(in: file) { Issue.record("\(place)") }
         }
+    }
+
+    @Test("A pattern is found in code, but not in a comment or with a reason")
+    func patternRule() {
+        let text = "// Double\nlet a: Double\n// Tidy: a reason.\nlet b: Double\nlet c: Doubled"
+        let places = [SourceFile(path: "x.swift", text: text)].places(of: #"\bDouble\b"#)
+        #expect(places == ["x.swift:2: let a: Double"])
     }
 
     @Test("A walk over a dictionary is found, one that sorts or has a reason is not")
@@ -62,9 +69,9 @@ struct EngineTests {
     }
 
     private func expectNone(
-        _ pattern: Regex<Substring>, sourceLocation: SourceLocation = #_sourceLocation
+        _ pattern: String, sourceLocation: SourceLocation = #_sourceLocation
     ) {
-        for place in files.flatMap({ $0.places(of: pattern) }) {
+        for place in files.places(of: pattern) {
             Issue.record("\(place)", sourceLocation: sourceLocation)
         }
     }

@@ -55,9 +55,8 @@ struct LayoutTests {
 
     @Test("Sources force nothing: no try!, no as!, no bare fatalError, no empty catch")
     func forced() {
-        for pattern in [/\btry!/, /\bas!/, /\bfatalError\(\)/, /\bcatch(?: let \w+)? *\{ *\}/] {
-            for place in sources.flatMap({ $0.places(of: pattern) }) { Issue.record("\(place)") }
-        }
+        let pattern = #"\b(?:try!|as!|fatalError\(\)|catch(?: let \w+)? *\{ *\})"#
+        for place in sources.places(of: pattern) { Issue.record("\(place)") }
     }
 
     @Test("Every @unchecked Sendable has its reason above it")
@@ -79,7 +78,7 @@ struct LayoutTests {
         // the documents, and is only compiled.
         let exempt = ["Tests/EndToEndTests/Eventually.swift", DocumentedCode.path]
         for file in tests where !exempt.contains(file.path) {
-            for place in file.places(of: /\bTask\.sleep\b|\b(?:u|nano)?sleep\(/) {
+            for place in [file].places(of: #"\bTask\.sleep\b|\b(?:u|nano)?sleep\("#) {
                 Issue.record("\(place)")
             }
         }
@@ -90,6 +89,7 @@ struct LayoutTests {
         let manifest = try #require(tree.text(of: "Package.swift"))
         #expect(!manifest.contains("-Ounchecked"))
         #expect(!manifest.contains("unsafeFlags"))
+        #expect(tree.text(of: "deploy/lib/optimise-engine")?.contains("unchecked") == false)
     }
 
     @Test("The length of a function is counted from its first line to its closing brace")

@@ -92,10 +92,10 @@ struct SourceFile: Sendable {
     /// comment right above it, gives a reason for.
     ///
     /// The whole file is searched at once, and only then line by line: most files have no match.
-    func places(of pattern: Regex<Substring>) -> [String] {
-        guard wholeCode.contains(pattern) else { return [] }
+    func places(of pattern: NSRegularExpression) -> [String] {
+        guard pattern.occurs(in: wholeCode) else { return [] }
         return code.enumerated().compactMap { place, line in
-            guard line.contains(pattern), !isExcused(place) else { return nil }
+            guard pattern.occurs(in: line), !isExcused(place) else { return nil }
             return "\(path):\(place + 1): \(lines[place].trimmingCharacters(in: .whitespaces))"
         }
     }
@@ -212,5 +212,21 @@ enum CodeMask {
 
     private static func begins(_ bytes: [UInt8], at index: Int, _ text: String) -> Bool {
         bytes[min(index, bytes.count)...].starts(with: text.utf8)
+    }
+}
+
+extension [SourceFile] {
+    /// The places of a regular expression in all files. Swift's `Regex` would take minutes.
+    func places(of pattern: String) -> [String] {
+        guard let expression = try? NSRegularExpression(pattern: pattern) else {
+            return ["\(pattern) is no regular expression"]
+        }
+        return flatMap { $0.places(of: expression) }
+    }
+}
+
+extension NSRegularExpression {
+    fileprivate func occurs(in text: String) -> Bool {
+        firstMatch(in: text, range: NSRange(text.startIndex..., in: text)) != nil
     }
 }
