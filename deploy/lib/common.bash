@@ -48,7 +48,7 @@ require_packages() {
     echo "installing ${missing[*]}"
     as_root apt-get install --yes --quiet "${missing[@]}" > /dev/null 2>&1 && return
     as_root apt-get update --quiet > /dev/null || fail "apt-get update failed"
-    as_root apt-get install --yes --quiet "${missing[@]}" > /dev/null \
+    as_root apt-get install --yes --quiet -o DPkg::Lock::Timeout=300 "${missing[@]}" > /dev/null \
         || fail "apt-get could not install ${missing[*]}"
 }
 
