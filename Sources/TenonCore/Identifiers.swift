@@ -123,9 +123,11 @@ public struct KeyspaceID: NumericIdentifier {
     /// Adds the requests and records of backups, the command `raiseSessionFloor`, and a follower's
     /// report of a backlog in its log.
     package static let backups = LogicVersion(3)
+    /// Adds table format 2, the request `compact`, and lifetimes that reads and additions can see.
+    package static let aging = LogicVersion(4)
     /// The newest version that this build knows. Only a new cluster begins with this version. In
     /// any other cluster, an operator raises the version (Rule U1).
-    package static let newest = backups
+    package static let newest = aging
 }
 
 /// The number of a log write of one Raft group. The tickets of a group complete in order. A ticket

@@ -195,6 +195,12 @@ package enum PlantedFault: Sendable {
     case expiryIgnoresVersion
     /// An expiry deletes a key that an open transaction has locked (Rule S12).
     case expiryIgnoresLocks
+    /// A purge drops a tombstone, although an older table still has the deleted value (Rule S13).
+    case purgeDropsNeededTombstone
+    /// A purge drops a version that was replaced only above the history floor (Rule S13).
+    case purgePassesFloor
+    /// A node leaves garbage to the compactions that new writes cause (Rule S13).
+    case garbageIgnored
     /// A new program writes entries of its newest logic version at once (Rule U1).
     case newestLogicAtOnce
     /// The agent of a backup leaves out a page, and asks no second replica (Rule B1).

@@ -106,6 +106,7 @@ package enum JobOutcome: Sendable {
     case replicaOpened(OpenedReplica)
     /// The number of bytes that the scrubber has verified; 0 at the end of the table.
     case scrubbed(bytes: Int)
+    case freeSpace(bytes: Int)
     case done
     case storeFailure(StoreError)
     case fileFailure(FileError)

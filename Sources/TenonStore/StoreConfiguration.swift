@@ -44,6 +44,9 @@ package struct StoreConfiguration: Sendable, Hashable {
 
     package init() {}
 
+    /// Garbage below this size is not worth a flush or a purge, and waits for a sweep.
+    package var garbageBytesMin: Int { memtableBytesMax / 32 }
+
     /// Checks each field against its bounds.
     ///
     /// - Throws: `invalidConfiguration` with the field, its value and its bounds.

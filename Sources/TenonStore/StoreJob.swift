@@ -24,6 +24,10 @@ package struct FlushRecord: Hashable, Sendable {
 package enum StoreJobKind: Sendable, Hashable {
     case flush
     case compaction(fromLevel: Int)
+    /// Estimates the garbage of the tables.
+    case survey
+    /// Rewrites a table without its garbage.
+    case purge
     case checkpoint
     /// A checkpoint that becomes the store of a new tablet. The split is applied only afterwards.
     case split

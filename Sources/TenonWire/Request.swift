@@ -73,6 +73,9 @@ package enum RequestBody: Hashable, Sendable {
     /// Lets every replica compute its content digest at one version (Rule S5). A `status` request
     /// returns the digests.
     case contentDigest
+    /// Lets the receiving node sweep its replicas of a keyspace (Rule S13). A `status` request
+    /// shows the progress.
+    case compact(KeyspaceID)
     /// Changes the cluster. Only the leader of the directory accepts this request. The answer is
     /// the outcome of the transaction, or ``Answer/done`` if nothing had to change.
     indirect case direct(DirectoryOrder)
@@ -123,6 +126,7 @@ extension RequestBody {
     package var logicVersion: LogicVersion {
         switch self {
         case .backup, .direct(.backup): .backups
+        case .compact: .aging
         case .write(let command) where !command.isEmpty:
             command[0] == CommandKind.raiseSessionFloor.rawValue ? .backups : .first
         default: .first
@@ -214,6 +218,9 @@ package struct Request: Hashable, Sendable {
             writer.uint8(7)
             writer.identifier(node)
         case .contentDigest: writer.uint8(8)
+        case .compact(let keyspace):
+            writer.uint8(13)
+            writer.identifier(keyspace)
         case .direct(let order):
             writer.uint8(10)
             order.encode(to: &writer)
@@ -258,6 +265,7 @@ package struct Request: Hashable, Sendable {
         case 10: self.body = .direct(try DirectoryOrder(from: &reader))
         case 11: self.body = .watch(try WatchRequest(from: &reader))
         case 12: self.body = .backup(try BackupRequest(from: &reader))
+        case 13: self.body = .compact(try reader.identifier(KeyspaceID.self))
         case RequestBody.injectFaultKind:
             self.body = .injectFault(try FaultOrder(from: &reader))
         case RequestBody.clearFaultsKind: self.body = .clearFaults

@@ -36,15 +36,15 @@ struct MemtableStoreTests {
         #expect(get(store, "k", at: 30) == nil)
     }
 
-    @Test("of two writes at one version the later wins, range deletions included")
+    @Test("of two writes at one version the later wins, also after a range deletion")
     func equalVersions() throws {
         let store = try makeStore()
         store.put(.user("a"), "old", at: Timestamp(1))
+        store.deleteRange(from: .user("a"), to: .user("c"), at: Timestamp(5))
+        #expect(get(store, "a", at: 5) == nil)
         store.put(.user("a"), "1", at: Timestamp(5))
         store.put(.user("a"), "2", at: Timestamp(5))
         #expect(get(store, "a", at: 5) == "2")
-        store.deleteRange(from: .user("a"), to: .user("c"), at: Timestamp(5))
-        #expect(get(store, "a", at: 5) == nil)
         store.put(.user("a"), "3", at: Timestamp(5))
         store.put(.user("b"), "4", at: Timestamp(5))
         #expect(get(store, "a", at: 5) == "3")

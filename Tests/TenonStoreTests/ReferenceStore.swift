@@ -23,12 +23,12 @@ struct ReferenceStore {
     }
 
     /// Does the same to a real store.
-    static func apply(_ write: Write, to store: Store) {
+    static func apply(_ write: Write, to store: Store, logic: LogicVersion = .newest) {
         switch write {
         case .put(let key, let value, let version): store.put(key, value, at: version)
         case .delete(let key, let version): store.delete(key, at: version)
         case .deleteRange(let lower, let upper, let version):
-            store.deleteRange(from: lower, to: upper, at: version)
+            store.deleteRange(from: lower, to: upper, at: version, logic: logic)
         }
     }
 

@@ -67,7 +67,7 @@ private struct ModelRun {
         case 55..<65: write(.delete(key(), nextVersion()))
         case 65..<68: writeRange()
         case 68..<71: try flush()
-        case 71..<76: try runSlices(1 + generator.below(6))
+        case 71..<76: try runSlices(1 + generator.below(generator.below(2) == 0 ? 6 : 60))
         case 76..<78: try reopen()
         case 78..<81: raiseFloor()
         case 81..<92: try compareGet()
@@ -94,11 +94,14 @@ private struct ModelRun {
 
     private mutating func write(_ write: ReferenceStore.Write) {
         reference.apply(write)
-        ReferenceStore.apply(write, to: rig.store)
+        // The upgrade comes in the middle of the run, so merges meet both table formats.
+        ReferenceStore.apply(write, to: rig.store, logic: clock < 400 ? .backups : .aging)
     }
 
     private mutating func writeRange() {
         let (one, other) = (key(), key())
+        // A transaction deletes its ranges before its other writes.
+        if case .deleteRange = reference.writes.last {} else { clock += 1 }
         write(.deleteRange(min(one, other), max(one, other), nextVersion()))
     }
 
@@ -118,6 +121,7 @@ private struct ModelRun {
     private mutating func runSlices(_ count: UInt64) throws {
         for _ in 0..<count {
             while let next = rig.store.nextJob() { jobs.append(next) }
+            if case .run(let job) = rig.store.nextReclaimStep() { jobs.append(job) }
             guard !jobs.isEmpty else { return }
             let place = Int(generator.below(UInt64(jobs.count)))
             switch try jobs[place].runSlice() {
@@ -151,6 +155,7 @@ private struct ModelRun {
     private mutating func raiseFloor() {
         let target = Timestamp(clock > 40 ? clock - generator.below(40) : clock)
         rig.store.raiseHistoryFloor(to: target)
+        if generator.below(4) == 0 { rig.store.beginSweep() }
     }
 
     private mutating func readTime() -> Timestamp {

@@ -119,7 +119,7 @@ extension Call.Work {
         case .ask(.accessReport), .ask(.security), .ask(.monitor), .ask(.backup): .document
         case .ask(.transferLeadership), .ask(.injectFault), .ask(.clearFaults), .ask(.acceptClock):
             .done
-        case .ask(.contentDigest), .ask(.direct): [.done, .outcome]
+        case .ask(.contentDigest), .ask(.compact), .ask(.direct): [.done, .outcome]
         // The client never sends this case. It sends writes as ``write(_:)``, which gets its
         // session later.
         case .ask(.write): []

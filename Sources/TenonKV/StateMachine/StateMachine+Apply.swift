@@ -45,6 +45,7 @@ extension StateMachine {
         var run = EntryRun(blocks: blocks)
         if entry.kind == .commands {
             let batch = try checkedBatch(entry)
+            logic = batch.logicVersion
             sessions.advance(to: batch.base)
             do throws(DecodingError) {
                 try applyCommands(of: batch, &run)
@@ -265,7 +266,7 @@ extension StateMachine {
         guard !clipped.isEmpty else { return }
         store.deleteRange(
             from: .user(clipped.lower), to: .user(clipped.upper ?? KeyInterval.aboveAllKeys),
-            at: version)
+            at: version, logic: logic)
         guard collectsChanges else { return }
         let change = Change.deleteRange(
             from: clipped.lower.compacted(), to: clipped.upper?.compacted())

@@ -102,6 +102,8 @@ package final class StateMachine {
     /// hint.
     package internal(set) var nextExpiry: Timestamp?
 
+    /// The logic version of the entry that is being applied (Rule S6).
+    var logic = LogicVersion.first
     var sessions: SessionTable
     var transactions: TransactionTable
     /// A row before which all expiries are deleted or skipped; nil if none is known.

@@ -190,7 +190,8 @@ extension RequestBody {
     var isForData: Bool {
         switch self {
         case .write, .get, .getMany, .scan, .watch, .backup: true
-        case .describe, .status, .transferLeadership, .contentDigest, .direct, .injectFault,
+        case .describe, .status, .transferLeadership, .contentDigest, .compact, .direct,
+            .injectFault,
             .clearFaults, .acceptClock, .accessReport, .security, .monitor:
             false
         }

@@ -40,7 +40,8 @@ enum Permission {
             needs([.security], caller)
         case .direct(.join) where !caller.credential.isInsecure:
             "may not join as a node: see `tenon node invite`"
-        case .direct, .transferLeadership, .contentDigest, .acceptClock, .injectFault, .clearFaults:
+        case .direct, .transferLeadership, .contentDigest, .compact, .acceptClock, .injectFault,
+            .clearFaults:
             needs([.operator], caller)
         }
     }

@@ -9,7 +9,8 @@ extension RequestBody {
     var isAlwaysAudited: Bool {
         switch self {
         case .security(.showCertificate), .security(.auditHead): false
-        case .transferLeadership, .acceptClock, .injectFault, .clearFaults, .security: true
+        case .transferLeadership, .acceptClock, .injectFault, .clearFaults, .security, .compact:
+            true
         case .write, .get, .getMany, .scan, .describe, .status, .contentDigest, .direct,
             .accessReport, .monitor, .watch, .backup:
             false
@@ -27,6 +28,7 @@ extension RequestBody {
         case .status, .monitor: ("status", "")
         case .transferLeadership(let node): ("tablet lead", "to node \(node)")
         case .contentDigest: ("verify", "")
+        case .compact(let keyspace): ("keyspace compact", "keyspace \(keyspace)")
         case .direct(let order): order.auditText
         case .injectFault: ("drill inject", "")
         case .clearFaults: ("drill heal", "")

@@ -153,11 +153,14 @@ extension Node {
     /// A full memtable that cannot be flushed counts as a full log. Otherwise, a large log would
     /// let the memtable grow beyond its arena (Rule L6).
     func noteSpace(of tablet: Tablet) {
+        // The directory may use the reserve, so that an operator can drop keyspaces and add nodes.
+        let isDiskShort = disk.reserve.isShort && tablet.id != .directory && !tablet.isWitness
         tablet.raft.isLogFull =
-            allowance.shortage.isLasting
+            allowance.shortage.isLasting || isDiskShort
             || tablet.storeWork.isFailing && tablet.store.isMemtableFull
         // A program of release 0.1.0 cannot read this report (Rule U1).
-        tablet.raft.reportsLogBacklog = allowance.shortage.isBacklog && logicInForce >= .backups
+        tablet.raft.reportsLogBacklog =
+            allowance.shortage.isBacklog && !isDiskShort && logicInForce >= .backups
     }
 
     /// Tells all tablets whether a write of the log has taken longer than the stall bound. Leaders

@@ -58,4 +58,6 @@ enum JobPurpose {
     case deleteFolder(String)
     /// Deletes files that are no longer in use.
     case cleanUp
+    /// Asks for the disk's free space.
+    case measureDisk
 }

@@ -134,6 +134,10 @@ extension Node {
         {
             return answer(waiter, .refusal(refusal))
         }
+        if case .compact(let keyspace) = request.body {
+            disk.reclaiming.sweep(tablets.all.filter { $0.record.keyspace == keyspace })
+            return answer(waiter, .done)
+        }
         guard let tablet = scheduleTablet(request.header.tablet) else {
             return answer(waiter, .refusal(missing(request.header.tablet)))
         }
@@ -228,7 +232,8 @@ extension Node {
         case .contentDigest:
             let isProposed = tablet.proposeUpkeep(.contentDigest) != nil
             tablet.answer(waiter, isProposed ? .done : .refusal(tablet.notProposed), into: &output)
-        case .describe, .status, .injectFault, .clearFaults, .acceptClock, .security, .monitor:
+        case .describe, .status, .injectFault, .clearFaults, .acceptClock, .security, .monitor,
+            .compact:
             preconditionFailure("answered without a tablet")
         }
     }

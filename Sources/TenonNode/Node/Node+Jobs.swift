@@ -18,6 +18,7 @@ extension Node {
         case .tablet(let id, let replica, let tabletJob):
             guard let tablet = scheduleTablet(id), tablet.replica == replica else { return }
             with(tablet) { finished(tabletJob, outcome, of: tablet, now: now, into: &$0) }
+        case .measureDisk: diskMeasured(outcome)
         case .saveDirectory: directorySaved(outcome)
         case .saveRules: rulesSaved(outcome, now: now)
         case .openReplica(let record, let isRecorded):

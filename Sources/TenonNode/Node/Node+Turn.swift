@@ -25,6 +25,7 @@ extension Node {
         noteLogSpace(now: now)
         runUpkeep(now: now)
         updateSnapshots(now: now)
+        continueReclaiming(now: now)
         effects.logWork = log.takeWork(now: now)
         if isFormed {
             continueHeartbeats(now: now)
@@ -96,6 +97,7 @@ extension Node {
         noteStall(now: now)
         wantFlushesForLogSpace(now: now)
         wantFlushesForMemory()
+        runDiskUpkeep(now: now)
         runMonitorRound(now: now)
     }
 

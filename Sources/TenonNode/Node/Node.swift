@@ -19,8 +19,6 @@ import TenonWire
 /// peer.
 package final class Node {
     package let configuration: NodeConfiguration
-    /// The path of the data folder.
-    let dataFolder: String
     /// Opens replicas in the data folder.
     let opening: ReplicaOpening
     package internal(set) var identity: FolderIdentity
@@ -32,6 +30,7 @@ package final class Node {
     var replicas: ReplicaInventory
     var log: LogQueue
     var allowance: LogAllowance
+    var disk: DiskSpace
     var jobs = JobTable()
     var snapshots = SnapshotTransfers()
     var digests = DigestComparisons()
@@ -71,7 +70,6 @@ package final class Node {
     /// Creates a node from the state of its data folder.
     package init(start: NodeStart, now: Instant) {
         configuration = start.configuration
-        dataFolder = start.dataFolder
         identity = start.identity
         generator = start.generator
         schedule = TurnSchedule(started: now)
@@ -79,6 +77,7 @@ package final class Node {
         replicas = start.replicas
         log = LogQueue(status: start.logStatus, hasRecords: start.hasEntries)
         allowance = LogAllowance(memoryBytesMax: start.configuration.writeMemoryBytesMax)
+        disk = DiskSpace(of: start.dataFolder, start.configuration, now: now)
         clients = ClientTable(start.configuration)
         access = NodeAccess(
             copy: RulesCopy(start.rules),
@@ -129,6 +128,8 @@ package final class Node {
     }
 
     package var id: NodeID { identity.node }
+    /// The path of the data folder.
+    var dataFolder: String { disk.folder }
 
     /// Whether the cluster is formed, so that this node votes and serves.
     package var isFormed: Bool { formation.cluster != nil }

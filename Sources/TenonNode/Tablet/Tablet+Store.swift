@@ -98,7 +98,7 @@ extension Tablet {
     }
 
     private func finished(_ result: StoreJobResult, into output: inout TabletOutput) {
-        storeWork.succeeded()
+        if result.hadManifest { storeWork.succeeded() }
         switch result.kind {
         case .flush where witness.isTakingMetadata:
             witness.isTakingMetadata = false
@@ -107,7 +107,7 @@ extension Tablet {
             machine.flushFinished()
             trim(into: &output)
             resumeSplit(into: &output)
-        case .compaction: break
+        case .compaction, .survey, .purge: break
         case .split: newTabletMade(into: &output)
         case .checkpoint:
             if let key = storeWork.takeCheckpoint() { output.checkpoint = (key, result.snapshot) }
@@ -128,7 +128,7 @@ extension Tablet {
         case .snapshotInstall:
             output.isSnapshotInstallFailed = true
             applying.resume()
-        case .flush, .compaction: break
+        case .flush, .compaction, .survey, .purge: break
         }
         switch error {
         case .damaged:

@@ -55,8 +55,8 @@ extension Tablet {
 
     static let diskFull = Refusal(
         .diskFull,
-        "the logs or memtables of this node and of others are full, because their tables cannot be "
-            + "written: free space on their disks; deletes and reads go on",
+        "the disks of too many replicas are full: delete data and wait for the retention, or free "
+            + "space on their disks; deletes and reads go on",
         retryAfterMilliseconds: 1_000)
 
     private static let flushesBehind = Refusal(

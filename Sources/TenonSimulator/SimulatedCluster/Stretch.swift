@@ -118,7 +118,7 @@ extension Stretch {
         case .watch(let watch): .watch(self.watch(watch))
         case .write, .describe, .status, .accessReport, .security, .transferLeadership,
             .contentDigest, .direct, .monitor, .backup,
-            .injectFault, .clearFaults, .acceptClock:
+            .injectFault, .clearFaults, .acceptClock, .compact:
             short
         }
     }

@@ -102,24 +102,40 @@ final class FileSupply: BlockSupply {
     private(set) var failure: StoreError?
     /// Bytes read from table files so far.
     private(set) var bytesRead = 0
+    /// The size of these blocks after decompression.
+    private(set) var bytesDecoded = 0
+    private let readsAhead: Bool
+
+    /// - Parameter readsAhead: false for look-ups, which need only single blocks.
+    init(readsAhead: Bool = true) { self.readsAhead = readsAhead }
 
     /// Maximum bytes of a read from a file. A larger block is read alone.
     private static let readBytes = 256 << 10
 
     override func block(_ index: Int, of table: Table) -> Block? {
-        if table === self.table, index >= first, index < first + blocks.count {
-            return blocks[index - first]
-        }
-        var end = index + 1
-        while end < table.index.count, table.bytes(of: index..<end + 1) <= FileSupply.readBytes {
-            end += 1
-        }
         do throws(StoreError) {
-            blocks = try FileSupply.read(index..<end, of: table)
+            return try load(index, of: table)
         } catch {
             failure = error
             return nil
         }
+    }
+
+    /// Returns a block.
+    ///
+    /// - Throws: `damaged` if the block is wrong or cannot be read.
+    func load(_ index: Int, of table: Table) throws(StoreError) -> Block {
+        if table === self.table, index >= first, index < first + blocks.count {
+            return blocks[index - first]
+        }
+        var end = index + 1
+        while readsAhead, end < table.index.count,
+            table.bytes(of: index..<end + 1) <= FileSupply.readBytes
+        {
+            end += 1
+        }
+        blocks = try FileSupply.read(index..<end, of: table)
+        bytesDecoded += blocks.reduce(0) { $0 + $1.bytes.count }
         self.table = table
         first = index
         bytesRead += table.bytes(of: index..<end)

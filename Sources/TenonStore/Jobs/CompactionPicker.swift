@@ -17,11 +17,44 @@ struct CompactionPicker: Sendable {
     /// For each level, the key from which the next compaction chooses its table.
     private var nextKeys: [[UInt8]] = Array(repeating: [], count: StoreConfiguration.levelsMax)
 
-    /// Returns the next merge; nil if no merge is due. The level that exceeds its limit by the
+    /// Whether the last call of `pick` found a due merge, but none that fits on the disk.
+    private(set) var awaitsSpace = false
+
+    /// Returns the next merge that needs at most `bytesFree`; nil if there is none.
+    mutating func pick(
+        _ levels: Levels, bytesFree: Int, _ configuration: StoreConfiguration
+    ) -> CompactionPlan? {
+        awaitsSpace = false
+        guard let due = duePlan(levels, configuration) else { return nil }
+        guard due.bytesNeeded > bytesFree else { return due }
+        // The output must leave enough space for its own purge.
+        let piece = CompactionPicker.piece(of: levels, bytesMax: bytesFree / 2, configuration)
+        awaitsSpace = piece == nil
+        return piece
+    }
+
+    /// Returns a merge of as many neighbours in level 0 as fit into `bytesMax`, but at least two.
+    /// It keeps reads fast while the disk has no space for a merge into level 1.
+    private static func piece(
+        of levels: Levels, bytesMax: Int, _ configuration: StoreConfiguration
+    ) -> CompactionPlan? {
+        var longest: ArraySlice<Table> = []
+        for tables in levels.levelZeroSpaces
+        where tables.count >= configuration.levelZeroTablesToCompact {
+            var first = 0
+            for end in 1...tables.count {
+                while Levels.bytes(of: tables[first..<end]) > bytesMax { first += 1 }
+                if end - first > longest.count { longest = tables[first..<end] }
+            }
+        }
+        return longest.count < 2 ? nil : CompactionPlan(withinLevelZero: longest)
+    }
+
+    /// Returns the best merge; nil if no merge is due. The level that exceeds its limit by the
     /// largest factor comes first. Level 0 can exceed its limit although no merge is due: the sizes
     /// of its tables may differ too much.
-    mutating func pick(
-        _ levels: Levels, floor: Timestamp, _ configuration: StoreConfiguration
+    private mutating func duePlan(
+        _ levels: Levels, _ configuration: StoreConfiguration
     ) -> CompactionPlan? {
         let upper = CompactionPicker.levelZeroPlan(levels, configuration)
         var worst = (level: 0, permille: 999)

@@ -97,6 +97,12 @@ protocol MergePlan: Sendable {
     var isMove: Bool { get }
     /// The tables of level 0 that the merge reads.
     var levelZeroInputs: [Table] { get }
+    /// The free disk space without which the merge does not begin, in bytes.
+    var bytesNeeded: Int { get }
+}
+
+extension MergePlan {
+    var bytesNeeded: Int { isMove ? 0 : Levels.bytes(of: runs.joined()) }
 }
 
 /// Writes a frozen memtable to level 0, except for its ``AppendedKeys``.

@@ -1,6 +1,6 @@
 internal import TenonCore
 
-/// A flush or a compaction. The job has four steps:
+/// A flush, a compaction or a purge. The job has four steps:
 ///
 /// 1. Merge the inputs into new tables, and open the new tables.
 /// 2. Wait until the store lends its manifest. Other jobs may have changed the manifest meanwhile.
@@ -14,6 +14,7 @@ internal import TenonCore
 final class MergeJob: StoreJob, @unchecked Sendable {
     private enum Phase {
         case begin
+        case inspect
         case merge
         case open
         case awaitManifest
@@ -28,19 +29,14 @@ final class MergeJob: StoreJob, @unchecked Sendable {
     /// Whether the input tables are dropped without a replacement.
     private let isDrop: Bool
     private var context: JobContext
-    private let userRange: UserKeyRange?
     private var phase = Phase.begin
 
-    private var supplies: [FileSupply] = []
-    private var merge = MergeCursor([])
-    private var filter: HistoryFilter
-    /// The range tombstones to keep, not yet divided among the output tables.
-    private var tombstones = RangeTombstones()
+    /// Nil before the first slice, and for a move or a drop.
+    private var input: MergeInput?
     private let output: MergeOutput
     /// The key from which a flush writes to level 1 (``AppendedKeys``); nil if there is none.
     private var appendedFrom: [UInt8]?
     private var result: StoreJobResult
-    private var entriesTaken = 0
     /// The work that ``takeProgress()`` has reported so far.
     private var workTold = 0
 
@@ -54,22 +50,12 @@ final class MergeJob: StoreJob, @unchecked Sendable {
     init(_ plan: any MergePlan, _ context: JobContext) {
         self.plan = plan
         self.context = context
-        userRange = context.userRange
         isDrop = plan is DropPlan
         isMove =
             !isDrop && plan.isMove
             && !plan.runs.joined().contains(where: context.mayHoldForeignKeys)
-        filter = HistoryFilter(floor: context.floor, tombstones: RangeTombstones())
         output = MergeOutput(context, isSplit: plan.outputLevel > 0)
         result = StoreJobResult(kind: plan.kind)
-    }
-
-    /// Whether no table below the output has data of the range. The output of a flush lies above
-    /// all tables, including the tables of level 0.
-    private static func isLast(
-        _ levels: Levels, outputLevel: Int, _ lower: [UInt8], _ upper: [UInt8]
-    ) -> Bool {
-        levels.isEmpty(from: outputLevel == 0 ? 0 : outputLevel + 1, lower, upper)
     }
 
     func runSlice() throws(StoreError) -> StoreJobProgress {
@@ -88,10 +74,14 @@ final class MergeJob: StoreJob, @unchecked Sendable {
         switch phase {
         case .begin:
             try beginMerge()
-            phase = isMove || isDrop ? .awaitManifest : .merge
+            phase = isMove || isDrop ? .awaitManifest : kind == .purge ? .inspect : .merge
             if isMove || isDrop { return .needsManifest }
+        case .inspect: return try inspectSlice()
         case .merge:
-            if try mergeSlice() { phase = .open }
+            guard try input?.runSlice(into: output) ?? true else { return .more }
+            result.bytesRead = input?.bytesRead ?? 0
+            try output.finish()
+            phase = .open
         case .open:
             guard try output.openNext() else { return .more }
             phase = .awaitManifest
@@ -132,37 +122,28 @@ final class MergeJob: StoreJob, @unchecked Sendable {
             try early.write(to: context.folder)
         }
         guard !isMove, !isDrop else { return }
-        mergeTombstones()
-        var cursors: [EntryCursor] = []
         if let memtable = plan.memtable {
-            cursors.append(MemtableCursor(memtable))
             appendedFrom = AppendedKeys.border(
                 of: memtable, behind: context.levels, context.configuration)
             if let appendedFrom { output.divide(at: appendedFrom) }
         }
-        for run in plan.runs {
-            let supply = FileSupply()
-            supplies.append(supply)
-            cursors.append(RunCursor(run, supply))
-            result.bytesRead += run.reduce(0) { $0 + $1.entry.bytes }
-        }
-        try requireFreeSpace(for: result.bytesRead)
-        merge = MergeCursor(cursors)
-        merge.seek(to: [], .newest)
+        try requireFreeSpace(for: plan.isMove ? Levels.bytes(of: inputs) : plan.bytesNeeded)
+        input = MergeInput(plan, context)
     }
 
-    /// Merges the range tombstones of all inputs. The inputs can have many tombstones, so the event
-    /// loop must not do this work (Rule S9).
-    private func mergeTombstones() {
-        var all = plan.memtable?.tombstones ?? RangeTombstones()
-        for table in plan.runs.joined() { all.merge(table.tombstones) }
-        filter = HistoryFilter(floor: context.floor, tombstones: all)
-        tombstones = all.pruned(floor: context.floor) { lower, upper in
-            MergeJob.isLast(context.levels, outputLevel: plan.outputLevel, lower, upper)
+    /// Reads the input of a purge up to its first garbage. A table without garbage stays as it is.
+    private func inspectSlice() throws(StoreError) -> StoreJobProgress {
+        let hasEnded = try input?.runSlice(into: nil) ?? true
+        if input?.hasGarbage == true {
+            (input, phase) = (MergeInput(plan, context), .merge)
+        } else if hasEnded {
+            (result.clean, result.hadManifest, phase) = (inputs, false, .over)
+            return .finished(result)
         }
+        return .more
     }
 
-    /// Throws `noSpace` if the disk has less free space than the input takes. Otherwise the
+    /// Throws `noSpace` if the disk has less free space than the output needs. Otherwise the
     /// compaction would fill the disk, fail, and begin again.
     private func requireFreeSpace(for bytes: Int) throws(StoreError) {
         guard bytes > 0 else { return }
@@ -173,32 +154,10 @@ final class MergeJob: StoreJob, @unchecked Sendable {
         guard free >= bytes else { throw .noSpace(path: folder.path) }
     }
 
-    /// Merges as much input as a slice may process. Returns true at the end of the input.
-    private func mergeSlice() throws(StoreError) -> Bool {
-        var bytes = 0
-        while let cursor = merge.current {
-            if let userRange, userRange.excludes(cursor.key) {
-                // Keys outside the range belong to other tablets. Skip the keys before the range,
-                // and end the merge behind the range.
-                guard compareKeys(cursor.key, userRange.lower) < 0 else { break }
-                merge.seek(to: userRange.lower, .newest)
-                continue
-            }
-            guard bytes < context.configuration.sliceBytes else { return false }
-            // The 32 bytes stand for the fixed cost of an entry, which matters most for small
-            // entries.
-            bytes += 32 + cursor.key.count + cursor.valueCount
-            try take(cursor)
-            merge.advance()
-        }
-        for supply in supplies {
-            if let failure = supply.failure { throw failure }
-        }
-        precondition(!merge.isBlocked, "a merge that is blocked without a failure")
-        result.bytesRead = supplies.reduce(0) { $0 + $1.bytesRead }
-        try output.finish(tombstones)
-        return true
-    }
+    private var inputs: [Table] { Array(plan.runs.joined()) }
+
+    /// The size of the output so far, in bytes.
+    var bytesWritten: Int { output.bytes }
 
     /// Bytes that writers need to fill the places in level 0 that this job frees.
     var levelZeroBytesFreed: Int {
@@ -209,30 +168,14 @@ final class MergeJob: StoreJob, @unchecked Sendable {
     /// Returns the work done since the last call, the work that was left at the last call, and all
     /// work. The unit is an entry for a flush, and a byte for a compaction.
     func takeProgress() -> (done: Int, left: Int, total: Int) {
-        let total = plan.memtable?.entryCount ?? result.bytesRead
-        let done = plan.memtable == nil ? supplies.reduce(0) { $0 + $1.bytesRead } : entriesTaken
+        guard let input, phase != .inspect else { return (0, 0, 0) }
+        let total = plan.memtable?.entryCount ?? input.bytesTotal
+        let done = plan.memtable == nil ? input.bytesRead : input.entriesTaken
         defer { workTold = done }
         return (done - workTold, total - workTold, total)
     }
 
-    private func take(_ cursor: EntryCursor) throws(StoreError) {
-        entriesTaken += 1
-        let isNewKey = filter.isNewKey(cursor.key)
-        let keeps = filter.keeps(
-            cursor.key, cursor.version, isTombstone: cursor.isTombstone
-        ) {
-            MergeJob.isLast(
-                context.levels, outputLevel: plan.outputLevel, cursor.key, cursor.key + [0])
-        }
-        guard keeps else { return }
-        // All versions of a key stay in the same table, so that the tables of a level do not
-        // overlap.
-        if isNewKey { try output.endTableIfDue(before: cursor.key, tombstones) }
-        try output.add(cursor)
-    }
-
     private func switchManifest() throws(StoreError) {
-        let inputs = Array(plan.runs.joined())
         let tables = isMove ? inputs : output.tables
         let levels = context.levels
             .replacing(inputs, by: tables.filter { !isAppended($0) }, in: plan.outputLevel)
@@ -248,7 +191,7 @@ final class MergeJob: StoreJob, @unchecked Sendable {
         result.flushedMemtable = plan.memtable
         guard !isMove else { return }
         result.replaced = inputs
-        result.bytesWritten = tables.reduce(0) { $0 + $1.entry.bytes }
+        result.written = tables
     }
 
     /// Whether a table of a flush lies behind all older tables. Compactions beside the flush do not

@@ -18,8 +18,8 @@ final class MergeOutput {
     private var entries: [TableDescription] = []
     /// The open tables, in the order of `entries`.
     private(set) var tables: [Table] = []
-    /// The lower end of the current table's key range; nil for the first table.
-    private var lower: [UInt8]?
+    /// The parts of range deletions that are in no table yet.
+    private var deletions: [RangeDeletion] = []
     /// The first free table number.
     private(set) var nextTable: TableNumber
 
@@ -34,6 +34,9 @@ final class MergeOutput {
     /// first entry, with a border in the space of user keys.
     func divide(at border: [UInt8]) { borders.append(border) }
 
+    /// Adds a range deletion, before the first entry.
+    func add(_ deletion: RangeDeletion) { deletions.append(deletion) }
+
     /// Adds the cursor's entry.
     func add(_ cursor: EntryCursor) throws(StoreError) {
         if writerBytes == nil { writer = try makeWriter() }
@@ -43,29 +46,31 @@ final class MergeOutput {
 
     /// Ends the current table if it is large enough, or if `key` is the first key behind a border.
     /// The next table begins with `key`.
-    func endTableIfDue(before key: [UInt8], _ tombstones: RangeTombstones) throws(StoreError) {
+    func endTableIfDue(before key: [UInt8]) throws(StoreError) {
         while let border = borders.first, compareKeys(key, border) >= 0 {
             borders.removeFirst()
-            if writerBytes != nil { try endTable(at: border, tombstones) }
+            if writerBytes != nil { try endTable(at: border) }
         }
         guard isSplit, writerBytes ?? 0 >= tableBytesMax else { return }
-        try endTable(at: key, tombstones)
+        try endTable(at: key)
     }
 
-    /// Ends the current table, with the range tombstones up to `border`.
-    private func endTable(
-        at border: [UInt8], _ tombstones: RangeTombstones
-    ) throws(StoreError) {
-        try endTable(tombstones.clipped(from: lower, to: border))
-        lower = border
+    /// Ends the current table, with the range deletions up to `border`.
+    private func endTable(at border: [UInt8]) throws(StoreError) {
+        try endTable(deletions.compactMap { $0.clipped(from: nil, to: border) })
+        deletions = deletions.compactMap { $0.clipped(from: border, to: nil) }
     }
 
-    /// Ends the last table. Creates a table if only range tombstones are left.
-    func finish(_ tombstones: RangeTombstones) throws(StoreError) {
-        let rest = tombstones.clipped(from: lower, to: nil)
-        if writer == nil, !rest.isEmpty { writer = try makeWriter() }
-        try endTable(rest)
+    /// Ends the last table. Creates a table if only range deletions are left.
+    func finish() throws(StoreError) {
+        let userKeys = [KeySpaceTag.user.rawValue]
+        if borders.first == userKeys, writerBytes != nil { try endTable(at: userKeys) }
+        if writer == nil, !deletions.isEmpty { writer = try makeWriter() }
+        try endTable(deletions)
     }
+
+    /// The size of all tables so far, in bytes.
+    var bytes: Int { entries.reduce(writerBytes ?? 0) { $0 + $1.bytes } }
 
     private func makeWriter() throws(StoreError) -> TableWriter {
         let number = nextTable
@@ -74,7 +79,7 @@ final class MergeOutput {
             number, in: context.folder, configuration: context.configuration)
     }
 
-    private func endTable(_ tombstones: RangeTombstones) throws(StoreError) {
+    private func endTable(_ tombstones: [RangeDeletion]) throws(StoreError) {
         guard var writer else { return }
         self.writer = nil
         writerBytes = nil

@@ -17,9 +17,20 @@ final class Memtable: @unchecked Sendable {
     /// The highest version of all writes. Only late writes may have a lower version.
     private(set) var lastVersion: Timestamp
     private(set) var isFrozen = false
+    /// Number of entries that are tombstones.
+    private(set) var tombstoneCount = 0
+    /// The newest logic version of the range deletions. It decides the format of their table.
+    private(set) var logic = LogicVersion.first
+    private(set) var sampler: WriteSampler
+
+    /// The approximate memory of an entry beside its key and value, in bytes.
+    private static let entryBytes = 32
 
     /// Creates an empty memtable for writes at `version` or later.
-    init(after version: Timestamp) { lastVersion = version }
+    init(after version: Timestamp, _ configuration: StoreConfiguration = StoreConfiguration()) {
+        lastVersion = version
+        sampler = WriteSampler(gapBytes: configuration.memtableBytesMax / 256)
+    }
 
     var isEmpty: Bool { entryCount == 0 && tombstones.isEmpty }
     /// Memory in use, in bytes, including the range tombstones.
@@ -45,18 +56,25 @@ final class Memtable: @unchecked Sendable {
         lastVersion = max(lastVersion, version)
         precondition(key.bytes.count <= Limits.keyBytesMax, "a key of \(key.bytes.count) B")
         precondition((value?.count ?? 0) < 1 << 31, "a value of \(value?.count ?? 0) B")
-        if tombstones.newestVersion == version {
-            tombstones.uncover(key.prefixed, at: version)
-        }
         tree.insert(key, value, at: version)
         entryCount += 1
+        if value == nil { tombstoneCount += 1 }
+        if sampler.isDue(after: Memtable.entryBytes + key.bytes.count + (value?.count ?? 0)) {
+            sampler.take(key.prefixed, at: version, isTombstone: value == nil)
+        }
     }
 
-    /// Deletes all keys of the range that were written until now. Reads at `version` or later see
-    /// the deletion.
-    func insertTombstone(from lower: [UInt8], to upper: [UInt8], at version: Timestamp) {
+    /// Deletes all versions below `version` in the range.
+    func insertTombstone(
+        from lower: [UInt8], to upper: [UInt8], at version: Timestamp, logic: LogicVersion
+    ) {
         beginWrite(at: version)
-        tombstones.add(from: lower, to: upper, at: version)
+        self.logic = max(self.logic, logic)
+        let deletion = RangeDeletion(lower: lower, upper: upper, version: version)
+        tombstones.append(deletion)
+        if sampler.isDue(after: deletion.bytes) {
+            sampler.take(lower, at: version, isTombstone: true)
+        }
     }
 
     private func beginWrite(at version: Timestamp) {
@@ -117,6 +135,16 @@ final class Memtable: @unchecked Sendable {
         return unsafe key.withUnsafeBytes { unsafe compareBytes(own, $0) == 0 }
     }
 
+    /// The first version above `version` that replaces or deletes `key`; nil if there is none.
+    func firstChange(of key: [UInt8], after version: Timestamp) -> Timestamp? {
+        let newer = unsafe key.withUnsafeBytes { bytes in
+            unsafe tree.last(before: EntryProbe(bytes, version)).map(Memtable.number)
+        }
+        return earlier(
+            newer.flatMap { hasKey($0, key) ? self.version(of: $0) : nil },
+            tombstones.firstDeletion(of: key, after: version))
+    }
+
     // MARK: Node numbers
 
     private static func number(_ place: EntryTree.Place) -> Int {
@@ -129,12 +157,11 @@ final class Memtable: @unchecked Sendable {
 
     private func entry(_ node: Int) -> Int { tree.entry(at: Memtable.place(node)) }
 
-    /// Checks the tree's order, links and heads, and the range tombstones.
+    /// Checks the tree's order, links and heads.
     /// - Complexity: O(n log n).
     func checkInvariants() {
         #if INVARIANT_CHECKS || DEBUG
             tree.checkInvariants(entryCount: entryCount)
-            tombstones.checkInvariants()
         #endif
     }
 }

@@ -11,6 +11,9 @@ struct Levels: Sendable {
     private(set) var tablesWithTombstones: [Table] = []
     /// Memory that the open tables take, in bytes.
     private(set) var pinnedBytes = 0
+    /// Size of all table files, and of the largest, in bytes.
+    private(set) var bytes = 0
+    private(set) var largestTableBytes = 0
     /// Maximum number of level 0 tables that a read has to search.
     private(set) var levelZeroDepth = 0
 
@@ -20,6 +23,8 @@ struct Levels: Sendable {
         for level in tables {
             for table in level {
                 pinnedBytes += table.pinnedBytes
+                bytes += table.entry.bytes
+                largestTableBytes = max(largestTableBytes, table.entry.bytes)
                 if !table.tombstones.isEmpty { tablesWithTombstones.append(table) }
             }
         }
@@ -62,6 +67,25 @@ struct Levels: Sendable {
             if !overlapping.isEmpty { runs.append(Array(level[overlapping])) }
         }
         return runs
+    }
+
+    /// Returns the newer and the older runs that overlap `own`, which are neighbours in a run.
+    func runs(around own: [Table]) -> (newer: [[Table]], older: [[Table]]) {
+        let all = runs(own.first?.lower ?? [], own.last?.upper ?? [])
+        guard let place = all.firstIndex(where: { $0.first === own.first }) else {
+            preconditionFailure("tables \(own.map(\.number)) are in none of \(all.count) runs")
+        }
+        return (Array(all[..<place]), Array(all[(place + 1)...]))
+    }
+
+    /// All tables. For each key, the tables with older data come first.
+    var oldestFirst: [Table] {
+        Array(tables.dropFirst().reversed().joined()) + tables[0].reversed()
+    }
+
+    /// Whether the range tombstones of another table hide all of `table` from a read at `time`.
+    func isHidden(_ table: Table, at time: Timestamp) -> Bool {
+        tablesWithTombstones.contains { $0.tombstones.hides(table, at: time) }
     }
 
     /// Calls `body` for each table that may contain `key`, newest first, until `body` returns

@@ -5,7 +5,14 @@
 /// result is installed.
 struct RunningJobs {
     private(set) var isFlushing = false
+    /// Whether a compaction, a survey or a purge runs.
     private(set) var isCompacting = false
+    /// Whether that job is a survey or a purge.
+    private(set) var isReclaiming = false
+    /// The output of the running flush so far, in bytes.
+    var flushBytesWritten = 0
+    /// The expected output of the running compaction or purge, and its output so far.
+    var compactionBytes = (needed: 0, written: 0)
     /// Whether a job holds the manifest.
     private(set) var isManifestLent = false
     /// Whether a snapshot is replacing the whole store. No other job may begin meanwhile.
@@ -27,8 +34,9 @@ struct RunningJobs {
         case .flush:
             precondition(!isFlushing, "a second flush")
             isFlushing = true
-        case .compaction:
+        case .compaction, .survey, .purge:
             precondition(!isCompacting, "a second compaction")
+            isReclaiming = kind == .survey || kind == .purge
             isCompacting = true
         case .checkpoint, .split:
             precondition(!isManifestLent, "a \(kind) beside another job with the manifest")
@@ -59,16 +67,16 @@ struct RunningJobs {
 
     /// Records that a job has ended.
     ///
-    /// - Parameter hadManifest: False for a merge that failed before the store lent it the
+    /// - Parameter hadManifest: False for a job that ended before the store lent it the
     ///   manifest.
     mutating func end(_ kind: StoreJobKind, hadManifest: Bool) {
         switch kind {
         case .flush:
             precondition(isFlushing, "the end of a flush that is not out")
-            isFlushing = false
-        case .compaction:
+            (isFlushing, flushBytesWritten) = (false, 0)
+        case .compaction, .survey, .purge:
             precondition(isCompacting, "the end of a compaction that is not out")
-            isCompacting = false
+            (isCompacting, isReclaiming, compactionBytes) = (false, false, (0, 0))
         case .checkpoint, .split: break
         case .snapshotInstall: isReplacing = false
         }

@@ -83,32 +83,14 @@ extension Store {
         in walk: VersionWalk, _ versions: ClosedRange<Timestamp>
     ) -> [VersionedChange] {
         let sources = memtables.map(\.tombstones) + levels.tablesWithTombstones.map(\.tombstones)
-        return sources.filter { $0.newestVersion >= versions.lowerBound }
-            .flatMap { $0.clipped(from: walk.key, to: walk.upper).deletions(in: versions) }
-    }
-}
-
-extension RangeTombstones {
-    /// Returns the deletions with a version in `versions`. Adjacent fragments of a deletion are
-    /// joined again, because n deletions that overlap can have n² fragments.
-    fileprivate func deletions(in versions: ClosedRange<Timestamp>) -> [VersionedChange] {
-        var spans: [(version: Timestamp, first: Int, last: Int)] = []
-        var newestSpan: [Timestamp: Int] = [:]
-        for (place, fragment) in fragments.enumerated() {
-            let isAdjacent = place > 0 && fragments[place - 1].upper == fragment.lower
-            for version in fragment.versions where versions.contains(version) {
-                if isAdjacent, let span = newestSpan[version], spans[span].last == place - 1 {
-                    spans[span].last = place
-                } else {
-                    newestSpan[version] = spans.count
-                    spans.append((version, place, place))
-                }
-            }
+        let parts = sources.flatMap { source in
+            source.deletions[..<source.count(through: versions.upperBound)]
+                .dropFirst(source.count(through: versions.lowerBound.previous))
+                .compactMap { $0.clipped(from: walk.key, to: walk.upper) }
         }
-        return spans.map { version, first, last in
-            let from = StoreKey(prefixed: fragments[first].lower).bytes
-            let to = StoreKey(prefixed: fragments[last].upper).bytes
-            return VersionedChange(.deleteRange(from: from, to: to), at: version)
+        return parts.rejoined().map {
+            let (from, to) = (StoreKey(prefixed: $0.lower), StoreKey(prefixed: $0.upper))
+            return VersionedChange(.deleteRange(from: from.bytes, to: to.bytes), at: $0.version)
         }
     }
 }

@@ -77,11 +77,11 @@ extension Store {
         return [memtable, frozen.memtable]
     }
 
-    /// Returns the newest range tombstone over `key` that a read at `time` sees, from all sources.
+    /// Returns the newest version of `key` that a range tombstone hides from a read at `time`.
     func newestRangeTombstone(over key: [UInt8], at time: Timestamp) -> Timestamp? {
         var newest: Timestamp?
         func include(_ tombstones: RangeTombstones) {
-            guard let deletion = tombstones.newest(covering: key, atOrBelow: time) else { return }
+            guard let deletion = tombstones.newestHidden(of: key, at: time) else { return }
             newest = max(newest ?? deletion, deletion)
         }
         include(memtable.tombstones)

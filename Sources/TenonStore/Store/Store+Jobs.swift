@@ -12,10 +12,19 @@ package struct StoreJobResult: Sendable {
     var flushedMemtable: Memtable?
     /// Tables that no longer belong to the store.
     var replaced: [Table] = []
-    var bytesWritten = 0
+    /// Tables that a merge has written.
+    var written: [Table] = []
+    /// Tables in which a purge has found no garbage.
+    var clean: [Table] = []
+    /// The result of a survey; nil for other jobs.
+    var samples: [TableNumber: [GarbageSample]]?
+    /// False for a job that has written no file.
+    package var hadManifest = true
     var bytesRead = 0
     /// Number of files that the job could not remove. The next open removes them.
     var filesLeft = 0
+
+    var bytesWritten: Int { Levels.bytes(of: written) }
 }
 
 extension Store {
@@ -39,7 +48,7 @@ extension Store {
             if let plan = DropPlan(levels, userRange) { return start(plan) }
             mayHaveForeignTables = false
         }
-        return picker.pick(levels, floor: historyFloor, configuration).map(start)
+        return picker.pick(levels, bytesFree: space.bytesForCompactions, configuration).map(start)
     }
 
     /// Adds a merge to the queue for the manifest, after ``StoreJobProgress/needsManifest``.
@@ -50,8 +59,11 @@ extension Store {
         jobsOut.queueForManifest(merge)
     }
 
-    private func start(_ plan: any MergePlan) -> MergeJob {
-        MergeJob(plan, makeContext(for: plan.kind))
+    /// Begins a merge, which takes its part of the disk's free space.
+    func start(_ plan: any MergePlan) -> MergeJob {
+        space.take(plan.bytesNeeded)
+        if plan.kind != .flush { jobsOut.compactionBytes.needed = plan.bytesNeeded }
+        return MergeJob(plan, makeContext(for: plan.kind))
     }
 
     /// Whether no job holds the manifest. Checkpoints and splits need the manifest from their first
@@ -71,9 +83,10 @@ extension Store {
     ///
     /// - Complexity: O(tables).
     package func install(_ result: StoreJobResult) {
-        jobsOut.end(result.kind, hadManifest: true)
+        jobsOut.end(result.kind, hadManifest: result.hadManifest)
         if let content = result.content {
             contentGeneration += 1
+            space.isInUse = true
             mayHaveForeignTables = true
             manifest = content.manifest
             levels = content.levels
@@ -84,12 +97,13 @@ extension Store {
         }
         if result.kind == .snapshotInstall { beginAfterSnapshot() }
         counters.add(result)
+        garbage.note(result)
     }
 
     /// Drops the writes in the memtables, because the snapshot contains or replaces them.
     private func beginAfterSnapshot() {
         frozen = nil
-        memtable = Memtable(after: levels.newestVersion)
+        memtable = Memtable(after: levels.newestVersion, configuration)
         historyFloor = max(historyFloor, manifest.historyFloor)
     }
 
@@ -98,7 +112,7 @@ extension Store {
     ///
     /// A job that has not thrown must run to its end, because its manifest may already be on disk.
     package func abandon(_ job: any StoreJob) {
-        jobsOut.end(job.kind, hadManifest: (job as? MergeJob)?.hasManifest ?? true)
+        jobsOut.end(job.kind, hadManifest: (job as? MergeJob)?.hasManifest ?? (job.kind != .survey))
         counters.abandonedJobs += 1
     }
 }

@@ -11,13 +11,25 @@ extension Store {
     ) -> StoreRead<StorePage> {
         checkReadTime(time)
         var scan = PageScan(range, at: time, of: self, blocks: blocks)
+        defer {
+            counters.scanSteps += scan.steps
+            garbage.note(scan.skipped)
+        }
         return range.isReversed ? scan.runBackward() : scan.runForward()
     }
 
     /// Returns a cursor for each source that may contain keys of the half-open range, newest first.
-    func cursors(_ lower: [UInt8], _ upper: [UInt8], _ supply: BlockSupply) -> [EntryCursor] {
+    /// Leaves out the tables that a range tombstone hides from a read at `time`.
+    func cursors(
+        _ lower: [UInt8], _ upper: [UInt8], at time: Timestamp, _ supply: BlockSupply
+    ) -> [EntryCursor] {
         var cursors: [EntryCursor] = memtables.map { MemtableCursor($0) }
-        for run in levels.runs(lower, upper) { cursors.append(RunCursor(run, supply)) }
+        for var run in levels.runs(lower, upper) {
+            run.removeAll {
+                levels.isHidden($0, at: time) || memtable.tombstones.hides($0, at: time)
+            }
+            cursors.append(RunCursor(run, supply))
+        }
         return cursors
     }
 
@@ -73,7 +85,8 @@ struct PageScan {
     private let upper: [UInt8]
     private var page = StorePage()
     private var pageBytes = 0
-    private var steps = 0
+    private(set) var steps = 0
+    private(set) var skipped = SkippedGarbage()
 
     init(_ range: StoreRange, at time: Timestamp, of store: Store, blocks: PinnedBlocks) {
         self.range = range
@@ -98,7 +111,7 @@ struct PageScan {
 
     mutating func runForward() -> StoreRead<StorePage> {
         guard compareKeys(lower, upper) < 0 else { return .ready(page) }
-        var merge = MergeCursor(store.cursors(lower, upper, supply))
+        var merge = MergeCursor(store.cursors(lower, upper, at: time, supply))
         merge.seek(to: lower, .newest)
         var bound = lower
         while let cursor = merge.current, compareKeys(cursor.key, upper) < 0 {
@@ -118,12 +131,20 @@ struct PageScan {
     /// the key, or behind the key.
     private mutating func visible(of key: [UInt8], _ merge: inout MergeCursor) -> StoredValue? {
         seekVersion(of: key, &merge)
-        guard let cursor = merge.current, cursor.key == key, !cursor.isTombstone else {
-            return nil
+        guard let cursor = merge.current, cursor.key == key else { return nil }
+        guard cursor.isTombstone || isHidden(cursor, at: time) else {
+            return StoredValue(bytes: cursor.value, version: cursor.version)
         }
-        let deletion = store.newestRangeTombstone(over: key, at: time)
-        if let deletion, deletion >= cursor.version { return nil }
-        return StoredValue(bytes: cursor.value, version: cursor.version)
+        let floor = store.historyFloor
+        if cursor.version <= floor, cursor.isTombstone || isHidden(cursor, at: floor) {
+            skipped.add(key)
+        }
+        return nil
+    }
+
+    /// Whether a range tombstone hides the cursor's entry from a read at `time`.
+    private func isHidden(_ cursor: EntryCursor, at time: Timestamp) -> Bool {
+        store.newestRangeTombstone(over: cursor.key, at: time).map { $0 >= cursor.version } ?? false
     }
 
     /// Moves to the newest version of `key` at or below the read's time.
@@ -171,6 +192,8 @@ struct PageScan {
             case .needs: return needBlocks(bound)
             case .ready(let found):
                 if let found, !append(key, found) { return end(before: bound) }
+                // The look-up does not tell the age of the deletion, so each missing key counts.
+                if found == nil, time == .newest { skipped.add(key) }
             }
             steps += PageScan.stepsPerKeyBackward
             bound = key

@@ -12,13 +12,31 @@ package struct StoreStatus: Hashable, Sendable {
     /// Bytes in the block cache, which all tablets of the node share.
     package var cacheBytes: Int
     package var counters: StoreCounters
+    package var garbage: GarbageFigures
+}
+
+/// The bytes of a store's tables and memtables by their fate, as estimated from samples.
+package struct GarbageFigures: Hashable, Sendable {
+    /// Current values, and the tombstones that must still hide older data.
+    package var liveBytes: Int
+    /// Deleted, expired and overwritten data that no read can see.
+    package var reclaimableBytes: Int
+    /// Such data above the history floor: the retention, a scan or a backup still holds it.
+    package var retainedBytes: Int
+    /// The exact number of tombstones, for keys and for ranges.
+    package var tombstones: Int
+    /// The size of the tables that a sweep must still visit; nil without a sweep.
+    package var sweepBytesLeft: Int?
 }
 
 /// Counters of a store's jobs and writes since the store was opened.
 package struct StoreCounters: Hashable, Sendable {
     package var flushes = 0
     package var compactions = 0
+    package var purges = 0
     package var abandonedJobs = 0
+    /// Entries that scans have visited, including tombstones and old versions.
+    package var scanSteps = 0
     /// Bytes of all keys and values that were put.
     package var bytesTaken = 0
     /// Bytes of tables that jobs wrote.
@@ -32,7 +50,8 @@ package struct StoreCounters: Hashable, Sendable {
         switch result.kind {
         case .flush: flushes += 1
         case .compaction: compactions += 1
-        case .checkpoint, .split, .snapshotInstall: break
+        case .purge: purges += result.replaced.isEmpty ? 0 : 1
+        case .survey, .checkpoint, .split, .snapshotInstall: break
         }
         bytesWritten += result.bytesWritten
         bytesRead += result.bytesRead
@@ -41,16 +60,20 @@ package struct StoreCounters: Hashable, Sendable {
 }
 
 extension Store {
+    /// Memory for the open tables and their samples, in bytes. - Complexity: O(1).
+    package var pinnedBytes: Int { levels.pinnedBytes + garbage.sampleBytes }
+
     /// The current sizes and counters.
     ///
     /// - Complexity: O(tables).
     package var status: StoreStatus {
         let deepest = levels.deepest ?? 0
         return StoreStatus(
-            diskBytes: manifest.tables.reduce(0) { $0 + $1.bytes },
+            diskBytes: levels.bytes,
             tablesPerLevel: levels.tables[...deepest].map(\.count),
             memtableBytes: memtableBytes,
             compactionBytes: CompactionPicker.bytesWaiting(levels, configuration),
-            pinnedBytes: levels.pinnedBytes, cacheBytes: cache.bytes, counters: counters)
+            pinnedBytes: pinnedBytes, cacheBytes: cache.bytes, counters: counters,
+            garbage: garbage.figures(of: self))
     }
 }

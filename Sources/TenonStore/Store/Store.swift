@@ -48,6 +48,9 @@ package final class Store {
     /// The jobs that have begun and not ended.
     var jobsOut = RunningJobs()
     var picker = CompactionPicker()
+    let garbage = GarbageCollector()
+    /// The disk space for merges. A node gives the same object to all its stores.
+    package var space = MergeSpace()
     /// Limits writes while the memtable is full and the previous memtable is not flushed yet.
     var memtablePace = WritePace()
     /// Limits writes while level 0 has many tables.
@@ -66,7 +69,7 @@ package final class Store {
         self.levels = levels
         number = cache.makeStoreNumber()
         historyFloor = manifest.historyFloor
-        memtable = Memtable(after: levels.newestVersion)
+        memtable = Memtable(after: levels.newestVersion, configuration)
     }
 
     /// The path of the store's folder.
@@ -109,13 +112,18 @@ package final class Store {
         memtable.insertLate(key, value, at: version)
     }
 
-    /// Deletes all keys from `lower` up to `upper`, not included, that were written until now. An
-    /// empty range deletes nothing.
+    /// Deletes all versions below `version` of the keys from `lower` up to `upper`, not included.
     ///
-    /// The store writes a single range tombstone. A later write at the same version stays visible,
-    /// provided that the memtable was not frozen in between.
-    package func deleteRange(from lower: StoreKey, to upper: StoreKey, at version: Timestamp) {
-        memtable.insertTombstone(from: lower.prefixed, to: upper.prefixed, at: version)
+    /// The store writes a single range tombstone. A transaction deletes its ranges before its other
+    /// writes, which stay visible. The memtable must not be frozen in between.
+    ///
+    /// - Parameter logic: the logic version of the command, which limits the formats (Rule U1).
+    package func deleteRange(
+        from lower: StoreKey, to upper: StoreKey, at version: Timestamp,
+        logic: LogicVersion = .newest
+    ) {
+        memtable.insertTombstone(
+            from: lower.prefixed, to: upper.prefixed, at: version, logic: logic)
     }
 
     // MARK: Flush and history
@@ -153,7 +161,7 @@ package final class Store {
         }
         memtable.freeze()
         frozen = (memtable, record)
-        memtable = Memtable(after: memtable.lastVersion)
+        memtable = Memtable(after: memtable.lastVersion, configuration)
     }
 
     /// Allows merges to drop user keys below `lower`, and from `upper` on. No read asks for these

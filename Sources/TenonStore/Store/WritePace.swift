@@ -64,10 +64,11 @@ extension Store {
     }
 
     /// Bytes that may still be written before level 0 has
-    /// ``StoreConfiguration/levelZeroTablesStall`` tables. Nil while level 0 has few tables.
+    /// ``StoreConfiguration/levelZeroTablesStall`` tables. Nil while level 0 has few tables, and
+    /// if no compaction fits on the disk, because writes would then wait in vain.
     private var levelZeroSpace: Int? {
         let tables = levels.levelZeroDepth
-        guard tables >= configuration.levelZeroTablesSlow else { return nil }
+        guard tables >= configuration.levelZeroTablesSlow, !picker.awaitsSpace else { return nil }
         let left = configuration.levelZeroTablesStall - tables
         return max(0, left * configuration.memtableBytesMax - memtableBytes)
     }
@@ -76,7 +77,9 @@ extension Store {
     package func noteProgress(of job: any StoreJob) {
         guard let merge = job as? MergeJob else { return }
         let (done, left, total) = merge.takeProgress()
+        if merge.kind != .flush { jobsOut.compactionBytes.written = merge.bytesWritten }
         if merge.kind == .flush {
+            jobsOut.flushBytesWritten = merge.bytesWritten
             memtablePace.merged(done, of: left, room: memtableSpace ?? 0)
         } else if let space = levelZeroSpace, total > 0 {
             // A follower cannot slow its leader down, so a new leader may find no space in level 0.

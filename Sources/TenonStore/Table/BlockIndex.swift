@@ -70,6 +70,9 @@ struct BlockIndex: Sendable {
     /// The last key of a block.
     func lastKey(of block: Int) -> [UInt8] { Array(keys[keyRange(block)]) }
 
+    /// The version of the last entry of a block.
+    func lastVersion(of block: Int) -> Timestamp { versions[block] }
+
     /// The first block with an entry at or after (`key`, `version`); ``count`` when there is none.
     /// - Complexity: O(log blocks).
     func firstBlock(atOrAfter key: [UInt8], _ version: Timestamp) -> Int {

@@ -74,7 +74,7 @@ final class Table: Sendable {
             try BloomFilter(content)
         }
         tombstones = try Table.decode(.tombstones, footer.tombstones, file) {
-            content throws(DecodingError) in try RangeTombstones(content)
+            content throws(DecodingError) in RangeTombstones(try footer.format.decode(content))
         }
         properties = try Table.decode(.properties, footer.properties, file) {
             content throws(DecodingError) in try TableProperties(content)

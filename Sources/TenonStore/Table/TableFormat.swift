@@ -8,7 +8,7 @@ internal import TenonCore
 ///     8      newest version of all entries and range tombstones
 ///     8      number of entries, including point tombstones
 ///     8      number of point tombstones
-///     8      number of versions in the fragments of the range tombstones
+///     8      number of range deletions, or of the versions in their fragments
 struct TableProperties: Sendable, Equatable {
     var lower: [UInt8] = []
     var upper: [UInt8] = []
@@ -56,7 +56,7 @@ struct TableProperties: Sendable, Equatable {
 /// little-endian:
 ///
 ///      0  8  magic "TENONTAB"
-///      8  2  format version (1)
+///      8  2  format version (``TableFormat``)
 ///     10  2  cell number
 ///     12 16  place of the index block
 ///     28 16  place of the filter block
@@ -74,8 +74,8 @@ struct TableProperties: Sendable, Equatable {
 struct TableFooter: Sendable, Equatable {
     static let encodedBytes = 80
     static let magic = Array("TENONTAB".utf8)
-    static let formatVersion: UInt16 = 1
 
+    var format = TableFormat.fragments
     var cell: UInt16
     var index: BlockPlace
     var filter: BlockPlace
@@ -86,7 +86,7 @@ struct TableFooter: Sendable, Equatable {
     var encoded: [UInt8] {
         var writer = ByteWriter(capacity: TableFooter.encodedBytes)
         writer.raw(TableFooter.magic)
-        writer.uint16(TableFooter.formatVersion)
+        writer.uint16(format.rawValue)
         writer.uint16(cell)
         for place in [index, filter, tombstones, properties] { place.encode(to: &writer) }
         writer.uint32(CRC32C(writer.bytes).rawValue)
@@ -109,9 +109,10 @@ struct TableFooter: Sendable, Equatable {
         var reader = ByteReader(bytes)
         guard try reader.bytes(8).array == TableFooter.magic else { throw .malformed("magic") }
         let version = try reader.uint16()
-        guard version == TableFooter.formatVersion else {
+        guard let format = TableFormat(rawValue: version) else {
             throw .unknownKind(field: "table format", value: UInt64(version))
         }
+        self.format = format
         cell = try reader.uint16()
         index = try BlockPlace(from: &reader, fileBytes: fileBytes)
         filter = try BlockPlace(from: &reader, fileBytes: fileBytes)
@@ -119,60 +120,5 @@ struct TableFooter: Sendable, Equatable {
         properties = try BlockPlace(from: &reader, fileBytes: fileBytes)
         try reader.skip(4)
         try reader.finish()
-    }
-}
-
-/// Layout of a range tombstone block, little-endian:
-///
-///     4       number of fragments; for each fragment:
-///     4 + …   lower prefixed key
-///     4 + …   upper prefixed key
-///     4       number of versions
-///     8       each version, newest first
-extension RangeTombstones {
-    init(_ content: [UInt8]) throws(DecodingError) {
-        var reader = ByteReader(content)
-        let count = try reader.count("fragments", itemBytes: 20)
-        var fragments: [Fragment] = []
-        fragments.reserveCapacity(count)
-        for _ in 0..<count {
-            let fragment = try RangeTombstones.fragment(from: &reader)
-            if let last = fragments.last, compareKeys(last.upper, fragment.lower) > 0 {
-                throw .malformed("fragments overlap")
-            }
-            fragments.append(fragment)
-        }
-        try reader.finish()
-        self.init(fragments: fragments)
-    }
-
-    private static func fragment(from reader: inout ByteReader) throws(DecodingError) -> Fragment {
-        let lower = try reader.lengthPrefixedBytes("lower", atMost: StoreKey.boundBytesMax).array
-        let upper = try reader.lengthPrefixedBytes("upper", atMost: StoreKey.boundBytesMax).array
-        let count = try reader.count("versions", itemBytes: 8)
-        var versions: [Timestamp] = []
-        versions.reserveCapacity(count)
-        for _ in 0..<count {
-            let version = try reader.identifier(Timestamp.self)
-            if let last = versions.last, last <= version { throw .malformed("versions") }
-            versions.append(version)
-        }
-        guard compareKeys(lower, upper) < 0, !versions.isEmpty else {
-            throw .malformed("an empty fragment")
-        }
-        return Fragment(lower: lower, upper: upper, versions: versions)
-    }
-
-    /// The content of a range tombstone block.
-    var content: [UInt8] {
-        var writer = ByteWriter()
-        writer.uint32(UInt32(fragments.count))
-        for fragment in fragments {
-            writer.lengthPrefixed(fragment.lower)
-            writer.lengthPrefixed(fragment.upper)
-            writer.uint32(UInt32(fragment.versions.count))
-            for version in fragment.versions { writer.identifier(version) }
-        }
-        return writer.take()
     }
 }

@@ -107,19 +107,21 @@ struct TableWriter {
 
     /// Adds the range tombstones of the table's key range and the footer, then syncs the file. The
     /// file's name is durable after a sync of the folder.
-    mutating func finish(_ tombstones: RangeTombstones) throws(StoreError) -> TableDescription {
+    mutating func finish(_ tombstones: [RangeDeletion]) throws(StoreError) -> TableDescription {
         precondition(!isEmpty || !tombstones.isEmpty, "table \(number) has nothing in it")
         if !block.isEmpty { try endBlock() }
         complete(with: tombstones)
         let filter = BloomFilter(hashes: keyHashes, bitsPerKey: bloomBitsPerKey)
         let filterPlace = append(.filter, filter.content, compress: false)
-        let tombstonePlace = append(.tombstones, tombstones.content)
+        let format = TableFormat(for: tombstones)
+        let tombstonePlace = append(.tombstones, format.encode(tombstones))
         let indexPlace = append(.index, index.content)
         let propertiesPlace = append(.properties, properties.content)
-        let footer = TableFooter(
+        var places = TableFooter(
             cell: cell, index: indexPlace, filter: filterPlace, tombstones: tombstonePlace,
-            properties: propertiesPlace
-        ).encoded
+            properties: propertiesPlace)
+        places.format = format
+        let footer = places.encoded
         pending.raw(footer)
         try writePending()
         do throws(FileError) {
@@ -132,20 +134,14 @@ struct TableWriter {
             footerChecksum: CRC32C(footer))
     }
 
-    private mutating func complete(with tombstones: RangeTombstones) {
+    private mutating func complete(with tombstones: [RangeDeletion]) {
         if !isEmpty { properties.upper = lastKey + [0] }
-        guard let first = tombstones.fragments.first, let last = tombstones.fragments.last else {
-            return
-        }
-        if isEmpty || compareKeys(first.lower, properties.lower) < 0 {
-            properties.lower = first.lower
-        }
-        if isEmpty || compareKeys(last.upper, properties.upper) > 0 {
-            properties.upper = last.upper
+        if isEmpty, let first = tombstones.first { properties.lower = first.lower }
+        for range in tombstones {
+            if compareKeys(range.lower, properties.lower) < 0 { properties.lower = range.lower }
+            if compareKeys(range.upper, properties.upper) > 0 { properties.upper = range.upper }
+            properties.includeVersion(range.version)
         }
         properties.rangeTombstoneCount = tombstones.count
-        for fragment in tombstones.fragments {
-            for version in fragment.versions { properties.includeVersion(version) }
-        }
     }
 }

@@ -1,0 +1,152 @@
+internal import TenonCore
+
+/// The next work against the garbage of a store.
+package enum ReclaimStep {
+    /// The caller flushes the memtable.
+    case flush
+    /// The caller runs this survey or purge, and then asks again.
+    case run(any StoreJob)
+}
+
+extension Store {
+    /// Whether ``nextReclaimStep()`` may have work. - Complexity: O(1).
+    package var wantsReclaiming: Bool { garbage.wantsReview(of: self) }
+
+    /// Whether a survey or a purge is under way.
+    package var isReclaiming: Bool { jobsOut.isReclaiming }
+
+    /// Returns the next work against garbage; nil if there is none, or if a compaction runs. The
+    /// caller asks every few seconds.
+    package func nextReclaimStep() -> ReclaimStep? {
+        jobsOut.isCompacting || jobsOut.isReplacing ? nil : garbage.nextStep(for: self)
+    }
+
+    /// Lets the next steps remove all garbage below the present history floor, however little.
+    package func beginSweep() { garbage.beginSweep(of: self) }
+
+    /// Whether the history floor has risen since the last ``beginSweep()``, or since the open.
+    package var hasUnsweptHistory: Bool { historyFloor > garbage.sweptFloor }
+}
+
+/// Decides when a store removes deleted, expired and overwritten data (Rule S13).
+///
+///     new tables ─▶ survey ─▶ samples ─▶ review ─┬─▶ flush, if the memtable replaces much data
+///          ▲                                     └─▶ purge of a table with much garbage ─┐
+///          └─────────────────────────────────────────────────────────────────────────────┘
+///
+/// Samples only choose the work. The purge itself decides exactly which entries go.
+final class GarbageCollector {
+    /// The state of a store on which a review depends.
+    private struct Stamp: Equatable {
+        let content: UInt64
+        let floor: Timestamp
+        let memtableBytes: Int
+        let isDiskShort: Bool
+
+        init(_ store: Store) {
+            (content, floor) = (store.contentGeneration, store.historyFloor)
+            (memtableBytes, isDiskShort) = (store.memtableBytes, store.space.isShort)
+        }
+    }
+
+    private var samples: [TableNumber: [GarbageSample]] = [:]
+    /// The memory of the samples, in bytes.
+    private(set) var sampleBytes = 0
+    /// The content that the samples describe, and the content that the last survey began with.
+    private var surveyed: (finished: UInt64?, begun: UInt64?)
+    private var lastReview: GarbageReview?
+    /// The state in which the last review found no work; nil if work may be left.
+    private var settled: Stamp?
+    private var sweep: Sweep?
+    /// Whether the running purge is the next step of the sweep.
+    private var isSweeping = false
+    private var skipped = SkippedGarbage()
+    /// The history floor at the start of the last sweep of the whole store.
+    private(set) var sweptFloor = Timestamp.zero
+
+    func wantsReview(of store: Store) -> Bool { settled != Stamp(store) }
+
+    func beginSweep(of store: Store) {
+        (sweep, isSweeping, sweptFloor, settled) = (
+            Sweep(of: store), false, store.historyFloor, nil
+        )
+    }
+
+    /// Notes the garbage that a scan has passed.
+    func note(_ passed: SkippedGarbage) {
+        guard passed.count > 0, sweep == nil else { return }
+        skipped.add(passed)
+        settled = nil
+    }
+
+    /// Notes the result of a job.
+    func note(_ result: StoreJobResult) {
+        if let found = result.samples {
+            (samples, surveyed.finished) = (found, surveyed.begun)
+            // Tidy: the sum is the same in every order.
+            sampleBytes = found.values.joined().reduce(0) { $0 + 96 + $1.key.count }
+        }
+        sweep?.note(merged: result.replaced, into: result.written)
+        if result.kind == .purge, isSweeping { sweep?.finish(result.written + result.clean) }
+        guard !isSweeping else { return }
+        // Without this, wrong samples would start the same purge again and again.
+        for table in result.clean { samples[table.number] = [] }
+    }
+
+    func nextStep(for store: Store) -> ReclaimStep? {
+        settled = nil
+        let hasTables = !samples.isEmpty || store.levels.bytes > 0
+        if hasTables, surveyed.finished != store.contentGeneration {
+            surveyed.begun = store.contentGeneration
+            return .run(SurveyJob(store.makeContext(for: .survey), known: samples))
+        }
+        let review = GarbageReview(of: store, samples)
+        lastReview = review
+        if sweep == nil, let wanted = skipped.sweep(of: store) {
+            (sweep, skipped) = (wanted, SkippedGarbage())
+        }
+        let awaitsFlush = sweep?.awaitsFlush(of: store) ?? false
+        if review.isFlushDue || awaitsFlush, store.canFreeze { return .flush }
+        if !awaitsFlush, let job = continueSweep(of: store, review) { return .run(job) }
+        isSweeping = false
+        for table in review.dueTables {
+            if let job = purge(table, of: store, review) { return .run(job) }
+        }
+        if sweep == nil, review.dueTables.isEmpty { settled = Stamp(store) }
+        return nil
+    }
+
+    /// Returns the next purge of the sweep; nil at the end, or while the disk lacks space.
+    private func continueSweep(of store: Store, _ review: GarbageReview) -> MergeJob? {
+        guard let table = sweep?.tablesLeft(in: store.levels).first else {
+            sweep = nil
+            return nil
+        }
+        isSweeping = true
+        return purge(table, of: store, review)
+    }
+
+    /// Starts a purge; nil if the disk lacks space.
+    private func purge(_ table: Table, of store: Store, _ review: GarbageReview) -> MergeJob? {
+        let isHidden = store.levels.isHidden(table, at: store.historyFloor)
+        let liveBytes = isHidden ? 0 : review.bytesNeeded(toPurge: table)
+        guard liveBytes <= store.space.bytesForPurges else { return nil }
+        let bytesMax = min(store.configuration.tableBytesMax, store.space.bytesForPurges)
+        return store.start(
+            PurgePlan(table, liveBytes: liveBytes, bytesMax: bytesMax, in: store.levels))
+    }
+
+    /// Returns the figures of the last review. Newer data counts as live.
+    func figures(of store: Store) -> GarbageFigures {
+        let tables = store.levels.tables.joined()
+        let total = store.levels.bytes + store.memtableBytes
+        let reclaimable = min(total, lastReview?.reclaimableBytes ?? 0)
+        let retained = min(total - reclaimable, lastReview?.retainedBytes ?? 0)
+        return GarbageFigures(
+            liveBytes: total - reclaimable - retained, reclaimableBytes: reclaimable,
+            retainedBytes: retained,
+            tombstones: tables.reduce(0) { $0 + $1.properties.tombstoneCount + $1.tombstones.count }
+                + store.memtables.reduce(0) { $0 + $1.tombstoneCount + $1.tombstones.count },
+            sweepBytesLeft: sweep.map { Levels.bytes(of: $0.tablesLeft(in: store.levels)) })
+    }
+}
