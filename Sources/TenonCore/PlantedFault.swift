@@ -159,6 +159,11 @@ package enum PlantedFault: Sendable {
     case epochFenceOff
     /// A node accepts certificates of an authority that it no longer trusts.
     case oldAuthorityTrusted
+    /// A node forgets the last address of a name, so each connection needs the name server
+    /// (Rule S9).
+    case lastAddressForgotten
+    /// The thread that logs a line waits until standard error has taken the line (Rule S9).
+    case logReaderAwaited
 
     // Access rules
 
@@ -240,7 +245,8 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
                 .stalledLeaderStays, .isolatedLeaderServes, .silentLeaderKept,
                 .exposedLayoutAllowed, .leadersStayAway,
                 .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts, .epochFenceOff,
-                .oldAuthorityTrusted, .deadClientAwaited, .newestLogicAtOnce, .backupSkipsPage:
+                .oldAuthorityTrusted, .deadClientAwaited, .newestLogicAtOnce, .backupSkipsPage,
+                .lastAddressForgotten, .logReaderAwaited:
                 true
             default: false
             }
