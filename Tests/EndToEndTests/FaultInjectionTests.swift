@@ -65,7 +65,7 @@ struct FaultInjectionTests {
                 "drill", "inject", "clients", "--node", "n2", "--for", "1s", "--cut")
             #expect(order.exitCode == 0, "\(order.errors)")
             let verified = try await cluster.tenon("verify")
-            #expect(verified.exitCode == 0, "\(verified.output)")
+            #expect(verified.exitCode == 0, "\(verified.output)\(verified.errors)")
         }
     }
 

@@ -29,6 +29,7 @@ final class NodeFaults: @unchecked Sendable {
     private var inForce: [Matter: Ending] = [:]
     private var linkFaults: [NodeID: LinkDisorder] = [:]
     private var ordersTaken: UInt64 = 0
+    var clientCut = ClientCut()
     /// Runs when the fault of a link begins, changes or ends.
     var linksChanged: () -> Void = {}
 
@@ -40,9 +41,6 @@ final class NodeFaults: @unchecked Sendable {
         self.disk = disk
         self.clock = clock
     }
-
-    /// Whether this node ignores its clients.
-    var areClientsCut: Bool { inForce[.clients] != nil }
 
     var count: Int { inForce.count }
 
@@ -95,7 +93,7 @@ final class NodeFaults: @unchecked Sendable {
         case .link(let link):
             linkFaults[link.peer] = link
             linksChanged()
-        case .clientsCut: break
+        case .clientsCut: clientCut.isActive = true
         case .disk(let fault): disk.fault = fault
         case .clock(let fault): clock.fault = fault
         }
@@ -107,7 +105,7 @@ final class NodeFaults: @unchecked Sendable {
         case .link(let peer):
             linkFaults[peer] = nil
             linksChanged()
-        case .clients: break
+        case .clients: clientCut.isActive = false
         case .disk: disk.fault = nil
         case .clock: clock.fault = nil
         }

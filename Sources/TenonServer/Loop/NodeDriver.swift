@@ -151,7 +151,7 @@ final class NodeDriver: @unchecked Sendable {
             peerLinks[PeerLinkKey(node: output.node, stream: output.stream)]?.send(output.bytes)
         }
         for output in effects.clientOutput {
-            if !isSwallowed(output.bytes) { send(output.bytes, on: output.connection) }
+            if pass(output.bytes, to: output.connection) { send(output.bytes, on: output.connection) }
         }
         for job in effects.jobs { start(job) }
         security?.perform(effects)
@@ -299,7 +299,7 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     func clientSent(_ frame: Frame, _ connection: ConnectionID) {
-        if handleServerRequest(frame, connection) || faults?.areClientsCut == true { return }
+        if handleServerRequest(frame, connection) || !passFrame(on: connection) { return }
         wantTurn()
         // All requests of a turn get the time at which the turn was requested, so the clock is read
         // only once.
@@ -350,6 +350,7 @@ final class NodeDriver: @unchecked Sendable {
     func clientClosed(_ connection: ConnectionID) {
         clients.removeValue(forKey: connection)
         slowClients.remove(connection)
+        faults?.clientCut.closed(connection)
         node.clientClosed(connection)
     }
 
@@ -372,12 +373,18 @@ final class NodeDriver: @unchecked Sendable {
         if let faults { node.counters.faultInjection = UInt64(1 + faults.count) }
     }
 
-    /// Whether an injected fault keeps `output` from clients. The welcome passes, because without
-    /// it no client could connect and end the fault.
-    private func isSwallowed(_ output: [UInt8]) -> Bool {
-        guard faults?.areClientsCut == true else { return false }
+    /// Returns false if an injected fault keeps `output` from its client. The welcome passes,
+    /// because without it no client could connect and end the fault.
+    private func pass(_ output: [UInt8], to connection: ConnectionID) -> Bool {
         let kindAt = 8
-        return output.count > kindAt && output[kindAt] != FrameKind.serverWelcome.rawValue
+        return output.count <= kindAt || output[kindAt] == FrameKind.serverWelcome.rawValue
+            || passFrame(on: connection)
+    }
+
+    private func passFrame(on connection: ConnectionID) -> Bool {
+        let verdict = faults?.clientCut.judge(on: connection) ?? .pass
+        if verdict == .close { closeClient(connection, "an injected fault has dropped its frames") }
+        return verdict == .pass
     }
 
     // MARK: Peers
