@@ -25,7 +25,7 @@ extension Node {
         noteLogSpace(now: now)
         runUpkeep(now: now)
         updateSnapshots(now: now)
-        continueReclaiming(now: now)
+        continueReclaiming()
         effects.logWork = log.takeWork(now: now)
         if isFormed {
             continueHeartbeats(now: now)

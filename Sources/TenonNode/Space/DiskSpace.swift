@@ -58,14 +58,15 @@ extension Node {
         checkLedRests()
     }
 
-    /// Starts the next flushes, surveys and purges.
-    func continueReclaiming(now: Instant) {
+    /// Starts the next flushes, surveys and purges. A flush that fails for lack of space delays none
+    /// of them, because a purge may be its way out.
+    func continueReclaiming() {
         guard !disk.reclaiming.isIdle else { return }
         disk.reclaiming.noteEnds(in: tablets)
         for _ in 0..<ReclaimQueue.reviewsPerTurn {
             guard let id = disk.reclaiming.takeNext() else { return }
             guard let tablet = tablets.peek(id), tablet.problem == nil, !tablet.applying.isPaused,
-                tablet.storeWork.mayBegin(now: now), let step = tablet.store.nextReclaimStep()
+                !tablet.storeWork.isReserved, let step = tablet.store.nextReclaimStep()
             else { continue }
             switch step {
             case .flush:

@@ -53,11 +53,12 @@ struct ReclaimQueue {
         if queued.insert(tablet).inserted { waiting.append(tablet) }
     }
 
-    /// Gives another turn to each tablet whose job has ended.
+    /// Gives another turn to each tablet whose job has ended. After a failure, the tablet waits
+    /// for the next round.
     mutating func noteEnds(in tablets: TabletTable) {
         for id in running where tablets.peek(id)?.store.isReclaiming != true {
             running.removeAll { $0 == id }
-            add(id)
+            if tablets.peek(id)?.storeWork.isFailing == false { add(id) }
         }
     }
 

@@ -22,9 +22,9 @@ struct HistoryFloor {
     private var lastWrite: Timestamp
     private var samples: VersionSamples
 
-    init(lastWrite: Timestamp) {
+    init(lastWrite: Timestamp, earlier: [Timestamp] = []) {
         self.lastWrite = lastWrite
-        samples = VersionSamples(last: lastWrite)
+        samples = VersionSamples(last: lastWrite, earlier: earlier)
     }
 
     mutating func noteApplied(_ version: Timestamp) { samples.add(version, retention: retention) }

@@ -77,6 +77,9 @@ final class Tablet {
     ) {
         self.record = record
         self.configuration = configuration
+        history = HistoryFloor(
+            lastWrite: machine.lastVersion,
+            earlier: raft.sampleVersions(below: machine.appliedIndex))
         self.raft = raft
         self.store = store
         self.machine = machine
@@ -86,7 +89,6 @@ final class Tablet {
             retainedBytes: configuration.retainedLogBytes / configuration.tabletCount)
         scrub = ScrubState(
             bytesPerSecond: configuration.scrubBytesPerSecond / configuration.tabletCount)
-        history = HistoryFloor(lastWrite: machine.lastVersion)
         split.trimBound = machine.lastSplit?.index.previous
     }
 
