@@ -43,6 +43,8 @@ final class FakeCluster: Sendable {
         var newKeyspace: String?
         /// The number of requests for the directory that get a copy without ``newKeyspace``.
         var oldDirectories = 0
+        /// Changes each directory before it is sent.
+        var editDirectory: @Sendable (inout Directory) -> Void = { _ in }
         /// A fault of each request, by its number; nil for none.
         var faultOf: (@Sendable (Int) -> Fault?)?
     }
@@ -117,6 +119,7 @@ final class FakeCluster: Sendable {
     /// The answer to the next request for the directory.
     private func describe() -> Directory {
         var answer = directory
+        state.withLock { $0.editDirectory }(&answer)
         let added: String? = state.withLock { state in
             guard state.oldDirectories > 0 else { return state.newKeyspace }
             state.oldDirectories -= 1
@@ -183,7 +186,7 @@ extension FakeCluster.State {
             leader = node
             return .done
         case .watch, .backup, .contentDigest, .accessReport, .monitor, .security, .direct,
-            .injectFault,
+            .compact, .injectFault,
             .clearFaults,
             .acceptClock:
             return .done

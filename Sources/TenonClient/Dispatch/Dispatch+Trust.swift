@@ -54,6 +54,22 @@ extension Dispatch {
             abandon(slot, .denied, reason)
         }
     }
+
+    /// Returns the error for an unanswered request of a watch, if only nodes of another cluster
+    /// answer. The watch would take a timeout for an outage, and wait for ever.
+    func replacement(ending call: Call) -> TenonError? {
+        guard case .ask(.watch) = call.work, !links.contains(where: { $0.state == .ready })
+        else { return nil }
+        // A goodbye has no code for its reason. Only another cluster names the client's cluster.
+        if let foreign = links.first(where: { $0.problem.contains("not \(cluster)") }) {
+            return TenonError(
+                .historyGone, .notApplied,
+                "only another cluster answers (\(foreign.complaint)); if it replaces the watched "
+                    + "cluster, read the keys again with a new client")
+        }
+        // A cluster with another authority ends the connection before its goodbye.
+        return links.first(where: \.isDenied).map { TenonError(.denied, .notApplied, $0.complaint) }
+    }
 }
 
 extension TenonError {

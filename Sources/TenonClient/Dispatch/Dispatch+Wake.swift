@@ -42,7 +42,8 @@ extension Dispatch {
 
     private mutating func wake(_ slot: Int, _ hadNewLeaders: Bool, at now: Instant) {
         if pending[slot].call.deadline <= now {
-            complete(slot, .failure(expiry(of: pending[slot])))
+            let error = replacement(ending: pending[slot].call) ?? expiry(of: pending[slot])
+            complete(slot, .failure(error))
             return
         }
         wakeNoLater(than: pending[slot].call.deadline)

@@ -41,8 +41,9 @@ extension Keyspace {
     ///   - staleness: As for ``get(_:at:staleness:timeout:)``. Pass the same value for each page.
     ///   - page: ``ScanPage/next`` of the previous page, or nil for the first page.
     ///   - timeout: The longest time for the call; nil means ``TenonClient/Configuration/timeout``.
-    /// - Throws: ``TenonError/Kind/invalid`` for an empty range or a token of another scan, and the
-    ///   errors of ``get(_:at:staleness:timeout:)``.
+    /// - Throws: ``TenonError/Kind/invalid`` for an empty range or a token of another scan,
+    ///   ``TenonError/Kind/historyGone`` for a token of another cluster or of a dropped keyspace,
+    ///   and the errors of ``get(_:at:staleness:timeout:)``.
     public func scanPage(
         _ range: ScanRange = ScanRange(), limit: Int = Keyspace.pageLimit,
         at version: Version? = nil, staleness: Staleness = .none, page: ScanToken? = nil,
@@ -74,9 +75,8 @@ extension Keyspace {
         of range: ScanRange, _ limit: Int, _ version: Version?, _ staleness: Staleness,
         _ page: ScanToken?, _ deadline: Instant
     ) async throws(TenonError) -> ScanPage {
-        let tablets = try await tablets(deadline)
-        guard !tablets.isEmpty else { throw noTablet }
-        let tablet = try Keyspace.tablet(of: range, page, in: tablets)
+        let lineage = try await lineage(continuing: page?.origin, of: "the page token", deadline)
+        let tablet = try Keyspace.tablet(of: range, page, in: lineage.tablets)
         let part = tablet.part(from: range.from, to: range.to)
         var request = ScanRequest(
             from: part.from, to: part.to, limit: limit, isReversed: range.isReversed, at: version,
@@ -87,10 +87,10 @@ extension Keyspace {
         guard case .page(let items, let next, let point) = answer else {
             throw answer.unexpectedAnswer
         }
+        let place = next.map { .within(tablet.id, token: $0) } ?? Keyspace.border(of: tablet, range)
         return ScanPage(
             items: items.map { Item(key: $0.key, value: $0.value) },
-            next: next.map { ScanToken(.within(tablet.id, token: $0)) }
-                ?? Keyspace.border(of: tablet, range),
+            next: place.map { ScanToken($0, origin: lineage.stamp) },
             at: Point(point), age: point.age)
     }
 
@@ -264,14 +264,15 @@ extension Keyspace {
             ? tablets.last { $0.lower < key } : tablets.last { $0.lower <= key }
     }
 
-    /// Returns the token that continues a scan after `tablet`; nil if the range ends there.
-    private static func border(of tablet: TabletDescriptor, _ range: ScanRange) -> ScanToken? {
+    /// Returns the place at which a scan continues after `tablet`; nil if the range ends there.
+    private static func border(of tablet: TabletDescriptor, _ range: ScanRange) -> ScanToken.Place?
+    {
         if range.isReversed {
-            return tablet.lower > range.from ? ScanToken(.border(tablet.lower)) : nil
+            return tablet.lower > range.from ? .border(tablet.lower) : nil
         }
         guard let upper = tablet.upper else { return nil }
         if let to = range.to, to <= upper { return nil }
-        return ScanToken(.border(upper))
+        return .border(upper)
     }
 }
 

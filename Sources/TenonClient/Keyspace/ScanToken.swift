@@ -1,9 +1,10 @@
 public import TenonCore
 internal import TenonWire
 
-/// The position at which a scan continues. A token is valid only for the same range and direction.
+/// The position at which a scan continues. A token is valid only for the same keyspace, range and
+/// direction.
 ///
-/// Layout: format 1 · kind 1 · content. The kind decides the content:
+/// Layout: format and origin · kind 1 · content. The kind decides the content:
 /// ```
 /// kind 1, border of a tablet: key            forward: continue at the key; reversed: below it
 /// kind 2, within a tablet: tablet 8 · token  the node's token contains the key and the version
@@ -15,10 +16,14 @@ public struct ScanToken: Hashable, Sendable {
     }
 
     let place: Place
+    /// Nil if unknown.
+    let origin: TokenOrigin?
 
-    init(_ place: Place) { self.place = place }
+    init(_ place: Place, origin: TokenOrigin? = nil) {
+        self.place = place
+        self.origin = origin
+    }
 
-    private static let format: UInt8 = 1
     private static let borderKind: UInt8 = 1
     private static let withinKind: UInt8 = 2
 
@@ -30,7 +35,9 @@ public struct ScanToken: Hashable, Sendable {
     /// Restores a token. Callers within this package get a typed error.
     package init(parsing bytes: Bytes) throws(TenonError) {
         do {
-            self.init(try ScanToken.decode(bytes))
+            var reader = ByteReader(bytes)
+            let origin = try TokenOrigin.decode(from: &reader)
+            self.init(try ScanToken.place(from: &reader), origin: origin)
         } catch {
             throw TenonError(
                 .invalid, .notApplied,
@@ -41,7 +48,7 @@ public struct ScanToken: Hashable, Sendable {
     /// The token as bytes, for example to send it to another process.
     public var bytes: Bytes {
         var writer = ByteWriter(capacity: 32)
-        writer.uint8(ScanToken.format)
+        TokenOrigin.encode(origin, to: &writer)
         switch place {
         case .border(let key):
             writer.uint8(ScanToken.borderKind)
@@ -54,9 +61,7 @@ public struct ScanToken: Hashable, Sendable {
         return Bytes(writer.take())
     }
 
-    private static func decode(_ bytes: Bytes) throws(DecodingError) -> Place {
-        var reader = ByteReader(bytes)
-        guard try reader.uint8() == format else { throw .malformed("format of a page token") }
+    private static func place(from reader: inout ByteReader) throws(DecodingError) -> Place {
         let kind = try reader.uint8()
         switch kind {
         case borderKind: return .border(reader.rest())

@@ -22,8 +22,10 @@ extension Keyspace {
                     return result
                 }
             } catch {
-                // Another client may have run a request with the same session.
-                throw given == nil || error.kind == .denied ? error : error.withUnknownOutcome
+                // Another client may have run a request with the same session. But a request that
+                // is refused for its content or its rights never completes that other request.
+                let isRefused = [.denied, .invalid, .tooLarge].contains(error.kind)
+                throw given == nil || isRefused ? error : error.withUnknownOutcome
             }
             given = given?.next
         } while ClientLoop.now < deadline

@@ -25,8 +25,9 @@ extension Keyspace {
     ///   - inOrder: Whether the events of all tablets come in the order of versions, each
     ///     transaction as one event. Otherwise, this holds only within each tablet.
     ///   - timeout: The longest time for the start; nil means ``TenonClient/Configuration/timeout``.
-    /// - Throws: ``TenonError/Kind/invalid`` if the position belongs to other keys, and the errors
-    ///   of ``get(_:at:staleness:timeout:)``.
+    /// - Throws: ``TenonError/Kind/invalid`` if the position belongs to other keys,
+    ///   ``TenonError/Kind/historyGone`` if it belongs to another cluster or to a dropped keyspace,
+    ///   and the errors of ``get(_:at:staleness:timeout:)``.
     public func watch(
         prefix: some BytesConvertible, after position: WatchPosition? = nil, inOrder: Bool = false,
         timeout: Duration? = nil
@@ -52,19 +53,28 @@ extension Keyspace {
         try Keyspace.check(from: range.from, to: range.isSingleKey ? nil : range.to)
         let deadline = client.deadline(after: timeout)
         let epoch = try await client.directory(deadline: deadline).epoch
+        let parts = try await start(of: range, after: position, inOrder: inOrder, deadline)
+        let lineage = try await lineage(continuing: position?.origin, of: "the position", deadline)
+        let given = position?.epoch ?? Epoch(0)
+        return Watch(
+            start: WatchPosition(
+                parts, epoch: given == Epoch(0) ? epoch : given, origin: lineage.stamp),
+            keyspace: self, origin: lineage.origin, isInOrder: inOrder)
+    }
+
+    /// Returns the versions after which a watch begins.
+    private func start(
+        of range: ScanRange, after position: WatchPosition?, inOrder: Bool, _ deadline: Instant
+    ) async throws(TenonError) -> [WatchPosition.Part] {
         guard let position else {
-            var parts = try await present(of: range, at: nil, deadline)
-            if inOrder, parts.count > 1 {
-                parts = try await present(of: range, at: parts.map(\.version).max(), deadline)
-            }
-            return Watch(
-                start: WatchPosition(parts, epoch: epoch), keyspace: self, isInOrder: inOrder)
+            let parts = try await present(of: range, at: nil, deadline)
+            guard inOrder, parts.count > 1 else { return parts }
+            return try await present(of: range, at: parts.map(\.version).max(), deadline)
         }
         guard let parts = position.clipped(from: range.from, to: range.to)?.parts else {
             throw TenonError(.invalid, .notApplied, "the position belongs to a watch of other keys")
         }
-        let start = WatchPosition(parts, epoch: position.epoch == Epoch(0) ? epoch : position.epoch)
-        return Watch(start: start, keyspace: self, isInOrder: inOrder)
+        return parts
     }
 
     /// Returns all keys with a prefix at one version, and a watch of all later changes in order.

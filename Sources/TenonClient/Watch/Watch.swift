@@ -19,6 +19,7 @@ public struct Watch: AsyncSequence, Sendable {
     /// The position before the first event.
     public let start: WatchPosition
     let keyspace: Keyspace
+    let origin: TokenOrigin
     let isInOrder: Bool
 
     /// Returns an iterator that begins at ``start``.
@@ -37,6 +38,7 @@ public struct Watch: AsyncSequence, Sendable {
 
         private let keyspace: Keyspace
         private let epoch: Epoch
+        private let origin: TokenOrigin
         private var progress: WatchProgress
         private let requests = Requests()
         private let mailbox: AsyncStream<Reply>.Continuation
@@ -45,6 +47,7 @@ public struct Watch: AsyncSequence, Sendable {
         fileprivate init(_ watch: Watch) {
             keyspace = watch.keyspace
             epoch = watch.start.epoch
+            origin = watch.origin
             progress = WatchProgress(watch.start, isInOrder: watch.isInOrder)
             let (stream, continuation) = AsyncStream.makeStream(of: Reply.self)
             (replies, mailbox) = (stream.makeAsyncIterator(), continuation)
@@ -53,15 +56,16 @@ public struct Watch: AsyncSequence, Sendable {
         /// Waits for the next event.
         ///
         /// - Throws: ``TenonError/Kind/historyGone`` if changes may be missing, because the caller
-        ///   is further behind than the keyspace's retention, or after an operator's recovery.
+        ///   is further behind than the keyspace's retention, after an operator's recovery, or
+        ///   because the keyspace or the cluster was replaced.
         public mutating func next() async throws -> WatchEvent? {
             while true {
                 try keyspace.require(epoch)
                 if let event = progress.nextEvent() { return event }
                 if progress.needsTablets {
-                    let tablets = try await keyspace.tablets(keyspace.client.deadline(after: nil))
-                    guard !tablets.isEmpty else { throw keyspace.noTablet }
-                    progress.divide(among: tablets)
+                    let lineage = try await keyspace.lineage(
+                        continuing: origin, of: "the watch", keyspace.client.deadline(after: nil))
+                    progress.divide(among: lineage.tablets)
                 }
                 for (poll, tablet, request) in progress.nextPolls() { send(request, poll, tablet) }
                 guard let reply = await replies.next(isolation: #isolation) else {

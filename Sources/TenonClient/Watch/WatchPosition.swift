@@ -3,7 +3,7 @@ internal import TenonWire
 
 /// The point up to which a watch has reported all changes. A new watch can continue there.
 ///
-/// A position is valid for the same range, or for a part of it.
+/// A position is valid in the same keyspace of the same cluster, for the same range or a part of it.
 public struct WatchPosition: Hashable, Sendable {
     /// A range of keys, and the version up to which its changes were reported.
     struct Part: Hashable, Sendable {
@@ -16,12 +16,13 @@ public struct WatchPosition: Hashable, Sendable {
     let parts: [Part]
     /// The epoch in which the changes were reported (Rule C10); 0 if unknown.
     let epoch: Epoch
+    /// The keyspace in which the changes were reported; nil if unknown.
+    let origin: TokenOrigin?
 
-    private static let format: UInt8 = 1
-
-    init(_ parts: [Part], epoch: Epoch) {
+    init(_ parts: [Part], epoch: Epoch, origin: TokenOrigin? = nil) {
         self.parts = parts
         self.epoch = epoch
+        self.origin = origin
     }
 
     /// Creates the position after a version, for all keys. Use the version of an earlier read.
@@ -35,7 +36,7 @@ public struct WatchPosition: Hashable, Sendable {
     public init(bytes: Bytes) throws {
         do throws(DecodingError) {
             var reader = ByteReader(bytes)
-            guard try reader.uint8() == WatchPosition.format else { throw .malformed("format") }
+            let origin = try TokenOrigin.decode(from: &reader)
             let epoch = try reader.identifier(Epoch.self)
             var from: Bytes? = try reader.key()
             var parts: [Part] = []
@@ -46,7 +47,7 @@ public struct WatchPosition: Hashable, Sendable {
                 parts.append(Part(from: lower, to: from, version: version))
             }
             try reader.finish()
-            self.init(parts, epoch: epoch)
+            self.init(parts, epoch: epoch, origin: origin)
         } catch {
             throw TenonError(
                 .invalid, .notApplied, "invalid position: pass the position of an event unchanged")
@@ -56,7 +57,7 @@ public struct WatchPosition: Hashable, Sendable {
     /// The position as bytes, for example to store it beside the results of the events.
     public var bytes: Bytes {
         var writer = ByteWriter()
-        writer.uint8(WatchPosition.format)
+        TokenOrigin.encode(origin, to: &writer)
         writer.identifier(epoch)
         writer.lengthPrefixed(parts.first?.from ?? Bytes())
         for part in parts {
@@ -71,7 +72,7 @@ public struct WatchPosition: Hashable, Sendable {
     func clipped(from: Bytes, to: Bytes?) -> WatchPosition? {
         let inside = parts.compactMap { $0.clipped(from: from, to: to) }
         guard inside.first?.from == from, inside.last?.to == to else { return nil }
-        return WatchPosition(inside, epoch: epoch)
+        return WatchPosition(inside, epoch: epoch, origin: origin)
     }
 }
 

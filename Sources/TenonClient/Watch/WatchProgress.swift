@@ -29,12 +29,14 @@ struct WatchProgress {
     private var underWay: Set<Poll> = []
     private var nextNumber: Int
     private let epoch: Epoch
+    private let origin: TokenOrigin?
     private let isInOrder: Bool
 
     init(_ start: WatchPosition, isInOrder: Bool) {
         lanes = start.parts.enumerated().map { Lane(number: $0, part: $1) }
         nextNumber = lanes.count
         epoch = start.epoch
+        origin = start.origin
         self.isInOrder = isInOrder
     }
 
@@ -44,7 +46,7 @@ struct WatchProgress {
             part.version = lane.changes.first?.version.previous ?? part.version
             return part
         }
-        return WatchPosition(parts, epoch: epoch)
+        return WatchPosition(parts, epoch: epoch, origin: origin)
     }
 
     /// Whether a lane needs ``divide(among:)`` before it can ask.
