@@ -95,6 +95,9 @@ package struct NodeConfiguration: Sendable {
     package var writeMemoryBytesMax = 1 << 30
     /// Bytes of decoded table blocks that the node caches for all its tablets.
     package var blockCacheBytes = 256 << 20
+    /// Bytes of table indexes, sessions and recent changes above which the block cache and the
+    /// memory for writes shrink.
+    package var replicaMemoryBytes = 128 << 20
     /// Bytes of tables that the scrubber reads per second; 0 disables the scrubber. All tablets on
     /// the node share this rate equally. A higher rate finds damage sooner, and a lower rate leaves
     /// the disk to other work.

@@ -6,6 +6,8 @@ extension NodeStatus {
     /// The largest numbers of tablets and peers in a status. A node omits the rest.
     private static let tabletsMax = 100_000
     private static let peersMax = 1_000
+    /// With more tablets, their ``Tablet/space`` might not fit into a frame, and the node omits it.
+    private static let spacesMax = 40_000
     private static let warningsMax = 16
     /// The space for long health texts, in bytes, in addition to ``Tablet/shortHealthBytes`` for
     /// each tablet. With this bound, the status of a node with very many damaged tablets fits into
@@ -17,7 +19,8 @@ extension NodeStatus {
     ///     node 4 · name · cluster 16 · boot 8 · epoch 8 · uptime 8 · state · security ·
     ///     counters (count 4, 8 each) · peers (count 4) · tablets (count 4) · clock ·
     ///     warnings (count 4) · audit tablet 8 · unready reasons (count 4) · release ·
-    ///     HTTP origin · logic versions 4 · client protocol 2 · later fields
+    ///     HTTP origin · logic versions 4 · client protocol 2 ·
+    ///     later fields: the space of the first tablets (count 4)
     func encode(to writer: inout ByteWriter) {
         writer.identifier(node)
         writer.lengthPrefixed(name)
@@ -45,7 +48,8 @@ extension NodeStatus {
         writer.identifier(programLogic)
         writer.identifier(folderLogic)
         writer.uint16(clientProtocol)
-        writer.laterFields()
+        let spaces = tablets.prefix { $0.space != nil }.compactMap(\.space)
+        writer.laterFields { $0.list(tablets.count <= NodeStatus.spacesMax ? spaces : []) }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -77,7 +81,10 @@ extension NodeStatus {
         programLogic = try reader.identifier(LogicVersion.self)
         folderLogic = try reader.identifier(LogicVersion.self)
         clientProtocol = try reader.uint16()
-        try reader.laterFields()
+        var later = try reader.laterFields()
+        guard !later.isAtEnd else { return }
+        let spaces: [ReplicaSpace] = try later.list("spaces", atMost: tablets.count)
+        for (place, space) in spaces.enumerated() { tablets[place].space = space }
     }
 }
 

@@ -41,6 +41,9 @@ package struct NodeStatus: Hashable, Sendable {
         tablets.filter { $0.tablet != .directory && $0.tablet != auditTablet }
     }
 
+    /// The live data and the garbage of all replicas. - Complexity: O(tablets).
+    package var space: ReplicaSpace { ReplicaSpace(sumOf: tablets.compactMap(\.space)) }
+
     package init(
         node: NodeID, name: String, cluster: ClusterID, boot: BootNumber, epoch: Epoch,
         state: String
@@ -143,6 +146,18 @@ package struct NodeStatus: Hashable, Sendable {
         package var operations: UInt64 = 0
         /// 1 while the node's disk or network is so slow that the node may soon fail, otherwise 0.
         package var predictedFailure: UInt64 = 0
+        /// The free space below which the node takes only reads and deletes (Rule L6).
+        package var diskReserveBytes: UInt64 = 0
+        /// 1 while the disk has less than this reserve, otherwise 0.
+        package var diskShort: UInt64 = 0
+        /// Entries that scans have visited, including tombstones and old versions.
+        package var scanSteps: UInt64 = 0
+        /// Rewrites of tables that have removed garbage (Rule S13).
+        package var purges: UInt64 = 0
+        /// Memory of table indexes, sessions and recent changes for watches.
+        package var replicaMemoryBytes: UInt64 = 0
+        /// The part of this memory that does not fit into `--memory-bytes`.
+        package var memoryExcessBytes: UInt64 = 0
 
         package init() {}
 
@@ -163,6 +178,8 @@ package struct NodeStatus: Hashable, Sendable {
                 \.connectionsRefused, \.requestsDenied, \.certificateSecondsLeft,
                 \.auditBytesWaiting, \.auditEventsLost, \.diskSizeBytes, \.networkBytesSent,
                 \.energyMicrojoules, \.operations, \.predictedFailure, \.openTransactions,
+                \.diskReserveBytes, \.diskShort, \.scanSteps, \.purges, \.replicaMemoryBytes,
+                \.memoryExcessBytes,
             ]
         }
     }
@@ -254,6 +271,8 @@ package struct NodeStatus: Hashable, Sendable {
         package var keyspace = KeyspaceID.default
         /// The requests to this replica in the last second.
         package var requestsPerSecond: UInt32 = 0
+        /// The live data and the garbage; nil if the node does not report them.
+        package var space: ReplicaSpace?
 
         package init(tablet: TabletID, role: String) {
             self.tablet = tablet

@@ -138,7 +138,7 @@ function nodeTable(data) {
     ['Node', node => node.name], ['State', node => badge(...stateOf(node, data))], ['Address', node => h('code', node.address)],
     ['Replicas', known(node => count(node.replicas)), 'number'], ['On disk', known(node => bytes(node.storeBytes)), 'number'],
     ['Disk free', known(node => [meter(used(node), used(node) > 0.9 ? 'bad' : ''), bytes(node.diskFreeBytes)]), 'number'],
-    ['Memory', known(node => bytes(node.memoryBytes)), 'number'],
+    ['Reserve', known(node => bytes(node.diskReserveBytes)), 'number'], ['Memory', known(node => bytes(node.memoryBytes)), 'number'],
     ['Processor', known(node => `${Math.round(node.cpuMicros / 1e4)} %`), 'number'],
     ['Up for', known(node => span(node.uptimeMs)), 'number'], ['Release', known(node => node.release)]], data.nodes),
   warnings.length > 0 && h('ul.remarks', warnings.map(text => h('li', sign('warn'), text))));
@@ -203,6 +203,12 @@ function placement(keyspace, data, state) {
     city.name && h('h3', city.name, keyspace.homes.includes(city.name) && h('span.tag', 'home')), h('ul', city.nodes.map(seat)))));
 }
 
+function spaceFacts({ liveBytes, reclaimableBytes, retainedBytes, tombstones, heldBy }) {
+  const holder = heldBy && { scan: 'a scan', backup: `the backup ${heldBy.name}`, transaction: 'an open transaction' }[heldBy.kind];
+  return [`${bytes(liveBytes)} live`, `${bytes(reclaimableBytes)} reclaimable`,
+    `${bytes(retainedBytes)} retained${holder ? ` for ${holder}` : ''}`, plural(tombstones, 'tombstone')].join(' · ');
+}
+
 function keyspaces(data, state) {
   const box = keyspace => {
     const [tone, head, rest] = outcomeOf(keyspace, state);
@@ -212,7 +218,7 @@ function keyspaces(data, state) {
       commit && `a commit on ${commit.leader} waits for ${commit.node}, ${micros(commit.roundTripMicros)}`];
     return h('section.card.keyspace',
       h('.card-head', h('h2', keyspace.name), badge(...healthOf(keyspace))), h('p.note', facts.filter(Boolean).join(' · ')),
-      placement(keyspace, data, state),
+      h('p.note', spaceFacts(keyspace.space)), placement(keyspace, data, state),
       h('p.outcome', { class: tone }, sign(tone), h('span', h('strong', head), ' ', rest)),
       keyspace.risks.length > 0 && h('ul.remarks', keyspace.risks.map(text => h('li', sign('warn'), text))));
   };
@@ -266,6 +272,7 @@ function tablets(data, state) {
   const voter = row => name => h('span.tag', { class: name === row.leader ? 'leader' : silent.includes(name) ? 'lost' : '' }, name);
   const health = row => row.problem ? badge('bad', row.problem) : !row.leader ? badge('bad', 'no leader')
     : row.voters.some(name => silent.includes(name)) ? badge('warn', 'voter silent') : row.moving ? badge('plain', 'moving') : badge('good', 'whole');
+  const garbage = ({ space }) => space ? h('span', { title: spaceFacts(space) }, bytes(space.reclaimableBytes + space.retainedBytes)) : '–';
   const border = row => row.from ?? (row.from64 && `base64 ${row.from64}`);
   const keys = rows.some(border) ? [['First key', row => h('code', border(row))]] : [];
   const note = data.tabletCount > rows.length
@@ -273,7 +280,8 @@ function tablets(data, state) {
   return [title('Tablets', note), h('.card', table('Tablets', [
     ['Tablet', row => row.tablet], ['Keyspace', row => row.keyspace], ['Requests/s', bar('requestsPerSecond', count), 'number'],
     ['State', health], ...keys, ['Leader', row => row.leader ?? '–'], ['Voters', row => row.voters.map(voter(row))],
-    ['Lag', row => count(row.lagEntries), 'number'], ['On disk', bar('bytes', bytes), 'number']], rows, heading))];
+    ['Lag', row => count(row.lagEntries), 'number'], ['On disk', bar('bytes', bytes), 'number'],
+    ['Garbage', garbage, 'number']], rows, heading))];
 }
 
 // Drills

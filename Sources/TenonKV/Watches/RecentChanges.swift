@@ -14,7 +14,8 @@ package struct RecentChanges {
     /// The changes. Those before `head` are removed.
     private var changes: [VersionedChange] = []
     private var head = 0
-    private var bytes = 0
+    /// The approximate size of the changes in memory.
+    package private(set) var bytes = 0
 
     /// Starts an empty list for a tablet whose last version is `version`.
     package init(after version: Timestamp) { start = version }
@@ -30,6 +31,8 @@ package struct RecentChanges {
         while head < changes.count, bytes > bytesMax || changes[head].version <= start {
             start = changes[head].version
             bytes -= changes[head].byteCount
+            // The place can stay for long, but its value must not.
+            changes[head].change = .delete(key: Bytes())
             head += 1
         }
         precondition(head < changes.count || bytes == 0, "no recent change, but \(bytes) B")

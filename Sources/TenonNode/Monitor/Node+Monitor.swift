@@ -1,6 +1,7 @@
 package import TenonCore
 import TenonLog
 import TenonRaft
+import TenonStore
 package import TenonWire
 
 /// The state with which a node observes itself.
@@ -155,10 +156,17 @@ extension Node {
         for id in monitor.census.takeRound() {
             if let tablet = tablets.peek(id) { count(tablet, now: now) }
         }
+        opening.cache.resize(towards: memoryShares.cacheBytes)
+        allowance.memory.bytesMax = memoryShares.writeBytes
         monitor.awaited.expire(now: now)
         noteContact(now: now)
         updateForecast(now: now)
         effects.slowOperations = monitor.requests.takeSlow(at: clock.eventTime, salt: keySalt)
+    }
+
+    /// The division of the memory budget at the last census.
+    var memoryShares: MemoryShares {
+        MemoryShares(configuration, replicaBytes: monitor.census.replicaMemoryBytes)
     }
 
     /// The secret that hides the keys of slow operations. With TLS, all nodes use the same secret.

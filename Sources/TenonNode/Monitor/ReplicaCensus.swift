@@ -51,6 +51,8 @@ struct ReplicaCensus {
     /// The number of idle replicas whose group has other voters. Such a replica is idle only while
     /// the nodes of these voters answer (Rule C9).
     private(set) var restingInGroupCount = 0
+    /// The memory of all table indexes, sessions and recent changes, in bytes.
+    private(set) var replicaMemoryBytes = 0
     private var marks: [TabletID: Marks] = [:]
     private var queue = FIFO<TabletID>()
 
@@ -59,6 +61,7 @@ struct ReplicaCensus {
         var place: Int
         var isCatchingUp = false
         var isRestingInGroup = false
+        var memoryBytes = 0
     }
 
     /// Queues a tablet that may have changed. - Complexity: O(1).
@@ -81,7 +84,8 @@ struct ReplicaCensus {
         let old = marks[new.status.tablet] ?? Marks(place: figures.count)
         if old.place == figures.count { figures.append(new) } else { figures[old.place] = new }
         let current = Marks(
-            place: old.place, isCatchingUp: isCatchingUp, isRestingInGroup: isRestingInGroup)
+            place: old.place, isCatchingUp: isCatchingUp, isRestingInGroup: isRestingInGroup,
+            memoryBytes: new.replicaMemoryBytes)
         marks[new.status.tablet] = current
         add(old, times: -1)
         add(current, times: 1)
@@ -101,5 +105,6 @@ struct ReplicaCensus {
     private mutating func add(_ replica: Marks, times: Int) {
         if replica.isCatchingUp { catchingUpCount += times }
         if replica.isRestingInGroup { restingInGroupCount += times }
+        replicaMemoryBytes += times * replica.memoryBytes
     }
 }

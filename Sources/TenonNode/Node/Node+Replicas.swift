@@ -12,11 +12,12 @@ extension Node {
     func shareTabletBudgets() {
         let part = configuration.retainedLogBytes / max(1, tablets.count)
         let scrubbed = configuration.scrubBytesPerSecond / max(1, tablets.count)
+        let watched = configuration.writeMemoryBytesMax / 4 / max(1, tablets.count)
         for tablet in tablets.all {
             tablet.trimmer.retainedBytes = part
             tablet.scrub.bytesPerSecond = scrubbed
             tablet.reads.watches.recentBytesMax = min(
-                WatchWork.tabletBytesMax, WatchWork.nodeBytesMax / tablets.count)
+                WatchWork.tabletBytesMax, watched)
         }
     }
 

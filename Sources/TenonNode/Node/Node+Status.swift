@@ -31,7 +31,11 @@ extension Node {
         status.counters.logSegmentsTotal = UInt64(log.status.segmentsReserved)
         status.counters.operations = monitor.requests.operations
         status.counters.predictedFailure = isAiling(id) ? 1 : 0
-        status.warnings = forecastWarning.map { [$0] } ?? []
+        status.warnings = [forecastWarning, diskWarning, memoryWarning].compactMap { $0 }
+        status.counters.diskReserveBytes = UInt64(disk.reserve.bytes)
+        status.counters.diskShort = disk.reserve.isShort ? 1 : 0
+        status.counters.replicaMemoryBytes = UInt64(monitor.census.replicaMemoryBytes)
+        status.counters.memoryExcessBytes = UInt64(memoryShares.excessBytes)
         status.unreadyReasons = unreadyReasons(now: now)
         status.httpOrigin = configuration.httpOrigin
         status.counters.damagedEntries = replicas.lostEntryCount
@@ -55,6 +59,18 @@ extension Node {
             status.tablets.append(damaged)
         }
         return status
+    }
+
+    private var diskWarning: String? {
+        guard disk.reserve.isShort else { return nil }
+        return "the disk of \(configuration.name) has less than its reserve, so the node takes "
+            + "only reads and deletes: delete data, or enlarge the disk"
+    }
+
+    private var memoryWarning: String? {
+        guard memoryShares.excessBytes > 0 else { return nil }
+        return "the table indexes and sessions of \(configuration.name) do not fit into its "
+            + "memory budget: raise --memory-bytes, or add nodes"
     }
 
     private var stateName: String {

@@ -9,7 +9,8 @@
 /// A tablet is *large* above half of an equal share. All other tablets together use at most half of
 /// the bound, so they never need to flush or to wait.
 struct WriteMemory {
-    private let bytesMax: Int
+    /// The bound, which ``MemoryShares`` can lower.
+    var bytesMax: Int
     /// Bytes of all memtables, and of all log entries in memory.
     private(set) var bytes = 0
 

@@ -65,7 +65,10 @@ extension Node {
         disk.reclaiming.noteEnds(in: tablets)
         for _ in 0..<ReclaimQueue.reviewsPerTurn {
             guard let id = disk.reclaiming.takeNext() else { return }
-            guard let tablet = tablets.peek(id), tablet.problem == nil, !tablet.applying.isPaused,
+            guard let tablet = tablets.peek(id) else { continue }
+            // A review changes the figures of the garbage, also if no work follows.
+            monitor.census.enqueue(tablet)
+            guard tablet.problem == nil, !tablet.applying.isPaused,
                 !tablet.storeWork.isReserved, let step = tablet.store.nextReclaimStep()
             else { continue }
             switch step {

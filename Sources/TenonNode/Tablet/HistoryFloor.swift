@@ -36,6 +36,20 @@ struct HistoryFloor {
         retention != nil && floor < min(lastWrite, last)
     }
 
+    /// Returns the oldest hold that keeps replaced versions beyond the retention; nil for none.
+    ///
+    /// - Parameter vote: the lowest vote of the open transactions.
+    func holder(vote: Timestamp?, at time: WallTime, now: Instant) -> HistoryHolder? {
+        guard let retention else { return nil }
+        var all = backups.filter { $0.holds(at: time) }.map {
+            HistoryHolder(.backup, named: $0.name, at: $0.heldFrom)
+        }
+        if let scan = holds.oldest(now: now) { all.append(HistoryHolder(.scan, at: scan)) }
+        if let vote { all.append(HistoryHolder(.transaction, at: vote)) }
+        let unheld = min(lastWrite, Timestamp(time).earlier(by: retention))
+        return all.filter { $0.version < unheld }.min { $0.version < $1.version }
+    }
+
     /// Returns the next floor; nil if the floor should not move yet.
     ///
     /// - Parameters:

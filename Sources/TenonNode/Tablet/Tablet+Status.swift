@@ -25,7 +25,32 @@ extension Tablet {
         figures.appliesDelayed = applying.delayedCount
         figures.scrubbedBytes = scrub.bytesRead
         figures.untimelyEntries = timestamps.refusedCount
+        figures.scanSteps = UInt64(stored.counters.scanSteps)
+        figures.purges = UInt64(stored.counters.purges)
+        figures.status.space = space(stored.garbage)
+        let sessions = machine.sessionCounts
+        figures.replicaMemoryBytes =
+            stored.pinnedBytes + (reads.watches.recent?.bytes ?? 0) + sessions.bytes
+            + (sessions.outcomes + sessions.clients) * Tablet.sessionRowBytes
         return figures
+    }
+
+    /// The estimated memory of a client or an outcome in the table of sessions, without values.
+    private static let sessionRowBytes = 128
+
+    private func space(_ garbage: GarbageFigures) -> ReplicaSpace {
+        var space = ReplicaSpace()
+        space.liveBytes = UInt64(garbage.liveBytes)
+        space.reclaimableBytes = UInt64(garbage.reclaimableBytes)
+        space.retainedBytes = UInt64(garbage.retainedBytes)
+        space.tombstones = UInt64(garbage.tombstones)
+        space.sweepBytesLeft = garbage.sweepBytesLeft.map(UInt64.init)
+        if servesAsLeader, let time = times.agreed,
+            history.isBehind(machine.historyFloor, last: machine.lastVersion)
+        {
+            space.holder = history.holder(vote: machine.oldestVote, at: time, now: times.lastTurn)
+        }
+        return space
     }
 
     /// Whether this replica has applied all entries that a leader had committed at some time after

@@ -14,9 +14,8 @@ struct WatchWork {
 
     /// The time without a request after which the replica drops its recent changes.
     private static let idleMax = TimeSpan.seconds(30)
-    /// The largest size of the recent changes of a tablet, and of all tablets of a node, in bytes.
+    /// The largest size of the recent changes of a tablet, in bytes.
     static let tabletBytesMax = 16 << 20
-    static let nodeBytesMax = 256 << 20
 
     var waiting = WaitingWatches()
     /// The latest changes; nil while no client watches this replica.

@@ -158,6 +158,36 @@ extension MetricsPage {
         page.add(counters.cacheMisses, ["result": "miss"])
     }
 
+    mutating func addGarbage() {
+        let keyspaces = byLabel(reading.replicas, \.status.keyspace).map {
+            ($0.name, $0.parts.compactMap(\.status.space))
+        }
+        let sums = keyspaces.map { ($0, ReplicaSpace(sumOf: $1)) }
+        page.begin(
+            .gauge, "data_bytes",
+            "Estimated bytes of tables and memtables that are live, reclaimable or retained.")
+        for (name, sum) in sums {
+            page.add(sum.liveBytes, ["keyspace": name, "state": "live"])
+            page.add(sum.reclaimableBytes, ["keyspace": name, "state": "reclaimable"])
+            page.add(sum.retainedBytes, ["keyspace": name, "state": "retained"])
+        }
+        page.begin(
+            .gauge, "garbage_held_bytes",
+            "Retained bytes of the leaders that a scan, a backup or a transaction holds back.")
+        for (name, spaces) in keyspaces {
+            for kind in HistoryHolder.Kind.allCases {
+                let held = ReplicaSpace(sumOf: spaces.filter { $0.holder?.kind == kind })
+                page.add(held.retainedBytes, ["keyspace": name, "by": "\(kind)"])
+            }
+        }
+        page.begin(.gauge, "tombstones", "Stored deletions of keys and of ranges.")
+        for (name, sum) in sums { page.add(sum.tombstones, ["keyspace": name]) }
+        page.counter("purges_total", "Rewrites of tables that removed garbage.", counters.purges)
+        page.counter(
+            "scan_steps_total", "Entries that scans have visited, including garbage.",
+            counters.scanSteps)
+    }
+
     mutating func addUpkeep() {
         page.gauge("ready", "1 if /health/ready succeeds.", status.unreadyReasons.isEmpty ? 1 : 0)
         page.begin(.gauge, "build_info", "Always 1. The labels name the node and its release.")

@@ -31,6 +31,7 @@ struct MetricsPage {
         addSurvival()
         addDamage()
         addStorage()
+        addGarbage()
         addUpkeep()
     }
 
@@ -152,6 +153,16 @@ struct MetricsPage {
         page.gauge(
             "request_memory_limit_bytes", "The bound of tenon_request_memory_bytes.",
             metrics.requestMemoryBytesMax)
+        page.gauge(
+            "replica_memory_bytes", "Memory of table indexes, sessions and recent changes.",
+            counters.replicaMemoryBytes)
+        page.gauge(
+            "memory_excess_bytes", "The part of this memory that does not fit into --memory-bytes.",
+            counters.memoryExcessBytes)
+        page.gauge(
+            "disk_reserve_bytes", "Free space below which the node takes only reads and deletes.",
+            counters.diskReserveBytes)
+        page.gauge("disk_short", "1 if the disk has less than this reserve.", counters.diskShort)
         page.gauge("disk_free_bytes", "Free space for the data folder.", counters.diskFreeBytes)
         page.gauge("disk_size_bytes", "Size of the data folder's disk.", counters.diskSizeBytes)
         page.begin(.gauge, "log_segments", "Segments of the write-ahead log.")

@@ -16,6 +16,7 @@ extension ClusterSurvey {
             "tablets": .integer(rows.count),
             "leaderless": .integer(rows.count { $0.tablet.leader == NodeID(0) }),
             "bytes": .integer(rows.reduce(0) { $0 + $1.bytes }),
+            "space": ReplicaSpace(sumOf: rows.compactMap(\.space)).json,
             "requestsPerSecond": .integer(rows.reduce(0) { $0 + $1.requestsPerSecond }),
             "spare": spareFailures(of: keyspace, after: []),
             // The first risk is the smallest loss, which implies the others.

@@ -88,6 +88,7 @@ extension ClusterSurvey {
             .init("replicas", .integer(last.tablets.count)),
             .init("diskFreeBytes", .integer(counters.diskFreeBytes)),
             .init("diskSizeBytes", .integer(counters.diskSizeBytes)),
+            .init("diskReserveBytes", .integer(counters.diskReserveBytes)),
             .init("storeBytes", .integer(counters.tabletBytesOnDisk)),
             .init("memoryBytes", .integer(counters.memoryResidentBytes)),
             .init("cpuMicros", .integer(sighting.report.history.last?[.cpuMicros] ?? 0)),

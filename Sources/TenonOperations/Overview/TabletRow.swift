@@ -14,6 +14,8 @@ struct TabletRow: Sendable {
     private(set) var requestsPerSecond: UInt64 = 0
     /// The number of entries by which the slowest replica is behind.
     private(set) var lag: UInt64 = 0
+    /// The live data and the garbage of the leader, or else of another replica.
+    private(set) var space: ReplicaSpace?
     /// The problem of a replica; nil if all are whole.
     private(set) var problem: String?
 
@@ -27,6 +29,10 @@ struct TabletRow: Sendable {
                 rows[place].bytes = max(rows[place].bytes, min(replica.bytesOnDisk, bytesMax))
                 rows[place].requestsPerSecond += UInt64(replica.requestsPerSecond)
                 rows[place].lag = max(rows[place].lag, survey.status.lag(replica))
+                if replica.role == "leader" || rows[place].space == nil && replica.role != "witness"
+                {
+                    rows[place].space = replica.space
+                }
                 if replica.health != "whole" {
                     rows[place].problem = "\(node.node.name): \(replica.health)"
                 }
@@ -67,6 +73,7 @@ struct TabletRow: Sendable {
             .init("voters", .array(tablet.voters.map { survey.name(of: $0.node) })),
             .init("moving", .bool(!tablet.target.isEmpty)), .init("bytes", .integer(bytes)),
             .init("requestsPerSecond", .integer(requestsPerSecond)),
+            .init("space", space?.json ?? .null),
             .init("lagEntries", .integer(lag)), .init("problem", problem.map(JSON.string) ?? .null),
         ]
         for (name, key) in [("from", tablet.lower), ("to", tablet.upper)] {

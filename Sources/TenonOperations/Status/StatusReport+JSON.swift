@@ -38,7 +38,7 @@ extension StatusReport {
             .init("epoch", .integer(status.epoch.rawValue)),
             .init("uptimeMs", .integer(status.uptimeMilliseconds)),
             .init("counters", StatusReport.json(status.counters)),
-            .init("clock", status.clock.json),
+            .init("clock", status.clock.json), .init("space", status.space.json),
             .init("peers", .array(status.peers.map(StatusReport.json))),
             .init("auditTablet", .integer(status.auditTablet.rawValue)),
             .init("tablets", .array(status.tablets.map(json))),
@@ -88,6 +88,12 @@ extension StatusReport {
             ("networkBytesSent", counters.networkBytesSent),
             ("energyMicrojoules", counters.energyMicrojoules),
             ("operations", counters.operations), ("predictedFailure", counters.predictedFailure),
+            ("diskReserveBytes", counters.diskReserveBytes),
+            ("diskShort", counters.diskShort),
+            ("scanSteps", counters.scanSteps),
+            ("purges", counters.purges),
+            ("replicaMemoryBytes", counters.replicaMemoryBytes),
+            ("memoryExcessBytes", counters.memoryExcessBytes),
         ]
         return .object(named.map { .init($0.0, .integer($0.1)) })
     }
@@ -115,7 +121,7 @@ extension StatusReport {
             "contentDigest": .string(hexadecimal(tablet.contentDigest, digits: 16)),
             "contentDigestVersion": .string("\(tablet.contentDigestVersion)"),
             "bytesOnDisk": .integer(tablet.bytesOnDisk), "sessions": .integer(tablet.sessions),
-            "health": .string(tablet.health),
+            "health": .string(tablet.health), "space": tablet.space?.json ?? .null,
             "requestsPerSecond": .integer(tablet.requestsPerSecond),
         ]
     }

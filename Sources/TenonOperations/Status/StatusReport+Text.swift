@@ -3,15 +3,16 @@ import TenonText
 import TenonWire
 
 extension StatusReport {
-    /// The report as text: a table of the nodes, a list of problems, and a table of the replicas.
+    /// The report as text: the nodes, their problems, their space, and the replicas.
     package var table: String {
         let security = nodes.lazy.compactMap { $0.status?.security }.first ?? "unknown"
         let problems = nodes.filter { $0.status == nil }.map { "\($0.node.name): \($0.problem)" }
-        let parts =
+        let holders = nodes.flatMap { $0.status?.tablets ?? [] }.holderLines
+        let parts: [[String]] =
             [
                 ["security: \(security)"], modeLine, warnings, faultInjection, ["", nodeTable],
                 problems,
-                linkProblems, clockProblems, ["", tabletTable],
+                linkProblems, clockProblems, ["", spaceTable], holders, ["", tabletTable],
             ]
         return parts.joined().joined(separator: "\n")
     }
@@ -75,6 +76,13 @@ extension StatusReport {
             ])
         }
         return TextTable(header: rows[0], rows: Array(rows.dropFirst())).description
+    }
+
+    private var spaceTable: String {
+        let rows = nodes.compactMap(\.status).filter { $0.tablets.contains { $0.space != nil } }
+            .map { [$0.name] + $0.space.cells + [ByteSize.rounded($0.counters.diskReserveBytes)] }
+        return TextTable(header: ["node"] + ReplicaSpace.header + ["disk reserve"], rows: rows)
+            .description
     }
 
     private var tabletTable: String {

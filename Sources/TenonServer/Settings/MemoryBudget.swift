@@ -3,8 +3,10 @@
 /// The block cache gets its own setting, or an eighth of the budget. The rest has eight parts:
 ///
 ///     4  memtables and log entries        1  answers that clients have not read
-///     1  requests without an answer       1  reserve: program, table indexes, sessions, merges
-///     1  incomplete frames of clients
+///     1  requests without an answer       ½  table indexes, sessions and recent changes
+///     1  incomplete frames of clients     ½  reserve for the program and for merges
+///
+/// Larger indexes and sessions take their memory from the cache and the memtables.
 struct MemoryBudget: Hashable, Sendable {
     /// The smallest budget beside the cache, in bytes. Each part then holds two of the largest
     /// frames.
@@ -19,6 +21,7 @@ struct MemoryBudget: Hashable, Sendable {
     var writeBytes: Int { 4 * partBytes }
     var requestBytes: Int { partBytes }
     var incompleteFrameBytes: Int { partBytes }
+    var replicaBytes: Int { partBytes / 2 }
     var answerBytes: Int { partBytes }
 }
 

@@ -307,6 +307,7 @@ package struct ServeSettings: Sendable {
         configuration.store.memtableBytesMax = memtableBytes
         configuration.blockCacheBytes = memory.cacheBytes
         configuration.writeMemoryBytesMax = memory.writeBytes
+        configuration.replicaMemoryBytes = memory.replicaBytes
         configuration.requestBytesMax = memory.requestBytes
         configuration.answerBytesMax = memory.answerBytes
         // At most a quarter of the log's space, not counting four segments. The node would drop

@@ -12,7 +12,7 @@ package final class BlockCache {
     }
 
     /// Maximum bytes of cached blocks.
-    package let bytesMax: Int
+    package private(set) var bytesMax: Int
     /// Bytes of cached blocks.
     package private(set) var bytes = 0
     /// Number of lookups that found their block.
@@ -29,6 +29,15 @@ package final class BlockCache {
     package init(bytesMax: Int) {
         precondition(bytesMax >= 0, "a cache of \(bytesMax) B")
         self.bytesMax = bytesMax
+    }
+
+    /// The most bytes that one call of ``resize(towards:)`` evicts (Rule S9).
+    private static let shrinkBytesMax = 16 << 20
+
+    /// Changes ``bytesMax``. A large reduction takes several calls.
+    package func resize(towards target: Int) {
+        bytesMax = max(target, bytes - BlockCache.shrinkBytesMax)
+        while bytes > bytesMax { removeLast() }
     }
 
     /// Returns a number for a store that begins to use the cache.

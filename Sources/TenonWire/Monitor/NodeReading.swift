@@ -50,6 +50,8 @@ package struct ReplicaFigures: Sendable {
     package var isResting = false
     package var isQuarantined = false
     package var memtableBytes: UInt64 = 0
+    /// Memory of table indexes, sessions and recent changes for watches, in bytes.
+    package var replicaMemoryBytes = 0
     /// Bytes of tables that compactions still have to merge.
     package var compactionBytes: UInt64 = 0
     package var writesHeld: UInt64 = 0
@@ -64,6 +66,8 @@ package struct ReplicaFigures: Sendable {
     package var appliesDelayed: UInt64 = 0
     package var scrubbedBytes: UInt64 = 0
     package var untimelyEntries: UInt64 = 0
+    package var scanSteps: UInt64 = 0
+    package var purges: UInt64 = 0
 
     package init(_ status: NodeStatus.Tablet) { self.status = status }
 
@@ -109,5 +113,7 @@ extension NodeStatus.Counters {
         appliesDelayed += replica.appliesDelayed
         scrubbedBytes += replica.scrubbedBytes
         untimelyEntries += replica.untimelyEntries
+        scanSteps += replica.scanSteps
+        purges += replica.purges
     }
 }

@@ -8,7 +8,8 @@ import TenonOperations
 /// `tenon keyspace`: creates, changes, lists and deletes keyspaces.
 struct KeyspaceCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "keyspace", abstract: "Create, alter, list, describe and drop keyspaces.",
+        commandName: "keyspace",
+        abstract: "Create, alter, list, describe, compact and drop keyspaces.",
         discussion: """
             EXAMPLES
               tenon keyspace create accounts --replicas 3 --retention 1h
@@ -19,7 +20,7 @@ struct KeyspaceCommand: AsyncParsableCommand {
               tenon keyspace describe accounts
               tenon keyspace drop accounts --yes
             """,
-        subcommands: [Create.self, Alter.self, List.self, Describe.self, Drop.self])
+        subcommands: [Create.self, Alter.self, List.self, Describe.self, Compact.self, Drop.self])
 }
 
 extension KeyspaceCommand {
@@ -150,12 +151,7 @@ extension KeyspaceCommand {
         func run() async throws {
             try await connection.withClient { client in
                 let directory = try await client.describe()
-                guard let keyspace = directory.keyspace(named: name) else {
-                    let names = directory.keyspaces.map(\.name).joined(separator: ", ")
-                    throw TenonError(
-                        .invalid, .notApplied,
-                        "keyspace \(name) does not exist; the keyspaces are: \(names)")
-                }
+                let keyspace = try directory.requireKeyspace(named: name)
                 let tablets = directory.tablets.filter { $0.keyspace == keyspace.id }
                     .map { TabletRow($0, in: directory) }
                 let row = KeyspaceRow(keyspace, in: directory)
@@ -251,6 +247,18 @@ private struct KeyspaceRow {
         guard case .object(let members) = json else { return json }
         let others = members.filter { $0.name != "tablets" }
         return .object(others + [JSON.Member("tablets", .array(rows.map(\.json)))])
+    }
+}
+
+extension Directory {
+    /// Returns a keyspace.
+    ///
+    /// - Throws: `invalid` with the names of all keyspaces.
+    func requireKeyspace(named name: String) throws(TenonError) -> Directory.Keyspace {
+        if let keyspace = keyspace(named: name) { return keyspace }
+        let names = keyspaces.map(\.name).joined(separator: ", ")
+        throw TenonError(
+            .invalid, .notApplied, "keyspace \(name) does not exist; the keyspaces are: \(names)")
     }
 }
 

@@ -1,0 +1,25 @@
+/// The sizes of the block cache and of the ``WriteMemory`` beside the *replica memory*: table
+/// indexes, sessions and recent changes for watches.
+///
+/// A node cannot drop indexes or sessions. If the replica memory exceeds its share, the cache and
+/// the write memory shrink by the same fraction. Each keeps a quarter, so that the node still works.
+struct MemoryShares {
+    let cacheBytes: Int
+    let writeBytes: Int
+    /// The bytes by which the node exceeds its budget all the same.
+    let excessBytes: Int
+
+    /// The number of steps in which a size shrinks.
+    private static let steps = 1_024
+
+    init(_ configuration: NodeConfiguration, replicaBytes: Int) {
+        let (cache, write) = (configuration.blockCacheBytes, configuration.writeMemoryBytesMax)
+        let (cacheStep, writeStep) = (cache / Self.steps, write / Self.steps)
+        let step = max(1, cacheStep + writeStep)
+        let needed = max(0, replicaBytes - configuration.replicaMemoryBytes)
+        let count = min((needed + step - 1) / step, Self.steps / 4 * 3)
+        cacheBytes = cache - count * cacheStep
+        writeBytes = write - count * writeStep
+        excessBytes = max(0, needed - count * step)
+    }
+}

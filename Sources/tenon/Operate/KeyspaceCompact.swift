@@ -1,0 +1,77 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonOperations
+import TenonText
+import TenonWire
+
+extension KeyspaceCommand {
+    /// `tenon keyspace compact`: lets all replicas remove their garbage, and waits for them.
+    struct Compact: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Remove the deleted, expired and overwritten data of a keyspace now.",
+            discussion: """
+                Nodes remove most garbage by themselves. This command reads all tables of the \
+                keyspace, and removes even the smallest rest. The cluster keeps serving meanwhile. \
+                Old versions stay while the retention, a scan or a backup needs them.
+
+                The exit code is 1 if a node does not answer, a replica is damaged, or the wait \
+                ends early. The other replicas continue.
+
+                EXAMPLES
+                  tenon keyspace compact accounts
+                  tenon keyspace compact accounts --wait 8h --json
+                """)
+
+        /// The time between two requests for the status. Nodes do not announce their progress.
+        private static let pace = Duration.milliseconds(500)
+
+        @OptionGroup var connection: ConnectionOptions
+        @Option(
+            help: ArgumentHelp("How long to wait for the end (default: 1h).", valueName: "time"))
+        var wait: TimeOption?
+        @Flag(help: "Print JSON.")
+        var json = false
+        @Argument(help: "The name of the keyspace.")
+        var name: String
+
+        func run() async throws {
+            try await connection.withClient { client in
+                let directory = try await client.describe()
+                guard directory.logic.inForce >= .aging else {
+                    throw InputError(
+                        "the cluster cannot compact yet: upgrade all nodes, and run "
+                            + "`tenon upgrade finish`")
+                }
+                let result = try await compact(directory.requireKeyspace(named: name), client)
+                print(json ? result.json.text : result.text)
+                if !result.isOver {
+                    Console.error("the wait is over, with \(result.progress). The nodes continue.")
+                }
+                guard result.isComplete else { throw Exit.negative }
+            }
+        }
+
+        private func compact(_ keyspace: Directory.Keyspace, _ client: TenonClient) async throws
+            -> KeyspaceCompaction
+        {
+            defer { Console.progressEnded() }
+            var compaction = KeyspaceCompaction(of: keyspace)
+            let (watch, limit) = (Stopwatch(), wait?.duration ?? .seconds(3_600))
+            while true {
+                try await compaction.note(StatusReport(asking: client), in: client.describe())
+                for node in compaction.unordered {
+                    do {
+                        try await client.compact(keyspace.id, on: node)
+                        compaction.ordered(node)
+                    } catch  where error.kind == .unavailable || error.kind == .overloaded {
+                        continue
+                    }
+                }
+                if compaction.isOver || watch.seconds >= limit.inSeconds { return compaction }
+                Console.progress(compaction.progress)
+                try await Task.sleep(for: Compact.pace)
+            }
+        }
+    }
+}
