@@ -14,6 +14,7 @@ package enum CommandKind: UInt8, Sendable {
     case add = 12
     case putExpiring = 13
     case raiseSessionFloor = 14
+    case addExpiring = 15
     case prepare = 16
     case commit = 17
     case abort = 18
@@ -96,7 +97,7 @@ extension Operation {
         case .raiseSessionFloor: .raiseSessionFloor
         case .contentDigest: .contentDigest
         case .putExpiring: .putExpiring
-        case .add: .add
+        case .add(let addition): addition.mayExpire ? .addExpiring : .add
         case .expire: .expire
         case .step(let step): step.kind
         }
@@ -171,8 +172,8 @@ extension Operation {
                 key: try reader.key(),
                 value: try reader.lengthPrefixedBytes("value", atMost: Limits.valueBytesMax),
                 lifetime: try reader.lifetime())
-        case .add:
-            self = .add(try Addition(from: &reader))
+        case .add, .addExpiring:
+            self = .add(try Addition(from: &reader, mayExpire: kind == .addExpiring))
         case .expire:
             var expiries: [Expiry] = []
             for _ in 0..<(try reader.count("expiries", itemBytes: 30, atMost: Expiry.countMax)) {
@@ -233,7 +234,7 @@ extension Transaction {
             // Only plain reads and writes may be nested, so a message cannot make the decoder
             // recurse.
             switch kind {
-            case .put, .delete, .deleteRange, .get, .putExpiring, .add:
+            case .put, .delete, .deleteRange, .get, .putExpiring, .add, .addExpiring:
                 operations.append(try Operation(kind: kind, from: &reader))
             case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
                 .contentDigest, .expire,

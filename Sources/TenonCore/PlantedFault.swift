@@ -200,6 +200,8 @@ package enum PlantedFault: Sendable {
     case expiryIgnoresVersion
     /// An expiry deletes a key that an open transaction has locked (Rule S12).
     case expiryIgnoresLocks
+    /// A command reads a value whose lifetime has ended (Rule S12).
+    case dueValuePasses
     /// A purge drops a tombstone, although an older table still has the deleted value (Rule S13).
     case purgeDropsNeededTombstone
     /// A purge drops a version that was replaced only above the history floor (Rule S13).

@@ -9,6 +9,8 @@ package struct CheckedCommand: Hashable, Sendable {
     package var keysRead: [Bytes]
     /// The tablets that a prepare names; empty for every other command.
     package var participants: [Participant] = []
+    /// The logic version that a step of a transaction needs (Rule U1); nil if any version will do.
+    package var logicVersion: LogicVersion?
 }
 
 /// The sender of a command, which decides the kinds that are allowed.
@@ -50,6 +52,11 @@ extension StateMachine {
         if case .step(.prepare(let prepare)) = operation {
             checked.participants = prepare.participants
         }
+        if let steps = operation.steps {
+            for case .add(let addition) in steps.then + steps.else where addition.mayExpire {
+                checked.logicVersion = .aging
+            }
+        }
         return checked
     }
 
@@ -62,7 +69,7 @@ extension StateMachine {
             .refuse,
             .forget:
             guard origin == .leader else { throw .notForClients }
-        case .get, .add, .putExpiring: throw .notForClients
+        case .get, .add, .addExpiring, .putExpiring: throw .notForClients
         }
         guard let session = header.session else {
             if origin == .client { throw .noSession }

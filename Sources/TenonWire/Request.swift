@@ -55,6 +55,8 @@ package enum RequestBody: Hashable, Sendable {
     case write(command: Bytes)
     /// Reads the value of a key, at the newest version or at `at`.
     case get(key: Bytes, at: Timestamp?, staleness: Staleness = .none)
+    /// Reads the newest value of a key with its remaining lifetime, as a ``LifetimeAnswer``.
+    case lifetime(key: Bytes, staleness: Staleness = .none)
     /// Reads the values of several keys at the same version.
     case getMany(keys: [Bytes], at: Timestamp?, staleness: Staleness = .none)
     /// Reads a page of a scan. Indirect, because a scan request is three times as large as the
@@ -115,6 +117,7 @@ extension RequestBody {
     package var staleness: Staleness {
         switch self {
         case .get(_, _, let staleness), .getMany(_, _, let staleness): staleness
+        case .lifetime(_, let staleness): staleness
         case .scan(let scan): scan.staleness
         case .watch(let watch): watch.staleness
         case .backup(let backup): backup.subject == .present ? .none : .any
@@ -126,7 +129,7 @@ extension RequestBody {
     package var logicVersion: LogicVersion {
         switch self {
         case .backup, .direct(.backup): .backups
-        case .compact: .aging
+        case .compact, .lifetime: .aging
         case .write(let command) where !command.isEmpty:
             command[0] == CommandKind.raiseSessionFloor.rawValue ? .backups : .first
         default: .first
@@ -195,6 +198,10 @@ package struct Request: Hashable, Sendable {
         case .get(let key, let at, let staleness):
             writer.uint8(2)
             writer.optional(at)
+            staleness.encode(to: &writer)
+            writer.lengthPrefixed(key)
+        case .lifetime(let key, let staleness):
+            writer.uint8(15)
             staleness.encode(to: &writer)
             writer.lengthPrefixed(key)
         case .getMany(let keys, let at, let staleness):
@@ -266,6 +273,9 @@ package struct Request: Hashable, Sendable {
         case 11: self.body = .watch(try WatchRequest(from: &reader))
         case 12: self.body = .backup(try BackupRequest(from: &reader))
         case 13: self.body = .compact(try reader.identifier(KeyspaceID.self))
+        case 15:
+            let staleness = try Staleness(from: &reader)
+            self.body = .lifetime(key: try reader.key(), staleness: staleness)
         case RequestBody.injectFaultKind:
             self.body = .injectFault(try FaultOrder(from: &reader))
         case RequestBody.clearFaultsKind: self.body = .clearFaults

@@ -185,7 +185,8 @@ extension FakeCluster.State {
         case .transferLeadership(let node):
             leader = node
             return .done
-        case .watch, .backup, .contentDigest, .accessReport, .monitor, .security, .direct,
+        case .watch, .backup, .lifetime, .contentDigest, .accessReport, .monitor, .security,
+            .direct,
             .compact, .injectFault,
             .clearFaults,
             .acceptClock:

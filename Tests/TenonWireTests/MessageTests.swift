@@ -64,6 +64,7 @@ private enum Samples {
         .direct(.moveReplica(TabletID(2), from: "n1", to: "n4")),
         .direct(.splitTablet(TabletID(2), at: "m")),
         .acceptClock,
+        .lifetime(key: "k", staleness: .any),
     ].map { Request(header: header, body: $0) }
 
     static let folder = FolderID(high: 7, low: 8)

@@ -38,6 +38,15 @@ public struct TransactionStep: Hashable, Sendable {
             operation: .add(Addition(key: key.tenonBytes, amount: amount, bounds: bounds)))
     }
 
+    /// Adds to a number like ``add(_:to:within:)``, and keeps or sets its lifetime.
+    public static func add(
+        _ amount: Int64, to key: some BytesConvertible,
+        within bounds: ClosedRange<Int64> = .min ... .max, lifetime: SumLifetime
+    ) -> TransactionStep {
+        TransactionStep(
+            operation: .add(lifetime.addition(amount, to: key.tenonBytes, within: bounds)))
+    }
+
     /// Deletes a key. If `condition` does not hold, this step alone is skipped.
     public static func delete(
         _ key: some BytesConvertible, if condition: Condition = .none

@@ -116,7 +116,8 @@ extension Call.Work {
         case .ask(.watch): .changes
         case .ask(.describe): .directory
         case .ask(.status): .status
-        case .ask(.accessReport), .ask(.security), .ask(.monitor), .ask(.backup): .document
+        case .ask(.accessReport), .ask(.security), .ask(.monitor), .ask(.backup), .ask(.lifetime):
+            .document
         case .ask(.transferLeadership), .ask(.injectFault), .ask(.clearFaults), .ask(.acceptClock):
             .done
         case .ask(.contentDigest), .ask(.compact), .ask(.direct): [.done, .outcome]
@@ -238,7 +239,7 @@ extension Operation {
         case .transaction(let transaction): 64 + transaction.byteCount
         case .get(let key): 32 + key.count
         case .putExpiring(let key, let value, _): 32 + key.count + value.count
-        case .add(let addition): 32 + addition.key.count
+        case .add(let addition): (addition.mayExpire ? 42 : 32) + addition.key.count
         case .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest, .expire,
             .step:
             32

@@ -112,7 +112,8 @@ extension Keyspace {
 
     /// Adds to the number that a key has as decimal text. A key without a value counts as 0.
     ///
-    /// Many clients can add to a key at the same time, and none of them has to try again.
+    /// Many clients can add to a key at the same time, and none of them has to try again. The sum
+    /// has no lifetime.
     ///
     /// ```swift
     /// let left = try await stock.add(-1, to: "tickets", within: 0 ... .max)
@@ -126,6 +127,11 @@ extension Keyspace {
         within bounds: ClosedRange<Int64> = .min ... .max, timeout: Duration? = nil
     ) async throws -> Int64 {
         let addition = Addition(key: key.tenonBytes, amount: amount, bounds: bounds)
+        return try await sum(after: addition, timeout: timeout)
+    }
+
+    /// Adds to a number, and returns the new number.
+    func sum(after addition: Addition, timeout: Duration?) async throws -> Int64 {
         let sum = try await add(addition, timeout: timeout).value
         guard let number = sum.text.flatMap({ Int64($0) }) else {
             throw TenonError(.unavailable, .unknown, "a node sent a sum that is no number")
@@ -166,6 +172,13 @@ extension Keyspace {
         for operation in transaction.then + transaction.else { try check(operation) }
     }
 
+    private static func check(lifetime: TimeSpan) throws(TenonError) {
+        guard (.milliseconds(1)...Limits.lifetimeMax).contains(lifetime) else {
+            throw TenonError(
+                .invalid, .notApplied, "the lifetime must be from 1 ms to a hundred years")
+        }
+    }
+
     private static func check(_ operation: Operation) throws(TenonError) {
         if let key = operation.key { try check(key) }
         switch operation {
@@ -174,13 +187,11 @@ extension Keyspace {
             try check(condition)
         case .putExpiring(_, let value, let lifetime):
             try check(value: value)
-            guard (.milliseconds(1)...Limits.lifetimeMax).contains(lifetime) else {
-                throw TenonError(
-                    .invalid, .notApplied, "the lifetime must be from 1 ms to a hundred years")
-            }
+            try check(lifetime: lifetime)
+        case .add(let addition): try addition.lifetime.map(check(lifetime:))
         case .delete(_, let condition): try check(condition)
         case .deleteRange(let from, let to): try check(from: from, to: to)
-        case .get, .add: break
+        case .get: break
         case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
             .expire, .step:
             throw TenonError(.invalid, .notApplied, "a transaction holds writes and gets only")

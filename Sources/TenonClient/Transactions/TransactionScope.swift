@@ -66,6 +66,14 @@ public final class TransactionScope {
         writes.append(TransactionStep.add(amount, to: key, within: bounds).operation)
     }
 
+    /// Adds to a number like ``add(_:to:within:)``, and keeps or sets its lifetime.
+    public func add(
+        _ amount: Int64, to key: some BytesConvertible,
+        within bounds: ClosedRange<Int64> = .min ... .max, lifetime: SumLifetime
+    ) {
+        writes.append(.add(lifetime.addition(amount, to: key.tenonBytes, within: bounds)))
+    }
+
     /// Commits the writes, on the condition that all read values are unchanged.
     ///
     /// - Returns: Whether the values were unchanged.

@@ -5,6 +5,13 @@ package struct Addition: Hashable, Sendable {
     /// The lowest and the highest sum that the step may write.
     package var lowest: Int64
     package var highest: Int64
+    /// The lifetime of the sum; nil if the sum does not expire.
+    package var lifetime: TimeSpan?
+    /// Whether the due time of the current value, if it has one, takes precedence over ``lifetime``.
+    package var keepsLifetime = false
+
+    /// Whether the sum may get a lifetime, which needs ``LogicVersion/aging``.
+    package var mayExpire: Bool { lifetime != nil || keepsLifetime }
 
     package init(key: Bytes, amount: Int64, lowest: Int64 = .min, highest: Int64 = .max) {
         self.key = key
@@ -31,16 +38,25 @@ package struct Addition: Hashable, Sendable {
         return !overflow && sum >= lowest && sum <= highest ? Bytes(String(sum)) : nil
     }
 
-    /// Layout: key · amount 8 · lowest sum 8 · highest sum 8.
+    /// Layout: key · amount 8 · lowest sum 8 · highest sum 8. If the sum may expire, then follow:
+    /// keeps 1 · (flag 1, lifetime 8).
     func encode(to writer: inout ByteWriter) {
         writer.lengthPrefixed(key)
         for number in [amount, lowest, highest] { writer.integer(number) }
+        guard mayExpire else { return }
+        writer.flag(keepsLifetime)
+        writer.flag(lifetime != nil)
+        if let lifetime { writer.uint64(UInt64(lifetime.wholeMilliseconds)) }
     }
 
-    init(from reader: inout ByteReader) throws(DecodingError) {
+    init(from reader: inout ByteReader, mayExpire: Bool) throws(DecodingError) {
         key = try reader.key()
         amount = try reader.integer(Int64.self)
         lowest = try reader.integer(Int64.self)
         highest = try reader.integer(Int64.self)
+        guard mayExpire else { return }
+        keepsLifetime = try reader.flag("keeps")
+        lifetime = try reader.flag("lifetime") ? reader.lifetime() : nil
+        guard self.mayExpire else { throw .malformed("an expiring addition without a lifetime") }
     }
 }

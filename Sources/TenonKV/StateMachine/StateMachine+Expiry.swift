@@ -100,6 +100,21 @@ extension StateMachine {
         (nextExpiry, expirySearchStart, skippedExpiry) = (min(nextExpiry ?? due, due), nil, nil)
     }
 
+    /// Returns the newest value of `key`, and its due time if the value expires.
+    package func getWithDue(_ key: Bytes, blocks: PinnedBlocks)
+        -> StoreRead<Result<(ReadAnswer, due: Timestamp?), ReadError>>
+    {
+        guard bounds.contains(key) else { return .ready(.failure(.outsideTablet)) }
+        let row = store.get(LifetimeRow.key(of: key), at: .newest, blocks: blocks)
+        switch (row, store.get(.user(key), at: .newest, blocks: blocks)) {
+        case (.needs(let read), _), (_, .needs(let read)): return .needs(read)
+        case (.ready(let row), .ready(let value)):
+            let closed = lowestVote(writing: [key])?.previous ?? lastVersion
+            let due = LifetimeRow(of: key, row?.bytes).due(of: value?.version)
+            return .ready(.success((ReadAnswer(value: value, at: closed), due)))
+        }
+    }
+
     /// Decodes the value of a row.
     static func expiry(in row: Bytes) throws(KVError) -> Expiry {
         do throws(DecodingError) {

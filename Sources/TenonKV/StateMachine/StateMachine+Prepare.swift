@@ -66,7 +66,7 @@ enum CommandReads {
         case .put: return try reader.uint8() != 0
         case .delete, .transaction, .prepare, .expire: return true
         case .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
-            .contentDigest, .add,
+            .contentDigest, .add, .addExpiring,
             .putExpiring, .commit, .abort, .refuse, .forget:
             return false
         }

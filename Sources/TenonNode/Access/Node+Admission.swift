@@ -189,7 +189,7 @@ extension RequestBody {
     /// Whether the request reads or writes keys.
     var isForData: Bool {
         switch self {
-        case .write, .get, .getMany, .scan, .watch, .backup: true
+        case .write, .get, .lifetime, .getMany, .scan, .watch, .backup: true
         case .describe, .status, .transferLeadership, .contentDigest, .compact, .direct,
             .injectFault,
             .clearFaults, .acceptClock, .accessReport, .security, .monitor:

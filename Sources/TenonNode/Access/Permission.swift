@@ -15,7 +15,7 @@ enum Permission {
         switch body {
         case .describe: nil
         case .write: operation.map { denial(of: $0, in: keyspace, caller.rights) } ?? lacks(.write)
-        case .get(let key, _, _):
+        case .get(let key, _, _), .lifetime(let key, _):
             caller.rights.allows(.read, key, in: keyspace) ? nil : lacks(.read)
         case .getMany(let keys, _, _):
             !keys.isEmpty && keys.allSatisfy { caller.rights.allows(.read, $0, in: keyspace) }

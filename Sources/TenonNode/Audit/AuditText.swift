@@ -11,7 +11,7 @@ extension RequestBody {
         case .security(.showCertificate), .security(.auditHead): false
         case .transferLeadership, .acceptClock, .injectFault, .clearFaults, .security, .compact:
             true
-        case .write, .get, .getMany, .scan, .describe, .status, .contentDigest, .direct,
+        case .write, .get, .lifetime, .getMany, .scan, .describe, .status, .contentDigest, .direct,
             .accessReport, .monitor, .watch, .backup:
             false
         }
@@ -20,7 +20,7 @@ extension RequestBody {
     var auditText: (verb: String, detail: String) {
         switch self {
         case .write: ("write", "")
-        case .get, .getMany: ("get", "")
+        case .get, .lifetime, .getMany: ("get", "")
         case .scan: ("scan", "")
         case .watch: ("watch", "")
         case .backup: ("backup", "")
@@ -46,7 +46,7 @@ extension RequestBody {
     /// The keys of a read. A scan names its first key.
     var auditKeys: [Bytes] {
         switch self {
-        case .get(let key, _, _): [key]
+        case .get(let key, _, _), .lifetime(let key, _): [key]
         case .getMany(let keys, _, _): keys
         case .scan(let scan): [scan.from]
         case .watch(let watch): [watch.from]

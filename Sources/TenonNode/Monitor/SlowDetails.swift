@@ -24,7 +24,7 @@ extension PendingRead {
         waiter.withTrail {
             $0.phases.replicating = confirmation
             switch question {
-            case .get(let key, _): $0.key = key
+            case .get(let key, _), .lifetime(let key): $0.key = key
             case .getMany(let keys, _): $0.key = keys.first
             case .scan(let scan): $0.key = scan.from
             case .watch(let watch): $0.key = watch.from

@@ -211,6 +211,10 @@ extension Node {
             tablet.read(
                 PendingRead(waiter, .get(key, at: at), staleness, now + timeout), now: now,
                 into: &output)
+        case .lifetime(let key, let staleness):
+            tablet.read(
+                PendingRead(waiter, .lifetime(key), staleness, now + timeout), now: now,
+                into: &output)
         case .getMany(let keys, let at, let staleness):
             tablet.read(
                 PendingRead(waiter, .getMany(keys, at: at), staleness, now + timeout), now: now,
@@ -245,7 +249,8 @@ extension Node {
         do {
             let checked = try StateMachine.validate(command, bounds: tablet.machine.bounds)
             let participants = checked.participants
-            if let refusal = spaceRefusal(of: command, on: tablet, now: now)
+            if let refusal = checked.logicVersion.flatMap({ refusal(needing: $0) }) ?? spaceRefusal(
+                of: command, on: tablet, now: now)
                 ?? (participants.isEmpty ? nil : participantRefusal(of: participants, on: tablet))
             {
                 return tablet.answer(waiter, .refusal(refusal), into: &output)

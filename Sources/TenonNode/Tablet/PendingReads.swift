@@ -7,6 +7,7 @@ import TenonWire
 struct PendingRead {
     enum Question {
         case get(Bytes, at: Timestamp?)
+        case lifetime(Bytes)
         case getMany([Bytes], at: Timestamp?)
         /// Indirect, because a scan request is three times as large as the other cases.
         indirect case scan(ScanRequest)
@@ -47,6 +48,7 @@ struct PendingRead {
     var version: Timestamp? {
         switch question {
         case .get(_, let at), .getMany(_, let at): at
+        case .lifetime: nil
         case .scan(let request): request.at
         case .watch(let request): request.reaching
         case .backup(let request): request.subject == .present ? nil : request.through
@@ -57,6 +59,7 @@ struct PendingRead {
     var cost: Int {
         switch question {
         case .get, .watch: 1
+        case .lifetime: 2
         case .backup(let request): request.subject == .present ? 1 : 64
         case .getMany(let keys, _): keys.count
         // Each neighbouring key costs a fraction of a look-up.

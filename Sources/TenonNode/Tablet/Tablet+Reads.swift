@@ -123,6 +123,7 @@ extension Tablet {
             answerOrLoadBlocks(found, read, into: &output) {
                 .values($0.values, at: ReadPoint(tablet: self.id, version: $0.at, age: age))
             }
+        case .lifetime(let key): serveLifetime(of: key, to: read, age: age, into: &output)
         case .watch(let request): serve(request, of: read, into: &output)
         case .backup(let request): serve(request, of: read, blocks, into: &output)
         case .scan(let request):
@@ -155,6 +156,19 @@ extension Tablet {
         } catch {
             rebuild(because: "\(error)", into: &output)
             answer(read.waiter, .refusal(notServing), into: &output)
+        }
+    }
+
+    private func serveLifetime(
+        of key: Bytes, to read: PendingRead, age: ReadAge, into output: inout TabletOutput
+    ) {
+        let now = max(machine.lastVersion, times.agreed.map(Timestamp.init) ?? .zero)
+        let found = machine.getWithDue(key, blocks: read.blocks ?? noBlocks)
+        answerOrLoadBlocks(found, read, into: &output) { found, due in
+            let left = due.map { max($0, now).wallTime.milliseconds - now.wallTime.milliseconds }
+            let point = ReadPoint(tablet: self.id, version: found.at, age: age)
+            return .document(
+                LifetimeAnswer(found.value, remainingMilliseconds: left, at: point).encoded())
         }
     }
 

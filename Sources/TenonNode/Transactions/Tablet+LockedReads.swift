@@ -50,7 +50,7 @@ extension Tablet {
 
     private func lowestVote(against question: PendingRead.Question) -> Timestamp? {
         switch question {
-        case .get(let key, _): machine.lowestVote(writing: [key])
+        case .get(let key, _), .lifetime(let key): machine.lowestVote(writing: [key])
         case .getMany(let keys, _): machine.lowestVote(writing: keys)
         case .scan(let scan):
             machine.lowestVote(writingIn: KeyInterval(lower: scan.from, upper: scan.to))

@@ -364,7 +364,7 @@ extension RequestBody {
     /// The key that selects the tablet; nil if the request has no key.
     fileprivate var firstKey: Bytes? {
         switch self {
-        case .get(let key, _, _): key
+        case .get(let key, _, _), .lifetime(let key, _): key
         case .getMany(let keys, _, _): keys.first
         case .scan(let scan): scan.from
         case .watch(let watch): watch.from

@@ -112,6 +112,7 @@ extension Stretch {
         switch short {
         case .get(let key, let at, let staleness):
             .get(key: self.key(key), at: at, staleness: staleness)
+        case .lifetime(let key, let staleness): .lifetime(key: self.key(key), staleness: staleness)
         case .getMany(let keys, let at, let staleness):
             .getMany(keys: keys.map { key($0) }, at: at, staleness: staleness)
         case .scan(let scan): .scan(self.scan(scan))

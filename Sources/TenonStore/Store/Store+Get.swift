@@ -36,7 +36,7 @@ extension Store {
     }
 
     /// An entry of a source. The value is nil for a tombstone.
-    private typealias FoundEntry = (version: Timestamp, value: Bytes?)
+    typealias FoundEntry = (version: Timestamp, value: Bytes?)
 
     /// Returns the newest entry of `key` at or below `time`. Searches the newest source first, and
     /// ends at the first entry.
@@ -60,7 +60,7 @@ extension Store {
         return result
     }
 
-    private static func newestEntry(
+    static func newestEntry(
         of key: [UInt8], at time: Timestamp, in table: Table, _ supply: MemorySupply
     ) -> StoreRead<FoundEntry?> {
         let index = table.index.firstBlock(atOrAfter: key, time)

@@ -10,7 +10,7 @@ package enum RequestKind: UInt8, CaseIterable, Sendable {
     package init(_ body: RequestBody) {
         switch body {
         case .write(let command): self.init(command.isEmpty ? nil : .init(rawValue: command[0]))
-        case .get: self = .get
+        case .get, .lifetime: self = .get
         case .getMany: self = .getMany
         case .scan, .watch, .backup: self = .scan
         default: self = .control

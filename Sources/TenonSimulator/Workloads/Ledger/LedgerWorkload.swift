@@ -9,6 +9,8 @@ extension Check {
     package static let watchesComplete = Check("watches are complete")
     /// A value stays until it is replaced, or until its own lifetime has ended (Rule S12).
     package static let valuesStay = Check("values stay for their lifetime")
+    /// No transaction that begins after the end of a lifetime reads the value (Rule S12).
+    package static let valuesEnd = Check("values end with their lifetime")
 }
 
 /// One bank with accounts in all tablets (Rules S10 to S12).
