@@ -27,6 +27,7 @@ extension Bytes {
 /// Computes HMAC-SHA-256 of many messages with one secret.
 package struct KeyedDigest: ~Copyable {
     private let context: OpenSSLObject
+    private let secret: Secret
 
     package init(secret: Secret) throws(SecurityError) {
         let algorithm = try unsafe OpenSSLObject(
@@ -38,16 +39,18 @@ package struct KeyedDigest: ~Copyable {
                 unsafe copenssl_begin_hmac($0, secret.revealed.array, secret.revealed.count)
             } == 1)
         self.context = context
+        self.secret = secret
     }
 
     /// Returns the first `count` bytes of the digest, at most 32.
     package func digest(of message: Bytes, count: Int) throws(SecurityError) -> Bytes {
         let size = Int(SHA256_DIGEST_LENGTH)
         var (digest, written) = ([UInt8](repeating: 0, count: size), 0)
-        // Without a key, `EVP_MAC_init` begins a new message with the same secret.
+        // Before OpenSSL 3.0.3, `EVP_MAC_init` begins a new message only if it gets the key again.
+        let key = secret.revealed.array
         try require(
             unsafe context.with {
-                unsafe EVP_MAC_init($0, nil, 0, nil) == 1
+                unsafe EVP_MAC_init($0, key, key.count, nil) == 1
                     && EVP_MAC_update($0, message.array, message.count) == 1
                     && EVP_MAC_final($0, &digest, &written, size) == 1
             })
