@@ -43,6 +43,31 @@ extension [Certificate] {
         return asNode ? try verify(by: authorities, purpose: X509_PURPOSE_SSL_SERVER) : true
     }
 
+    /// Returns the authority that expires first on the way from this chain to `authorities`.
+    ///
+    /// Like OpenSSL, the search prefers trusted issuers, and ends at the first one. A client need
+    /// not trust its own issuer; then the trusted authority that lasts longest counts.
+    func firstAuthorityToExpire(trusting authorities: [Certificate]) -> Certificate? {
+        var (path, unused) = (Array(prefix(1)), Array(dropFirst()))
+        while authorities.issuer(of: path.last) == nil, let next = unused.issuer(of: path.last) {
+            path.append(next)
+            unused.removeAll { $0.bytes == next.bytes }
+        }
+        if let anchor = authorities.issuer(of: path.last) ?? authorities.lastToExpire {
+            path.append(anchor)
+        }
+        return path.dropFirst().min { $0.expiresAt < $1.expiresAt }
+    }
+
+    private var lastToExpire: Certificate? { self.max { $0.expiresAt < $1.expiresAt } }
+
+    private func issuer(of certificate: Certificate?) -> Certificate? {
+        guard let certificate else { return nil }
+        defer { ERR_clear_error() }
+        return filter { unsafe $0.object.with(certificate.object, X509_check_issued) == X509_V_OK }
+            .lastToExpire
+    }
+
     private func verify(by authorities: [Certificate], purpose: Int32) throws(SecurityError) -> Bool
     {
         guard let first else { return false }

@@ -8,6 +8,8 @@ package struct Credentials: Sendable {
     package let chain: [Certificate]
     package let key: PrivateKey
     package let authorities: [Certificate]
+    /// The root or intermediate authority of the certificate that expires first.
+    package let firstAuthorityToExpire: Certificate?
     package let holder: Holder
     package let domain: String
     /// The settings of OpenSSL for both ends of a connection.
@@ -15,9 +17,9 @@ package struct Credentials: Sendable {
 
     package var certificate: Certificate { chain[0] }
 
-    /// The end of the certificate, or the end of the last trusted authority if that comes first.
+    /// The end of the certificate, or the end of one of its authorities if that comes first.
     package var expiresAt: WallTime {
-        min(certificate.expiresAt, authorities.map(\.expiresAt).max() ?? .never)
+        min(certificate.expiresAt, firstAuthorityToExpire?.expiresAt ?? .never)
     }
 
     /// - Throws: ``SecurityError`` if the certificate has no name of Tenon, or another key.
@@ -34,6 +36,7 @@ package struct Credentials: Sendable {
         (self.chain, self.key, self.authorities, self.holder, self.domain) = (
             chain, key, authorities, holder, domain
         )
+        firstAuthorityToExpire = chain.firstAuthorityToExpire(trusting: authorities)
         context = try unsafe OpenSSLObject(SSL_CTX_new(TLS_method()), free: SSL_CTX_free)
         try configure()
     }

@@ -52,14 +52,29 @@ enum ExpiryWarning {
     /// The numbers of days before the end at which the text changes, so that the log warns again.
     private static let steps = [1, 7, 30]
 
+    /// Returns the warning about the node's certificate, or about its authority if that ends first.
+    static func text(for own: Credentials, at time: WallTime) -> String? {
+        guard let authority = own.firstAuthorityToExpire,
+            authority.expiresAt < own.certificate.expiresAt
+        else { return text(for: own.holder, expiringAt: own.expiresAt, at: time) }
+        return state(ofEnd: authority.expiresAt, at: time).map {
+            "certificate: the CA \"\(authority.subject)\" of \(own.holder) \($0): "
+                + "install certificates from a newer CA"
+        }
+    }
+
     /// Returns the warning; nil if the end is more than 30 days away.
     static func text(for holder: Holder, expiringAt end: WallTime, at time: WallTime) -> String? {
+        let remedy = if case .node = holder { "tenon cert renew" } else { "tenon cert client" }
+        return state(ofEnd: end, at: time).map { "certificate: \(holder) \($0): see \(remedy)" }
+    }
+
+    private static func state(ofEnd end: WallTime, at time: WallTime) -> String? {
         guard let days = steps.first(where: { end <= time.later(by: .days($0)) }) else {
             return nil
         }
         let state =
             end <= time ? "has expired" : "expires within \(days == 1 ? "a day" : "\(days) days")"
-        let remedy = if case .node = holder { "tenon cert renew" } else { "tenon cert client" }
-        return "certificate: \(holder) \(state), on \(end.secondsText): see \(remedy)"
+        return "\(state), on \(end.secondsText)"
     }
 }

@@ -219,7 +219,7 @@ final class NodeSecurity: @unchecked Sendable {
         let isInvited =
             wasInvited && !node.accessRules.revocations.contains { $0.holder == own.holder }
         let current = [
-            ExpiryWarning.text(for: own.holder, expiringAt: own.expiresAt, at: time),
+            ExpiryWarning.text(for: own, at: time),
             sightings.firstToExpire.flatMap {
                 ExpiryWarning.text(for: $0, expiringAt: $1, at: time)
             },
@@ -232,7 +232,7 @@ final class NodeSecurity: @unchecked Sendable {
         for warning in current where !warnings.contains(warning) {
             driver.report(Notice(.warning, .certificateWarning, warning))
         }
-        let authority = own.authorities.map(\.expiresAt).max() ?? .never
+        let authority = own.firstAuthorityToExpire?.expiresAt ?? .never
         driver.monitoring.note(
             certificates: [("node", own.certificate.expiresAt), ("ca", authority)]
                 + (sightings.firstToExpire.map { [("client", $1)] } ?? []))
