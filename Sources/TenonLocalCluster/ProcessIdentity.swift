@@ -1,3 +1,4 @@
+internal import Foundation
 internal import Glibc
 
 /// A process, identified by its process ID and its start time. Linux reuses process IDs, so the ID
@@ -28,6 +29,24 @@ package struct ProcessIdentity: Hashable, Sendable {
             let startTicks = UInt64(fields[1])
         else { return nil }
         self.init(pid: pid, startTicks: startTicks)
+    }
+
+    /// Returns the living descendants of this process, parents first. The processes in `spared`
+    /// and their descendants are left out.
+    package static func descendants(except spared: Set<ProcessIdentity> = []) -> [ProcessIdentity] {
+        let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
+        var children: [Int32: [ProcessIdentity]] = [:]
+        for pid in names.compactMap({ Int32($0) }) {
+            guard let stat = ProcessStat.read(of: pid), stat.state != .ended else { continue }
+            let process = ProcessIdentity(pid: pid, startTicks: stat.startTicks)
+            if !spared.contains(process) { children[stat.parent, default: []].append(process) }
+        }
+        var (found, place) = (children.removeValue(forKey: getpid()) ?? [], 0)
+        while place < found.count {
+            found += children.removeValue(forKey: found[place].pid) ?? []
+            place += 1
+        }
+        return found
     }
 
     /// The content of the pid file.
@@ -79,6 +98,7 @@ package enum ProcessState: String, Codable, Sendable {
 /// The fields of `/proc/PID/stat` that a local cluster uses.
 struct ProcessStat: Hashable, Sendable {
     let state: ProcessState
+    let parent: Int32
     let startTicks: UInt64
 
     /// - Parameter text: A line of the form `PID (NAME) STATE …`. The name can contain spaces and
@@ -88,10 +108,11 @@ struct ProcessStat: Hashable, Sendable {
         // The array begins after the name, with field 3 (state). So field 20 (number of threads)
         // has index 17, and field 22 (start time) has index 19.
         let fields = text[text.index(after: nameEnd)...].split(separator: " ")
-        guard fields.count > 19, let threads = Int(fields[17]),
+        guard fields.count > 19, let parent = Int32(fields[1]), let threads = Int(fields[17]),
             let startTicks = UInt64(fields[19])
         else { return nil }
         self.startTicks = startTicks
+        self.parent = parent
         state =
             switch fields[0] {
             // A killed process becomes a zombie when its main thread ends. Another thread may still
@@ -106,7 +127,10 @@ struct ProcessStat: Hashable, Sendable {
 
     /// Reads the fields of the process with this ID; nil if there is no such process.
     static func read(of pid: Int32) -> ProcessStat? {
-        guard let text = try? LocalFile.read("/proc/\(pid)/stat") else { return nil }
-        return ProcessStat(parsing: text)
+        guard let bytes = FileManager.default.contents(atPath: "/proc/\(pid)/stat") else {
+            return nil
+        }
+        // The kernel cuts a name after 15 bytes, even within a character.
+        return ProcessStat(parsing: String(decoding: bytes, as: UTF8.self))
     }
 }

@@ -99,6 +99,7 @@ struct Tenon: AsyncParsableCommand {
         // Without this call, a closed output pipe would kill the process. Now the write fails with
         // EPIPE, and the command can clean up.
         signal(SIGPIPE, SIG_IGN)
+        if var job = JobGuard(arguments: CommandLine.arguments) { Foundation.exit(job.run()) }
         TLSSession.keepLibraryUntilExit()
         if let place = firstArgumentThatIsNotText() {
             Console.error("argument \(place) is not UTF-8: encode it in base64 and use --base64")

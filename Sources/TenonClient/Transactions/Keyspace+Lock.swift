@@ -41,16 +41,27 @@ extension Keyspace {
         waitingAtMost wait: Duration? = nil,
         _ body: @escaping @Sendable (HeldLock) async throws -> Result
     ) async throws -> Result {
+        try await withLock(key, lease: lease, waitingAtMost: wait, leaseBegan: { _ in }, body)
+    }
+
+    /// Holds a lock, and tells `leaseBegan` the start of each lease on the monotonic clock. The
+    /// first call comes before `body`.
+    package func withLock<Result: Sendable>(
+        _ key: some BytesConvertible, lease: Duration, waitingAtMost wait: Duration?,
+        leaseBegan: @escaping @Sendable (Instant) -> Void,
+        _ body: @escaping @Sendable (HeldLock) async throws -> Result
+    ) async throws -> Result {
         guard lease >= .seconds(1) else {
             throw TenonError(.invalid, .notApplied, "the lease of a lock must be at least 1 s")
         }
         let lease = TimeSpan(lease)
         let end = wait.map { ClientLoop.now + TimeSpan($0) } ?? .distantFuture
         let (lock, takenAt) = try await acquire(key.tenonBytes, lease: lease, until: end)
+        leaseBegan(takenAt)
         do {
             let result = try await withThrowingTaskGroup(of: Result.self) { group in
                 group.addTask { try await body(lock) }
-                group.addTask { throw await renew(lock, lease: lease, since: takenAt) }
+                group.addTask { throw await renew(lock, lease: lease, since: takenAt, leaseBegan) }
                 defer { group.cancelAll() }
                 guard let result = try await group.next() else { throw CancellationError() }
                 return result
@@ -100,8 +111,9 @@ extension Keyspace {
     }
 
     /// Renews a lock until the task is cancelled or the lock is lost. Returns the reason.
-    private func renew(_ lock: HeldLock, lease: TimeSpan, since start: Instant) async -> TenonError
-    {
+    private func renew(
+        _ lock: HeldLock, lease: TimeSpan, since start: Instant, _ leaseBegan: (Instant) -> Void
+    ) async -> TenonError {
         let renewal = Transaction(
             conditions: [lock.condition],
             then: [.putExpiring(key: lock.key, value: lock.value, lifetime: lease)])
@@ -115,6 +127,7 @@ extension Keyspace {
                     return TenonError(.lockLost, .unknown, "the lock has expired or was deleted")
                 }
                 renewedAt = begin
+                leaseBegan(begin)
             }
         } catch {
             guard error.kind != .cancelled else { return error }
