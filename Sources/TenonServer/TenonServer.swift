@@ -26,7 +26,7 @@
 //
 // - Only the event loop uses the node, so the node needs no locks.
 // - Without `--insecure`, a socket reaches the event loop only after its TLS handshake.
-// - The event loop does not wait for a disk while the node serves (Rule S9).
+// - The event loop waits for no disk, name server or log reader while the node serves (Rule S9).
 // - A peer's messages reach the node only after the node has accepted its identity (Rules I1, I2).
 // - A failed sync is never repeated. The node ends, and sends nothing afterwards (Rule L6).
 // - Two processes never use the same data folder, because the first locks it.
@@ -160,7 +160,7 @@ package struct TenonServer: Sendable {
                 : try NodeCertificates(
                     in: settings.certificateFolder, of: folder.identity.node, at: clock.wallTime)
             let monitoring = try NodeMonitoring(
-                settings, certificates, descriptors: descriptors, logger)
+                settings, certificates, descriptors: descriptors, fileSystem, logger)
             configuration.httpOrigin = try await monitoring.listen(settings)
             let (log, recovery) = try Log.open(
                 fileSystem: fileSystem, directory: folder.logDirectory,
@@ -173,14 +173,11 @@ package struct TenonServer: Sendable {
             for notice in start.notices + [Notice(.info, .nodeStarted, boot)] {
                 monitoring.report(notice, at: clock.wallTime)
             }
-            let data = settings.data
             let driver = NodeDriver(
                 node: Node(start: start, now: clock.now), in: folder,
                 logThread: LogThread(log: log), loop: loop, clock: clock, logger: logger,
                 inbound: InboundBounds(descriptors: descriptors, memory: settings.memory),
-                faults: machine.faults, certificates: certificates, monitoring: monitoring,
-                // After an error, `tenon status` shows no free space.
-                freeBytes: { UInt64((try? fileSystem.freeBytes(at: data)) ?? 0) })
+                faults: machine.faults, certificates: certificates, monitoring: monitoring)
             driver.start()
             return driver
         } catch let error as ServerError {

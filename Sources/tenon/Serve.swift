@@ -102,8 +102,9 @@ struct Serve: AsyncParsableCommand {
         guard let level = Logger.Level(rawValue: settings.logLevel) else {
             throw ValidationError("log-level: \"\(settings.logLevel)\" is not a log level")
         }
-        var logger = Logger(label: "tenon") { _ in NodeLog(settings.logFormat, node: settings.name)
-        }
+        let log = NodeLog(settings.logFormat, node: settings.name)
+        defer { log.flush() }
+        var logger = Logger(label: "tenon") { _ in log }
         logger.logLevel = level
         try await joinCluster(settings, logger)
         // A signal during the start waits in the sequence until the node runs.
@@ -113,7 +114,7 @@ struct Serve: AsyncParsableCommand {
                 for await _ in signals { break }
             }
         } catch let error as ServerError {
-            Console.note("tenon: \(error)")
+            log.append(plain: "tenon: \(error)")
             throw error.exitCode
         }
     }

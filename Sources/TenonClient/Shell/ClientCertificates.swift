@@ -1,4 +1,5 @@
 internal import FoundationEssentials
+internal import NIOCore
 package import TenonSecurity
 
 extension TenonClient.Configuration {
@@ -16,9 +17,19 @@ extension TenonClient.Configuration {
 }
 
 /// The certificates of a client, which follow the files in their folder.
-struct ClientCertificates {
+///
+/// Another thread reads the files, so a file system that hangs delays no call (Rule S9).
+///
+/// `@unchecked Sendable`: only the client's event loop accesses the variables.
+final class ClientCertificates: @unchecked Sendable {
+    /// The longest wait for the files.
+    private static let patience = TimeAmount.seconds(1)
+
     private let folder: CertificateFolder
     private(set) var credentials: Credentials
+    private var isReading = false
+    /// The result of the next read; nil if no caller waits for it.
+    private var nextRead: EventLoopPromise<Void>?
 
     /// - Throws: ``TenonError/Kind/invalid`` if the files cannot be used.
     init(in folder: CertificateFolder) throws(TenonError) {
@@ -32,13 +43,37 @@ struct ClientCertificates {
         }
     }
 
-    /// Reads the files again, and returns whether they have changed.
+    /// Reads the files again, and calls `changed` if they have changed. The result succeeds after
+    /// the read, or after a second.
     ///
     /// Files that are half written or unreadable change nothing. If the old certificate then
     /// expires, the error of each call says so.
-    mutating func reload() -> Bool {
-        guard let found = try? folder.load(), !found.equals(credentials) else { return false }
-        credentials = found
-        return true
+    func reload(on loop: any EventLoop, changed: @escaping @Sendable () -> Void) -> EventLoopFuture<
+        Void
+    > {
+        if let nextRead { return nextRead.futureResult }
+        // A running read may have missed the newest files, so the caller waits for the next read.
+        let done = loop.makePromise(of: Void.self)
+        nextRead = done
+        let timer = loop.scheduleTask(in: Self.patience) { done.succeed() }
+        readIfWanted(on: loop, changed)
+        return done.futureResult.always { _ in timer.cancel() }
+    }
+
+    private func readIfWanted(on loop: any EventLoop, _ changed: @escaping @Sendable () -> Void) {
+        guard !isReading, let done = nextRead else { return }
+        nextRead = nil
+        isReading = OwnThread.start { [self] in
+            let found = try? folder.load()
+            loop.execute { [self] in
+                isReading = false
+                if let found, !found.equals(credentials) {
+                    credentials = found
+                    changed()
+                }
+                done.succeed()
+                readIfWanted(on: loop, changed)
+            }
+        }
     }
 }

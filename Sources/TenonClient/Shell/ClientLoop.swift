@@ -34,7 +34,7 @@ final class ClientLoop: @unchecked Sendable {
     private var timerAt = Instant.distantFuture
     private var isShutDown = false
     /// Nil for a client without TLS.
-    private var certificates: ClientCertificates?
+    private let certificates: ClientCertificates?
 
     private let certificateTime: @Sendable () -> WallTime
     private var nextReload = ClientLoop.now + CertificateFolder.checkInterval
@@ -168,22 +168,34 @@ final class ClientLoop: @unchecked Sendable {
 
     /// Handles the end of a link's connection.
     func disconnected(_ link: Int, incarnation: Int, _ problem: String, isDenial: Bool = false) {
-        let now = ClientLoop.now
+        let report: @Sendable () -> Void = { [self] in
+            let now = ClientLoop.now
+            dispatch.disconnected(
+                link, incarnation: incarnation, problem, isDenial: isDenial, at: now)
+            act(now)
+        }
         // The files may already contain the successor of a refused certificate.
-        if isDenial || dispatch.links[link].hasDenial { reloadCertificates(now) }
-        dispatch.disconnected(link, incarnation: incarnation, problem, isDenial: isDenial, at: now)
-        act(now)
+        guard isDenial || dispatch.links[link].hasDenial, let reload = reloadCertificates() else {
+            return report()
+        }
+        reload.whenSuccess(report)
     }
 
-    /// Reads the certificates again. If they have changed, all links connect anew.
-    private func reloadCertificates(_ now: Instant) {
-        nextReload = now + CertificateFolder.checkInterval
-        if certificates?.reload() == true { dispatch.certificatesChanged(at: now) }
+    /// Begins to read the certificates again. If they have changed, all links connect anew.
+    /// Returns nil if there is nothing to read.
+    @discardableResult
+    private func reloadCertificates() -> EventLoopFuture<Void>? {
+        guard !isShutDown else { return nil }
+        nextReload = ClientLoop.now + CertificateFolder.checkInterval
+        return certificates?.reload(on: eventLoop) { [self] in
+            dispatch.certificatesChanged(at: ClientLoop.now)
+            act(ClientLoop.now)
+        }
     }
 
     /// Performs the actions that ``Dispatch`` has decided.
     private func act(_ now: Instant) {
-        if nextReload <= now, !isShutDown { reloadCertificates(now) }
+        if nextReload <= now { reloadCertificates() }
         if dispatch.nextWake <= now, !isShutDown { dispatch.wake(at: now) }
         let effects = dispatch.takeEffects()
         if effects.hasNewDirectory { published.withLock { $0 = dispatch.routes.directory } }
@@ -246,8 +258,8 @@ final class ClientLoop: @unchecked Sendable {
     private func connect(_ link: Int) {
         let endpoint = dispatch.links[link].endpoint
         let incarnation = dispatch.links[link].incarnation
+        let timeout = TimeAmount.nanoseconds(Int64(connectTimeout.nanoseconds))
         ClientBootstrap(group: eventLoop)
-            .connectTimeout(.nanoseconds(Int64(connectTimeout.nanoseconds)))
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             // If the node's host vanishes, the kernel closes the idle connection after 25 s.
             .channelOption(.socketOption(.so_keepalive), value: 1)
@@ -266,7 +278,7 @@ final class ClientLoop: @unchecked Sendable {
                         LinkHandler(loop: self, link: link, incarnation: incarnation))
                 }
             }
-            .connect(host: endpoint.host, port: endpoint.port)
+            .connect(to: endpoint.host, port: endpoint.port, within: timeout, on: eventLoop)
             .hop(to: eventLoop)
             .whenComplete { self.connected(link, incarnation, $0) }
     }
@@ -311,9 +323,7 @@ final class ClientLoop: @unchecked Sendable {
     static func words(for error: any Error) -> String {
         switch error {
         case let error as NIOConnectionError:
-            if let first = error.connectionErrors.first { return words(for: first.error) }
-            return error.dnsAError == nil && error.dnsAAAAError == nil
-                ? "cannot connect" : "the host name is not known"
+            return error.connectionErrors.first.map { words(for: $0.error) } ?? "cannot connect"
         case let error as IOError: return error.localizedText
         case ChannelError.connectTimeout: return "no connection in time"
         default: return "\(error)"

@@ -25,6 +25,8 @@ package struct ServerFigures: Sendable {
     package var startedAt: WallTime
     package var openFiles = 0
     package var filesMax = 0
+    /// The lines of the log that standard error has not taken.
+    package var droppedLogLines: UInt64 = 0
     package var http = HTTP()
     /// Nil without an audit log.
     package var probes: Probes?

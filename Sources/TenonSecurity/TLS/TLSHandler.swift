@@ -10,6 +10,19 @@ package final class TLSHandler: ChannelDuplexHandler {
     package typealias OutboundIn = ByteBuffer
     package typealias OutboundOut = ByteBuffer
 
+    /// Another thread for the computations of a handshake, which take milliseconds (Rule S9).
+    package struct Worker {
+        fileprivate let loop: any EventLoop
+        fileprivate let failedLate: (SecurityError) -> Void
+
+        /// - Parameter failedLate: gets a failure that the worker finds after the end of the
+        ///   connection, such as a last alert. It runs on the event loop of the channel.
+        package init(_ loop: any EventLoop, failedLate: @escaping (SecurityError) -> Void) {
+            self.loop = loop
+            self.failedLate = failedLate
+        }
+    }
+
     private enum Phase {
         case handshake(accept: () throws(SecurityError) -> Void)
         case open
@@ -18,17 +31,24 @@ package final class TLSHandler: ChannelDuplexHandler {
 
     /// An upper bound of the bytes that a record adds to its content.
     private static let recordOverhead = 32
+    /// The most bytes that may arrive during one step of the worker.
+    private static let heldBytesMax = 256 << 10
 
     private let session: TLSSession
     private var phase: Phase
+    private var worker: Worker?
+    /// The bytes that have arrived while the worker has the session; nil at other times.
+    private var held: ByteBuffer?
     /// The writes before the end of the handshake. The callers send only their hello so early.
     private var early: [(bytes: ByteBuffer, promise: EventLoopPromise<Void>?)] = []
 
     /// Creates the handler of a client.
     package init(
-        connecting session: TLSSession, accept: @escaping (TLSPeer) throws(SecurityError) -> Void
+        connecting session: TLSSession, worker: Worker? = nil,
+        accept: @escaping (TLSPeer) throws(SecurityError) -> Void
     ) {
         self.session = session
+        self.worker = worker
         phase = .handshake { () throws(SecurityError) in try accept(session.peer()) }
     }
 
@@ -78,17 +98,47 @@ package final class TLSHandler: ChannelDuplexHandler {
             switch phase {
             case .open: try deliver(bytes, context)
             case .closed: break
-            case .handshake(let accept):
+            case .handshake where held != nil:
+                held?.writeImmutableBuffer(bytes)
+                guard held?.readableBytes ?? 0 <= Self.heldBytesMax else {
+                    throw SecurityError("the handshake is too long")
+                }
+            case .handshake:
                 try session.receive(bytes)
-                guard try session.continueHandshake() else { return flushSession(context) }
+                guard let worker else { return finishStep(Self.step(session), context) }
+                held = ByteBuffer()
+                worker.loop.submit { [session] in Self.step(session) }
+                    .hop(to: context.eventLoop).assumeIsolated()
+                    .whenSuccess { self.finishStep($0, context) }
+            }
+        } catch {
+            fail(error, context)
+        }
+    }
+
+    /// Continues a handshake, and returns whether it is complete.
+    private static func step(_ session: TLSSession) -> Result<Bool, SecurityError> {
+        Result { () throws(SecurityError) in try session.continueHandshake() }
+    }
+
+    private func finishStep(
+        _ isComplete: Result<Bool, SecurityError>, _ context: ChannelHandlerContext
+    ) {
+        let arrived = held.take() ?? ByteBuffer()
+        guard case .handshake(let accept) = phase else {
+            if case .failure(let error) = isComplete { worker?.failedLate(error) }
+            return
+        }
+        do throws(SecurityError) {
+            if try isComplete.get() {
                 try accept()
                 phase = .open
                 let waiting = early
                 early = []
                 for write in waiting { send(write.bytes, write.promise, context) }
-                flushSession(context)
-                take(ByteBuffer(), context)
             }
+            flushSession(context)
+            if session.isEstablished || arrived.readableBytes > 0 { take(arrived, context) }
         } catch {
             fail(error, context)
         }
@@ -133,7 +183,7 @@ package final class TLSHandler: ChannelDuplexHandler {
 
     private func fail(_ error: SecurityError, _ context: ChannelHandlerContext) {
         phase = .closed
-        flushSession(context)
+        if held == nil { flushSession(context) }
         context.fireErrorCaught(error)
         context.close(promise: nil)
     }

@@ -12,8 +12,8 @@ import TenonText
 ///
 /// After each step of the handshake, also a failed one, the owner sends ``takeOutput(into:)``.
 ///
-/// `@unchecked Sendable`: a session has a single owner, but the owner can change after the
-/// handshake.
+/// `@unchecked Sendable`: a session has a single owner, but the owner can change between the steps
+/// of the handshake, and after it.
 package final class TLSSession: @unchecked Sendable {
     package enum Role: Sendable {
         case client

@@ -44,11 +44,12 @@ final class NodeDriver: @unchecked Sendable {
     /// The reason why the node ended; nil while the node runs. An ended node sends nothing.
     private(set) var haltReason: String?
     private let halted: EventLoopPromise<ServerError?>
-    private let freeBytes: @Sendable () -> UInt64
     /// Holds the lock that keeps other processes out of the data folder.
     private let folder: NodeFolder
     /// Nil without `--enable-fault-injection`. No request then passes through fault injection.
     let faults: NodeFaults?
+    /// Nil without `--enable-fault-injection`.
+    let faultyNames: FaultyNames?
     /// Nil with `--insecure`.
     private(set) var security: NodeSecurity?
     let monitoring: NodeMonitoring
@@ -57,8 +58,7 @@ final class NodeDriver: @unchecked Sendable {
         node: consuming Node, in folder: NodeFolder, logThread: LogThread, loop: any EventLoop,
         clock: any Clock,
         logger: Logger, inbound: InboundBounds, faults: NodeFaults?,
-        certificates: NodeCertificates?, monitoring: NodeMonitoring,
-        freeBytes: @escaping @Sendable () -> UInt64
+        certificates: NodeCertificates?, monitoring: NodeMonitoring
     ) {
         self.node = node
         self.folder = folder
@@ -67,8 +67,8 @@ final class NodeDriver: @unchecked Sendable {
         self.clock = clock
         self.logger = logger
         self.inbound = inbound
-        self.freeBytes = freeBytes
         self.faults = faults
+        faultyNames = faults == nil ? nil : FaultyNames(dataFolder: folder.directory)
         self.monitoring = monitoring
         turns = TurnScheduler(on: loop)
         halted = loop.makePromise(of: ServerError?.self)
@@ -151,7 +151,9 @@ final class NodeDriver: @unchecked Sendable {
             peerLinks[PeerLinkKey(node: output.node, stream: output.stream)]?.send(output.bytes)
         }
         for output in effects.clientOutput {
-            if pass(output.bytes, to: output.connection) { send(output.bytes, on: output.connection) }
+            if pass(output.bytes, to: output.connection) {
+                send(output.bytes, on: output.connection)
+            }
         }
         for job in effects.jobs { start(job) }
         security?.perform(effects)
@@ -369,7 +371,6 @@ final class NodeDriver: @unchecked Sendable {
         }
         node.counters.cpuMicroseconds = resources.cpuMicroseconds()
         node.counters.memoryResidentBytes = resources.residentBytes()
-        node.counters.diskFreeBytes = freeBytes()
         if let faults { node.counters.faultInjection = UInt64(1 + faults.count) }
     }
 

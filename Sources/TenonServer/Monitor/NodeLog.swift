@@ -23,16 +23,22 @@ package struct NodeLog: LogHandler {
 
     /// The longest line that is kept, in bytes.
     private static let lineBytesMax = 2_048
+    private static let flushTimeMax = TimeSpan.seconds(2)
 
     package var logLevel = Logger.Level.info
     package var metadata: Logger.Metadata = [:]
     private let format: Format
     private let node: String
     private let lines = Lines()
+    private let output: LineQueue
 
     package init(_ format: Format, node: String) {
         self.format = format
         self.node = node
+        output = LineQueue(to: STDERR_FILENO) { count in
+            let text = "log lines were dropped: check the reader of standard error"
+            return format.line(.warning, text, ["dropped": "\(count)"], node: node)
+        }
     }
 
     package subscript(metadataKey key: String) -> Logger.Metadata.Value? {
@@ -43,41 +49,51 @@ package struct NodeLog: LogHandler {
     /// The last lines of the log.
     var recent: String { lines.ring.withLock { $0 }.elements.joined() }
 
+    /// The number of lines that have not reached standard error, and never will.
+    var droppedLines: UInt64 { output.droppedLines }
+
     package func log(event: LogEvent) {
-        let line = line(for: event, at: .now) + "\n"
-        let kept = String(decoding: line.utf8.dropLast().prefix(Self.lineBytesMax), as: UTF8.self)
+        let fields = metadata.merging(event.metadata ?? [:]) { $1 }
+        let line = format.line(event.level, "\(event.message)", fields, node: node)
+        let kept = String(decoding: line.utf8.prefix(Self.lineBytesMax), as: UTF8.self)
         lines.ring.withLock { ring in
             ring.append(kept + "\n")
-            var rest = Array(line.utf8)[...]
-            // If standard error is closed or full, there is no place to report this.
-            while case let count = unsafe rest.withUnsafeBytes({
-                unsafe write(STDERR_FILENO, $0.baseAddress, $0.count)
-            }), count < rest.count, count > 0 || errno == EINTR {
-                rest = rest.dropFirst(max(0, count))
-            }
+            output.append(line)
         }
     }
 
-    /// Returns the line of an event, without its end.
-    func line(for event: LogEvent, at time: WallTime) -> String {
-        var fields = metadata.merging(event.metadata ?? [:]) { $1 }
+    /// Writes a line as it is, after all earlier lines.
+    package func append(plain line: String) { output.append(line) }
+
+    /// Blocks until the waiting lines are written. Gives up after two seconds, so that a stalled
+    /// reader cannot keep the process from ending.
+    package func flush() { _ = output.flush(within: Self.flushTimeMax) }
+}
+
+extension NodeLog.Format {
+    /// Returns a line of the log with the current time, without its end.
+    fileprivate func line(
+        _ level: Logger.Level, _ message: String, _ metadata: Logger.Metadata, node: String
+    ) -> String {
+        let time = WallTime.now
+        var fields = metadata
         let name = fields.removeValue(forKey: "event").map { "\($0)" }
-        guard format == .text else {
+        guard self == .text else {
             let members = fields.sorted { $0.key < $1.key }.map { key, value in
                 JSON.Member(key, UInt64("\(value)").map(JSON.integer) ?? .string("\(value)"))
             }
             let json: JSON = [
-                "time": .string(time.text), "level": .string(event.level.rawValue),
+                "time": .string(time.text), "level": .string(level.rawValue),
                 "event": .string(name ?? "message"), "node": .string(node),
-                "fields": .object(members), "text": .string("\(event.message)"),
+                "fields": .object(members), "text": .string(message),
             ]
             return json.text
         }
         // The text of a notice already contains its fields. A text from another process must not
         // begin a line of its own.
         let rest = name == nil ? fields.map { " \($0)=\($1)" }.sorted().joined() : ""
-        let text = "\(event.message)\(rest)".split(whereSeparator: \.isNewline)
-        return "\(time.text) \(event.level.rawValue) \(text.joined(separator: " "))"
+        let text = (message + rest).split(whereSeparator: \.isNewline)
+        return "\(time.text) \(level.rawValue) \(text.joined(separator: " "))"
     }
 }
 

@@ -36,13 +36,15 @@ final class NodeMonitoring: Sendable {
     /// - Parameter descriptors: the largest number of file descriptors of this process.
     init(
         _ settings: ServeSettings, _ certificates: NodeCertificates?, descriptors: Int,
-        _ logger: Logger
+        _ fileSystem: any FileSystem, _ logger: Logger
     )
         throws
     {
         self.logger = logger
         observer = NodeObserver(name: settings.name, at: .now)
-        machine = MachineFigures(dataFolder: settings.data)
+        machine = MachineFigures(dataFolder: settings.data) {
+            try fileSystem.freeBytes(at: settings.data)
+        }
         var figures = ServerFigures(startedAt: .now)
         figures.filesMax = descriptors
         self.figures = Mutex(figures)
@@ -93,6 +95,7 @@ final class NodeMonitoring: Sendable {
             read: { await driver.reading() }, figures: { self.currentFigures(of: driver) },
             client: client)
         observer.attach(source)
+        measureMachine(for: driver)
         ticker.withLock { $0 = Task { while true { try await self.tick(driver) } } }
     }
 
@@ -117,6 +120,7 @@ final class NodeMonitoring: Sendable {
         var figures = figures.withLock { $0 }
         figures.http = http.figures
         figures.openFiles = machine.openFiles
+        figures.droppedLogLines = (logger.handler as? NodeLog)?.droppedLines ?? 0
         figures.probes = driver.security?.recorder.probes
         return figures
     }
@@ -127,14 +131,22 @@ final class NodeMonitoring: Sendable {
         let rest = 1_000 - observer.time.milliseconds % 1_000
         try await Task.sleep(for: .milliseconds(rest < 500 ? rest + 1_000 : rest))
         let (change, visits) = (await observer.tick(), gatekeeper.takeVisits())
-        let (diskSize, energy) = (machine.diskSizeBytes, machine.readEnergy())
+        measureMachine(for: driver)
         driver.loop.execute {
-            driver.node.counters.diskSizeBytes = diskSize
-            driver.node.counters.energyMicrojoules = energy
             driver.security?.record(visits)
             guard let change else { return }
             driver.report(change)
             driver.security?.record("mode", detail: change.text)
+        }
+    }
+
+    private func measureMachine(for driver: NodeDriver) {
+        machine.read { reading in
+            driver.loop.execute {
+                driver.node.counters.diskSizeBytes = reading.diskSizeBytes
+                driver.node.counters.diskFreeBytes = reading.diskFreeBytes
+                driver.node.counters.energyMicrojoules = reading.energyMicrojoules
+            }
         }
     }
 

@@ -1,18 +1,24 @@
 internal import NIOCore
 internal import NIOPosix
+import TenonClient
 
 /// Finds out whether a process listens at an address. `tenon recover` asks this before it treats a
 /// node as lost.
 package enum AddressProbe {
     private static let timeout = TimeAmount.seconds(1)
+    /// The longest wait for a name. A slow name server must not let a running node seem lost.
+    private static let lookUpTimeout = TimeAmount.seconds(30)
 
     /// Whether a process accepts a connection at `address` within one second. A frozen process
     /// counts, because the kernel accepts connections for it, and the process may continue.
     package static func answers(at address: NetworkAddress) async -> Bool {
         do {
-            let channel = try await ClientBootstrap(
-                group: MultiThreadedEventLoopGroup.singleton
-            ).connectTimeout(timeout).connect(host: address.host, port: address.port).get()
+            let loop = MultiThreadedEventLoopGroup.singleton.next()
+            _ = try await HostNames.system.addresses(
+                of: address.host, within: lookUpTimeout, on: loop
+            ).get()
+            let channel = try await ClientBootstrap(group: loop)
+                .connect(to: address.host, port: address.port, within: timeout, on: loop).get()
             channel.close(promise: nil)
             return true
         } catch {

@@ -3,6 +3,7 @@ internal import Glibc
 import Logging
 internal import NIOCore
 internal import NIOPosix
+import TenonClient
 import TenonCore
 import TenonWire
 
@@ -13,6 +14,8 @@ import TenonWire
 /// `@unchecked Sendable`: only the driver's event loop uses this object.
 final class PeerDialer: @unchecked Sendable {
     private static let connectTimeout = TimeAmount.seconds(1)
+    /// The longest time from a connection to its welcome. Another program may have taken the address.
+    private static let welcomeTimeout = TimeAmount.seconds(10)
     private static let pauseMin = TimeAmount.milliseconds(50)
     private static let pauseMax = TimeAmount.seconds(1)
     /// The largest size of unsent messages, in bytes. Further messages are dropped. The node sends
@@ -82,9 +85,9 @@ final class PeerDialer: @unchecked Sendable {
             }
             return
         }
+        let faulty = driver.faultyNames
         ClientBootstrap(group: driver.loop)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
-            .connectTimeout(PeerDialer.connectTimeout)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     try SilenceBound.peer.apply(to: channel)
@@ -93,7 +96,11 @@ final class PeerDialer: @unchecked Sendable {
                         PeerLinkHandler(dialer: self))
                 }
             }
-            .connect(host: address.host, port: address.port)
+            .connect(
+                to: faulty?.name(of: key.node, at: address.host) ?? address.host,
+                port: address.port, within: PeerDialer.connectTimeout, on: driver.loop,
+                names: faulty?.resolver ?? .system
+            )
             .whenComplete { result in
                 if case .failure(let error) = result { self.failed(error) }
             }
@@ -101,7 +108,8 @@ final class PeerDialer: @unchecked Sendable {
 
     private func addTLS(to channel: any Channel) throws {
         guard let security = driver.security else { return }
-        let handler = TLSHandler(connecting: try security.newClientSession()) {
+        let worker = TLSHandler.Worker(security.entrance.loop) { self.noteRefusal("\($0)") }
+        let handler = TLSHandler(connecting: try security.newClientSession(), worker: worker) {
             peer throws(SecurityError) in
             if let problem = peer.problem(actingAs: self.key.node) ?? security.admit(self, peer) {
                 throw SecurityError(problem)
@@ -159,8 +167,18 @@ final class PeerDialer: @unchecked Sendable {
             return channel.close(promise: nil)
         }
         self.channel = channel
+        closeUnlessWelcomed(channel)
         owesHello = shaper?.isCut ?? false
         if !owesHello { sayHello(on: channel) }
+    }
+
+    private func closeUnlessWelcomed(_ channel: any Channel) {
+        let timer = driver.loop.scheduleTask(in: PeerDialer.welcomeTimeout) { [self] in
+            guard self.channel === channel, !isUp else { return }
+            lastProblem = "\(address) accepts connections, but does not answer"
+            channel.close(promise: nil)
+        }
+        channel.closeFuture.whenComplete { _ in timer.cancel() }
     }
 
     private func sayHello(on channel: any Channel) {

@@ -5,7 +5,8 @@ internal import Synchronization
 import TenonCore
 import TenonSecurity
 
-/// The thread that accepts connections and runs their TLS handshakes.
+/// The thread that accepts connections and runs their TLS handshakes. It also computes the
+/// handshakes of outgoing links.
 ///
 ///     port ─▶ HandshakeGate ─▶ HandshakeHandler ── socket and session ──▶ the node's event loop
 ///             (this thread, at a low priority)
