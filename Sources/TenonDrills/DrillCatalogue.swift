@@ -46,7 +46,8 @@ package struct DrillPlan: Sendable {
     package static let all = [
         leaderKill, leaderPause, leaderDrain, diskFull, diskStall, bitFlip, partition, oneWay,
         partialPartition, slowLink, clockJump, nodeReplace, drain, splitBrain, certificates,
-        clientKill, dcLoss, cityLoss, homeReturn, twoCityLoss, majorityLoss, cityDestroyed,
+        clientKill, slowResolver, logStall, dcLoss, cityLoss, homeReturn, twoCityLoss, majorityLoss,
+        cityDestroyed,
         upgrade, restore,
     ]
 
@@ -142,6 +143,16 @@ package struct DrillPlan: Sendable {
         summary: "let clients die in the middle of a transaction over two tablets",
         injections: [.abandon], gapBoundSeconds: 2, tablets: 3, control: "deadClientAwaited")
 
+    static let slowResolver = DrillPlan(
+        name: "slow-resolver",
+        summary: "kill the leader and restart a follower, while their names do not resolve",
+        injections: [.slowNames], control: "lastAddressForgotten")
+
+    static let logStall = DrillPlan(
+        name: "log-stall",
+        summary: "stop reading the standard error of all nodes",
+        injections: [.stalledLog], gapBoundSeconds: 2, control: "logReaderAwaited")
+
     static let dcLoss = DrillPlan(
         name: "dc-loss",
         summary: "kill all nodes of a datacenter, then restart them",
@@ -200,7 +211,9 @@ package struct DrillPlan: Sendable {
 
     /// Whether the nodes must accept fault orders (`--enable-fault-injection`).
     package var needsOrders: Bool {
-        injections.contains { $0.isByOrder || $0 == .loseMajority }
+        injections.contains {
+            $0.isByOrder || [.loseMajority, .slowNames, .stalledLog].contains($0)
+        }
     }
 
     /// Returns the rounds of a run. For each injection, `count` rounds against ``target`` come

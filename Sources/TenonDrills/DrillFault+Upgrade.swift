@@ -44,7 +44,8 @@ extension DrillFault {
         try await drainAndStop(node) { try launch(node, with: program) }
     }
 
-    private func drainAndStop(_ node: LocalCluster.Node, then start: () async throws -> Void)
+    /// Restarts a node as for planned maintenance. `start` must launch the node.
+    func drainAndStop(_ node: LocalCluster.Node, then start: () async throws -> Void)
         async throws
     {
         let number = session.number(of: node)

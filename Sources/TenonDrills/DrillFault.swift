@@ -89,6 +89,8 @@ struct DrillFault: Sendable {
             seen = try await revokeCertificate(of: nodes[0])
         case .upgrade: seen = try await upgrade()
         case .abandon: seen = try await killClients()
+        case .slowNames: seen = try await silenceNames(killing: nodes[0])
+        case .stalledLog: seen = try await stallLogReaders()
         case .loseMajority: seen = try await loseMajority(nodes)
         default:
             seen = try await injectByOrder(into: nodes)

@@ -100,6 +100,13 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// Clients die after the first prepare of a transaction over two tablets.
     case abandon
 
+    // Services around the nodes
+
+    /// The leader dies, and a follower restarts. Meanwhile, the names of both do not resolve.
+    case slowNames = "slow-names"
+    /// The standard error of every node is a full pipe, which nobody reads.
+    case stalledLog = "stalled-log"
+
     // Releases
 
     /// The nodes get a new program, the old program, and the new program again, one after another.
@@ -122,7 +129,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         switch self {
         case .kill, .silence, .pause, .drain, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
-            .abandon, .upgrade, .badDelete, .loseMajority:
+            .abandon, .slowNames, .stalledLog, .upgrade, .badDelete, .loseMajority:
             false
         default: true
         }
@@ -138,9 +145,9 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// The default duration of the fault.
     var seconds: Int {
         switch self {
-        case .pause, .cut, .stall100, .stall2s, .hang: 10
+        case .pause, .cut, .stall100, .stall2s, .hang, .stalledLog: 10
         case .clockAhead, .clockBehind, .clockDecade, .clockDrift, .abandon: 8
-        case .deaf, .mute, .flap, .delay, .lossy, .capped: 15
+        case .deaf, .mute, .flap, .delay, .lossy, .capped, .slowNames: 15
         case .single, .chain, .hub, .constrained, .upgrade: 30
         case .kill, .silence, .drain, .fill, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,

@@ -127,13 +127,15 @@ extension LocalCluster {
     }
 
     /// Starts the process of a node, and writes the pid file. Returns before the node serves.
-    package func launch(_ node: Node) throws(ClusterError) {
+    ///
+    /// - Parameter log: the path for the output; nil for the usual file of the node.
+    package func launch(_ node: Node, log: String? = nil) throws(ClusterError) {
         guard process(of: node) == nil else { throw .nodeAlreadyRunning(name: node.name) }
         try LocalFile.makeFolder(folder(of: node))
         let identity = try ProcessLauncher.launch(
             try executable(),
             arguments: serveArguments(of: node),
-            log: logPath(of: node))
+            log: log ?? logPath(of: node))
         do throws(ClusterError) {
             try LocalFile.write(identity.fileText, to: pidPath(of: node))
         } catch {
