@@ -20,6 +20,16 @@ extension WallTime {
             : Date(timeIntervalSince1970: Double(milliseconds / 1_000)).formatted(.iso8601)
     }
 
+    /// The time in the form of HTTP, such as `Sat, 31 Jan 2026 08:15:00 GMT`.
+    package var httpText: String {
+        let fields = text.split { "-T.".contains($0) }
+        let months = "Jan Feb Mar Apr May Jun Jul Aug Sep Oct Nov Dec".split(separator: " ")
+        let weekdays = "Thu Fri Sat Sun Mon Tue Wed".split(separator: " ")
+        let weekday = weekdays[Int(milliseconds / 86_400_000 % 7)]
+        let month = months[(Int(fields[1]) ?? 1) - 1]
+        return "\(weekday), \(fields[2]) \(month) \(fields[0]) \(fields[3]) GMT"
+    }
+
     /// The time of this machine's clock.
     package static var now: WallTime { WallTime(Date()) }
 

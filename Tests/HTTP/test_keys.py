@@ -38,6 +38,18 @@ class Keys(ClusterTest):
         self.assertEqual(self.ask("GET", f"{path}?at={first[1:-1]}").body, b"1")
         eventually(lambda: self.ask("GET", f"{path}?staleMs=2000", node="n3").body == b"2")
 
+    def test_if_match_with_a_star_needs_any_value(self):
+        path, star = f"{KEYS}/star", {"If-Match": "*"}
+        steps = [("PUT", "1", star), ("DELETE", None, star), ("PUT", "2"), ("PUT", "3", star), ("DELETE", None, star)]
+        self.assertEqual([self.ask(method, path, *rest).status for method, *rest in steps], [412, 412, 200, 200, 200])
+
+    def test_a_transaction_that_can_never_run_has_a_known_outcome(self):
+        self.cluster.tenon("tablet", "split", "default", "--at", "w2")
+        request = {"op": "txn", "then": [{"op": "deleteRange", "prefix": "w1"}, {"op": "delete", "key": "w3"}]}
+        for headers in {}, {"Idempotency-Key": uuid7()}:
+            answer = self.op(request, headers)
+            self.assertEqual((answer.status, answer.json["outcome"]), (422, "notApplied"))
+
     def test_a_scan_has_pages(self):
         puts = [{"op": "put", "key": f"scan/{number}", "value": "v"} for number in range(5)]
         self.assertTrue(self.op({"op": "txn", "if": [], "then": puts}).json["succeeded"])

@@ -98,6 +98,12 @@ import Testing
         ("GET /metrics HTTP/1.1\r\nContent-Length: 1\r\n\r\n", "400"),
         ("PUT /v1/kv/k/a HTTP/1.1\r\nContent-Length: 999999999999\r\n\r\n", "413"),
         ("POST /v1/op HTTP/1.1\r\nContent-Type: text/plain\r\nContent-Length: 9\r\n\r\n", "415"),
+        (
+            "PUT /v1/kv/k/a HTTP/1.1\r\nContent-Range: bytes 6-9/10\r\nContent-Length: 4\r\n\r\n",
+            "400"
+        ),
+        ("PUT /v1/kv/k/a HTTP/1.1\r\nTransfer-Encoding: gzip, chunked\r\n\r\n", "400"),
+        ("PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n", "400"),
     ])
     func `a wrong head is refused without its body`(text: String, code: String) async throws {
         try await withServer { _, port in
@@ -112,6 +118,78 @@ import Testing
         try await withServer { _, port in
             let answers = try await exchange(text, at: port)
             #expect(codes(in: answers) == ["200", "503", "404", "503", "200", "200", "200"])
+        }
+    }
+
+    @Test(arguments: [
+        "\r\n", "Content-Length: 5\r\n\r\n\r\n\r\nx",
+        "Transfer-Encoding: chunked\r\n\r\n4\r\n\r\n\r\n\r\n0\r\nA: b\r\n\r\n",
+    ])
+    func `a connection goes on after an offer of another protocol`(rest: String) async throws {
+        let offer =
+            "POST /v1/op HTTP/1.1\r\nContent-Type: application/json\r\n"
+            + "Connection: Upgrade\r\nUpgrade: h2c\r\n" + rest
+        let tunnel = "CONNECT localhost:1 HTTP/1.1\r\n\r\n"
+        try await withServer { _, port in
+            let answers = try await exchange(offer + offer + tunnel + Self.lastRequest, at: port)
+            #expect(codes(in: answers) == ["400", "400", "404", "200"])
+            #expect(answers.ranges(of: "the body is not JSON").count == 2)
+        }
+    }
+
+    @Test(arguments: [
+        ("", "\r\n"), ("GET /", "a"), ("GET / HTTP/1.1\r\nA:", " "),
+        ("GET / HTTP/1.1\r\n", "A: \(String(repeating: "a", count: 1_000))\r\n"),
+        ("GET / HTTP/1.1\r\nConnection: Upgrade\r\nUpgrade: h2c\r\n\r\n", "x"),
+        ("GET / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n1;", "a"),
+        ("GET / HTTP/1.1\r\nTransfer-Encoding: chunked\r\n\r\n0\r\nA:", " "),
+    ])
+    func `endless input is refused in each part of a request`(start: String, filler: String)
+        async throws
+    {
+        let count = RequestReader.headBytesMax + 3 * RequestReader.pieceBytesMax
+        let text = start + String(repeating: filler, count: count / filler.utf8.count)
+        try await withServer { server, port in
+            let answers = try await exchange(text, at: port)
+            #expect(codes(in: answers).last == "400")
+            #expect(try await server.loop.submit { server.bounds.inputBytes }.get() == 0)
+        }
+    }
+
+    @Test func `while other heads use up their memory, only large heads are refused`() async throws
+    {
+        let large = "GET /health/live HTTP/1.1\r\nA: " + String(repeating: "a", count: 70_000)
+        try await withServer { server, port in
+            let whole = large + "\r\n\r\n" + Self.lastRequest
+            #expect(codes(in: try await exchange(whole, at: port)) == ["200", "200"])
+            try await server.loop.submit {
+                var held = 0
+                while server.bounds.resize(input: &held, to: held + 1_024) {}
+            }.get()
+            #expect(codes(in: try await exchange(large, at: port)) == ["503"])
+            #expect(codes(in: try await exchange(Self.lastRequest, at: port)) == ["200"])
+        }
+    }
+
+    @Test(arguments: [
+        ("http://localhost:1/health/live", "other.example", "200"),
+        ("HTTPS://[::1]?a=/b", "localhost", "302"),
+        ("http://other.example/health/live", "localhost", "403"),
+    ])
+    func `a whole URL replaces the header Host`(url: String, host: String, code: String)
+        async throws
+    {
+        try await withServer { _, port in
+            let text = "GET \(url) HTTP/1.1\r\nHost: \(host)\r\nConnection: close\r\n\r\n"
+            let answer = try await exchange(text, at: port)
+            #expect(codes(in: answer) == [code[...]])
+        }
+    }
+
+    @Test func `each answer has the time of the cluster`() async throws {
+        try await withServer { _, port in
+            let answers = try await exchange("GET /health/live HTTP/1.1\r\n\r\n?", at: port)
+            #expect(answers.matches(of: /Date: Thu, 01 Jan 1970 \d\d:\d\d:\d\d GMT/).count == 2)
         }
     }
 

@@ -42,6 +42,8 @@ struct Gateway: Sendable {
             return Response(
                 json: JSONRequest.echoing(call.id, in: try await call.perform(on: keys)))
         }
+        // A JSON request has no form for this condition.
+        let presence: Condition? = request.head.headers["If-Match"] == ["*"] ? .present : nil
         switch call.work {
         case .get(let key, let at, let staleness):
             let read = try await keys.read(key, at: at, staleness: staleness, timeout: call.timeout)
@@ -51,8 +53,12 @@ struct Gateway: Sendable {
             return answer(value, to: request.head.headers)
         case .put(let key, _, let condition):
             let written = try await keys.write(
-                key, Bytes(request.body), if: condition, timeout: call.timeout)
+                key, Bytes(request.body), if: presence ?? condition, timeout: call.timeout)
             return Response(json: AnswerJSON.written(written)).with("ETag", written.value.entityTag)
+        case .delete(let key, let condition):
+            let deleted = try await keys.delete(
+                key, if: presence ?? condition, timeout: call.timeout)
+            return Response(json: AnswerJSON.deleted(deleted))
         default: return Response(json: try await call.perform(on: keys))
         }
     }
@@ -60,13 +66,14 @@ struct Gateway: Sendable {
     /// Returns a value, unless a condition of the request excludes its version.
     private static func answer(_ value: StoredValue, to headers: HTTPHeaders) -> Response {
         let tag = value.version.entityTag
-        func names(_ header: String) -> Bool {
-            headers[canonicalForm: header].contains { $0 == "*" || $0 == tag }
+        func names(_ header: String, _ tags: String...) -> Bool {
+            headers[canonicalForm: header].contains { $0 == "*" || tags.contains(String($0)) }
         }
-        guard !headers.contains(name: "If-Match") || names("If-Match") else {
+        guard !headers.contains(name: "If-Match") || names("If-Match", tag) else {
             return Response(.preconditionFailed, error: "conditionFailed", "the version is \(tag)")
         }
-        let isKnown = names("If-None-Match")
+        // A proxy that compresses an answer marks its tag as weak.
+        let isKnown = names("If-None-Match", tag, "W/" + tag)
         return Response(
             isKnown ? .notModified : .ok, type: "application/octet-stream",
             isKnown ? [] : value.bytes.array
@@ -161,14 +168,14 @@ struct Gateway: Sendable {
     /// Returns the condition of a write as a member of a JSON request; no member for none.
     private static func condition(in headers: HTTPHeaders) throws(Response) -> [JSON.Member] {
         switch (headers["If-Match"], headers["If-None-Match"]) {
-        case ([], []): return []
+        case ([], []), (["*"], []): return []
         case ([], ["*"]): return [.init("if", ["absent": true])]
         case (let tags, []) where tags.count == 1:
             return [.init("if", ["version": .string(tags[0].filter { $0 != "\"" })])]
         default:
             throw Response(
                 .unprocessableEntity, error: "invalid",
-                "a write accepts either `If-Match: \"VERSION\"` or `If-None-Match: *`")
+                "a write accepts `If-Match: \"VERSION\"`, `If-Match: *` or `If-None-Match: *`")
         }
     }
 }

@@ -12,6 +12,11 @@ struct HTTPBounds {
     static let bytesMax = 64 << 20
     /// The size up to which an answer is sent in any case, in bytes.
     private static let smallAnswerBytes = 16 << 10
+    /// The largest size of all heads, and of all requests that were sent ahead, in bytes. This
+    /// bound is separate, so that strangers cannot displace the bodies of principals.
+    static let inputBytesMax = 16 << 20
+    /// The bytes of such input that each connection may have in any case, as for a health check.
+    private static let smallInputBytes = 16 << 10
 
     private let connectionsMax: Int
     /// For each connection, the number of its last use; nil while a principal's request runs.
@@ -19,6 +24,7 @@ struct HTTPBounds {
     private var useCount: UInt64 = 0
     private var running: [Work: Int] = [:]
     private var bytes = 0
+    private(set) var inputBytes = 0
 
     init(connectionsMax: Int) { self.connectionsMax = connectionsMax }
 
@@ -67,6 +73,15 @@ struct HTTPBounds {
     mutating func reserve(answer count: Int) -> Bool {
         guard count <= Self.smallAnswerBytes || bytes < Self.bytesMax else { return false }
         bytes += count
+        return true
+    }
+
+    /// Changes the size of a connection's input from `held` to `count`, unless it does not fit.
+    mutating func resize(input held: inout Int, to count: Int) -> Bool {
+        let growth = max(count, Self.smallInputBytes) - max(held, Self.smallInputBytes)
+        guard inputBytes + growth <= Self.inputBytesMax else { return false }
+        inputBytes += growth
+        held = count
         return true
     }
 

@@ -10,7 +10,7 @@ import TenonText
 ///       └──────────────┴── a refusal before the end of a body ──▶ closing
 ///
 /// Each phase has a deadline, except `running`, whose calls have timeouts of their own.
-final class HTTPConnection: ChannelInboundHandler {
+final class HTTPConnection: ChannelInboundHandler, RequestConsumer {
     typealias InboundIn = HTTPServerRequestPart
 
     private enum Phase {
@@ -32,6 +32,8 @@ final class HTTPConnection: ChannelInboundHandler {
             "default-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'",
     ]
 
+    /// The source of the requests. The channel owns it.
+    weak var reader: RequestReader?
     private let number: Int
     private let server: HTTPServer
     /// Nil after the connection has closed.
@@ -42,10 +44,14 @@ final class HTTPConnection: ChannelInboundHandler {
     /// The current request, or its refusal if it has no body.
     private var request: Result<AdmittedRequest, Response>?
     private var body: [UInt8] = []
+    /// The `Content-Length` of the current request; 0 for none.
+    private var length = 0
     private var isHead = false
     private var keepsAlive = false
     /// The bytes that ``HTTPBounds`` counts for the body of the current request.
     private var reservedBytes = 0
+    /// The bytes that ``HTTPBounds`` counts for the head, and for requests that were sent ahead.
+    private var inputBytes = 0
     /// The principal whose login on this connection was recorded last.
     private var recordedPrincipal = ""
 
@@ -66,7 +72,7 @@ final class HTTPConnection: ChannelInboundHandler {
     func channelInactive(context: ChannelHandlerContext) {
         timer?.cancel()
         channel = nil
-        // A running request still has its body.
+        // A running request still has its head and its body.
         if phase != .running { releaseBody() }
     }
 
@@ -82,10 +88,7 @@ final class HTTPConnection: ChannelInboundHandler {
                 .init(principal: "", address: transport.address, denial: problem.description))
         }
         guard error is HTTPParserError else { return context.close(promise: nil) }
-        keepsAlive = false
-        if phase == .idle || phase == .reading {
-            refuse(.malformed("the request is not valid HTTP/1.1, or its head is too long"))
-        }
+        stopReading(.malformed("the request is not valid HTTP/1.1, or its head is too long"))
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
@@ -97,15 +100,41 @@ final class HTTPConnection: ChannelInboundHandler {
             default: break
             }
         } catch {
-            refuse(error)
+            stopReading(error)
         }
     }
 
     // MARK: Requests
 
+    /// The input that this connection takes next.
+    var demand: RequestReader.Demand {
+        guard channel != nil else { return .discard }
+        return switch phase {
+        case .idle: .head
+        case .reading where length > 0: .body(bytesLeft: length - body.count)
+        case .reading: .chunks(bytesReceived: body.count)
+        case .running, .sending: keepsAlive ? .pause : .discard
+        case .closing: .discard
+        }
+    }
+
+    /// Counts the input other than the body. If it does not fit, the current request is the last.
+    func hold(input count: Int) -> Bool {
+        guard channel != nil else { return false }
+        if server.bounds.resize(input: &inputBytes, to: count) { return true }
+        stopReading(.busy("the node holds too many bytes of other requests"))
+        return false
+    }
+
+    /// Takes no further input. An incomplete request gets `refusal`.
+    private func stopReading(_ refusal: Response) {
+        keepsAlive = false
+        if phase == .idle || phase == .reading { send(refusal) }
+    }
+
     private func begin(_ head: HTTPRequestHead) throws(Response) {
         (phase, isHead, keepsAlive) = (.reading, head.method == .HEAD, head.isKeepAlive)
-        let length = head.headers.first(name: "Content-Length").map { Int($0) ?? .max } ?? 0
+        length = head.headers.first(name: "Content-Length").map { Int($0) ?? .max } ?? 0
         do {
             let admitted = try server.site.admit(head, on: transport)
             try Self.check(length, of: admitted)
@@ -118,7 +147,9 @@ final class HTTPConnection: ChannelInboundHandler {
             return request = .failure(error)
         }
         close(in: server.deadlines.transfer)
-        if head.headers.first(name: "Expect")?.lowercased() == "100-continue" {
+        if head.version != .http1_0,
+            head.headers.first(name: "Expect")?.lowercased() == "100-continue"
+        {
             let proceed = HTTPResponseHead(version: .http1_1, status: .continue)
             channel?.writeAndFlush(HTTPServerResponsePart.head(proceed), promise: nil)
         }
@@ -152,6 +183,7 @@ final class HTTPConnection: ChannelInboundHandler {
     private func releaseBody() {
         server.bounds.release(exchange(&reservedBytes, with: 0))
         (body, request) = ([], nil)
+        if channel == nil { _ = server.bounds.resize(input: &inputBytes, to: 0) }
     }
 
     private func run() {
@@ -206,6 +238,7 @@ final class HTTPConnection: ChannelInboundHandler {
         var head = HTTPResponseHead(version: .http1_1, status: response.status)
         head.headers = response.headers
         head.headers.add(contentsOf: Self.commonHeaders)
+        head.headers.add(name: "Date", value: server.makeDate())
         head.headers.add(name: "Content-Length", value: "\(response.body.readableBytes)")
         head.headers.add(name: "Connection", value: keepsAlive ? "keep-alive" : "close")
         if !keepsAlive { phase = .closing }
@@ -214,7 +247,7 @@ final class HTTPConnection: ChannelInboundHandler {
         return channel.writeAndFlush(HTTPServerResponsePart.body(.byteBuffer(response.body)))
     }
 
-    /// Ends an answer whose bytes have left the process. NIO delivers the next request only after
+    /// Ends an answer whose bytes have left the process. The next request begins only after
     /// this end. So a client that reads nothing has at most one answer in memory.
     private func sent() {
         guard let channel else { return }
@@ -225,12 +258,7 @@ final class HTTPConnection: ChannelInboundHandler {
         channel.writeAndFlush(HTTPServerResponsePart.end(nil), promise: nil)
         // A close with unread input resets the connection, and the answer may be lost.
         if isLast { channel.close(mode: .output, promise: nil) }
-    }
-
-    /// Answers before the end of a request, and closes the connection.
-    private func refuse(_ response: Response) {
-        keepsAlive = false
-        send(response)
+        reader?.beginNextRequest()
     }
 
     /// Sets the deadline of the current phase.

@@ -6,6 +6,7 @@ package import TenonClient
 import TenonCore
 package import TenonOperations
 import TenonSecurity
+import TenonText
 
 /// The HTTP address of a node.
 ///
@@ -36,6 +37,7 @@ package final class HTTPServer: @unchecked Sendable {
     var bounds: HTTPBounds
     private var channels: [Int: any Channel] = [:]
     private var lastNumber = 0
+    private var lastDate = (second: UInt64.max, text: "")
     private let counts = Mutex(ServerFigures.HTTP())
     private let listener = Mutex<(any Channel)?>(nil)
 
@@ -66,6 +68,11 @@ package final class HTTPServer: @unchecked Sendable {
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
             .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
             .childChannelOption(.allowRemoteHalfClosure, value: true)
+            .childChannelOption(
+                .recvAllocator,
+                value: AdaptiveRecvByteBufferAllocator(
+                    minimum: 64, initial: 2_048, maximum: RequestReader.pieceBytesMax)
+            )
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try self.serve(channel) }
             }
@@ -87,8 +94,10 @@ package final class HTTPServer: @unchecked Sendable {
         let connection = HTTPConnection(number, on: channel, of: self)
         let pipeline = channel.pipeline.syncOperations
         try pipeline.addHandler(ProtocolSwitch(connection, site))
-        try pipeline.configureHTTPServerPipeline(withErrorHandling: false)
-        try pipeline.addHandler(connection)
+        let reader = RequestReader(for: connection)
+        connection.reader = reader
+        try pipeline.addHandlers(
+            HTTPResponseEncoder(), NIOHTTPResponseHeadersValidator(), reader, connection)
         channels[number] = channel
         channel.closeFuture.whenComplete { _ in
             self.channels[number] = nil
@@ -101,6 +110,14 @@ package final class HTTPServer: @unchecked Sendable {
             $0.opened += 1
             if surplus != nil { $0.refused += 1 }
         }
+    }
+
+    /// Returns the cluster's time for the header `Date`, and formats it once in a second.
+    func makeDate() -> String {
+        let time = site.observer.time
+        let second = time.milliseconds / 1_000
+        if second != lastDate.second { lastDate = (second, time.httpText) }
+        return lastDate.text
     }
 
     /// Lets `change` update the figures.

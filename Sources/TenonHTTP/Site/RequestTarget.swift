@@ -2,8 +2,10 @@ import TenonCore
 
 /// The path and the query of a request.
 ///
-/// Source: RFC 3986, sections 2.1 and 3.
+/// Source: RFC 3986, sections 2.1 and 3; RFC 9112, section 3.2.
 struct RequestTarget: Sendable {
+    /// The host and the port, if the target is a whole URL. They replace the header `Host`.
+    let authority: Substring?
     /// The path with its escapes. The server never shortens `//` or `/../`, because keys may
     /// contain both.
     let path: Substring
@@ -12,8 +14,20 @@ struct RequestTarget: Sendable {
     init(_ uri: String) {
         let parts = uri.utf8.split(
             separator: UInt8(ascii: "?"), maxSplits: 1, omittingEmptySubsequences: false)
-        path = Substring(parts[0])
+        (authority, path) = Self.splitAuthority(from: parts[0])
         query = parts.count > 1 ? Substring(parts[1]) : ""
+    }
+
+    private static func splitAuthority(from text: Substring.UTF8View) -> (Substring?, Substring) {
+        let start = String(decoding: text.prefix(8), as: UTF8.self).lowercased()
+        guard let scheme = ["http://", "https://"].first(where: start.hasPrefix) else {
+            return (nil, Substring(text))
+        }
+        let rest = text.dropFirst(scheme.count)
+        guard let slash = rest.firstIndex(of: UInt8(ascii: "/")) else {
+            return (Substring(rest), "/")
+        }
+        return (Substring(rest[..<slash]), Substring(rest[slash...]))
     }
 
     /// Returns the parameters of the query.

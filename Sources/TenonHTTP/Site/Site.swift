@@ -27,8 +27,11 @@ struct Site: Sendable {
     {
         let target = RequestTarget(head.uri)
         let resource = try Resource(head.method, path: target.path)
+        var headers = head.headers
+        if let host = target.authority { headers.replaceOrAdd(name: "Host", value: String(host)) }
         let visitor = try gatekeeper.admit(
-            head.headers, needing: resource.need, on: transport, at: observer.time)
+            headers, needing: resource.need, on: transport, at: observer.time)
+        try Self.requireWholeBody(headers)
         if resource == .operation {
             let type = head.headers.first(name: "Content-Type")?.prefix { $0 != ";" && $0 != " " }
             // A form on a web page can send other types without the browser asking first.
@@ -39,6 +42,17 @@ struct Site: Sendable {
             }
         }
         return AdmittedRequest(head: head, target: target, resource: resource, visitor: visitor)
+    }
+
+    /// Refuses a body that differs from the value (RFC 9110, section 14.5; RFC 9112, section 6.1).
+    private static func requireWholeBody(_ headers: HTTPHeaders) throws(Response) {
+        guard !headers.contains(name: "Content-Range") else {
+            throw .malformed("a write replaces the whole value: send it without Content-Range")
+        }
+        let codings = headers[canonicalForm: "Transfer-Encoding"]
+        guard codings.allSatisfy({ $0.lowercased() == "chunked" }) else {
+            throw .malformed("the Transfer-Encoding is unknown: use only chunked")
+        }
     }
 
     /// Returns the answer if it needs no work; otherwise nil. So a health check never waits for a
