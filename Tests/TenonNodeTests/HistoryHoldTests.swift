@@ -83,6 +83,8 @@ import Testing
         let cluster = filledCluster(seed: 4)
         let first = try #require(page(cluster, after: nil))
         let server = try #require(cluster.leader())
+        // The hold needs a moment to reach the other replicas.
+        cluster.run(for: .milliseconds(10))
         cluster.crash(server)
         cluster.start(server)
         cluster.run(for: .seconds(2))

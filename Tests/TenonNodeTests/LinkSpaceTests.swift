@@ -83,6 +83,8 @@ import Testing
         let (cluster, leader) = try formed()
         let silent = leader % 3 + 1
         let node = try #require(cluster.host(leader).node)
+        // The leader fills the link only for a follower whose position it knows.
+        #expect(cluster.put("a", "1") != nil && cluster.awaitEqualReplicas())
         cluster.pause(silent)
         let value = Bytes([UInt8](repeating: 7, count: 600_000))
         for number in 0..<8 { #expect(cluster.put(Bytes("a\(number)"), value) != nil) }

@@ -236,8 +236,10 @@ struct OperatorRecovery {
         let node = try #require(cluster.host(5).node)
         let own = try #require(node.scheduleTablet(TabletID(2)))
         node.diverged(own, at: own.machine.appliedIndex, .rebuild)
-        cluster.run(for: .milliseconds(2))
         for victim in [1, 3, 4] { cluster.cutPower(victim) }
+        // The note reaches the disk, but no snapshot can repair the copy.
+        cluster.isolate(5)
+        cluster.run(for: .milliseconds(200))
         stopSurvivors(cluster)
         let reports = try reports(cluster)
         #expect(reports[1].tablet(TabletID(2))?.verdict.reason.contains("differs") == true)

@@ -7,7 +7,7 @@ import Testing
 
 /// The logic version rises only by an order, and only after all folders name it (Rule U1).
 @Suite struct UpgradeTests {
-    private let old = LogicVersion(LogicVersion.newest.rawValue - 1)
+    private var old = LogicVersion(LogicVersion.newest.rawValue - 1)
     private let new = LogicVersion.newest
 
     /// Returns a cluster that the previous release has founded.
@@ -107,17 +107,22 @@ import Testing
         #expect(cluster.run(within: .seconds(20)) { versions(cluster) == [new] })
     }
 
-    @Test func `the requests of a new version are refused until it is in force`() {
+    @Test mutating func `the requests of a new version are refused until it is in force`() {
+        old = .first
         let cluster = oldCluster(seed: 7)
         for node in 1...3 { install(new, on: node, cluster) }
         let record = BackupRecord(name: "main", agent: "a", run: 1, interval: .seconds(60))
         let floor = Operation.raiseSessionFloor(to: .zero)
         #expect(cluster.direct(.backup(.begin(record)))?.contains("needs logic version") == true)
         #expect(cluster.write(floor, tablet: TabletID(2)).lastRefusal?.reason == .invalid)
+        #expect(cluster.direct(.raiseLogic(to: .backups)) == nil)
+        #expect(cluster.run(within: .seconds(5)) { versions(cluster) == [.backups] })
+        #expect(cluster.ask(1, .compact(.default)) != .done)
         #expect(finish(cluster) == "accepted")
         #expect(cluster.run(within: .seconds(5)) { versions(cluster) == [new] })
         #expect(cluster.direct(.backup(.begin(record))) == nil)
         #expect(cluster.write(floor, tablet: TabletID(2)).isAnswered)
+        #expect(cluster.ask(1, .compact(.default)) == .done)
     }
 
     @Test func `a directory that is behind a folder catches up`() {

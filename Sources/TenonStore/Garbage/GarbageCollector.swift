@@ -18,7 +18,8 @@ extension Store {
     /// Returns the next work against garbage; nil if there is none, or if a compaction runs. The
     /// caller asks every few seconds.
     package func nextReclaimStep() -> ReclaimStep? {
-        jobsOut.isCompacting || jobsOut.isReplacing ? nil : garbage.nextStep(for: self)
+        guard !jobsOut.isCompacting, !isReclaiming, !jobsOut.isReplacing else { return nil }
+        return garbage.nextStep(for: self)
     }
 
     /// Lets the next steps remove all garbage below the present history floor, however little.

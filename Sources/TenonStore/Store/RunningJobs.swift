@@ -5,9 +5,9 @@
 /// result is installed.
 struct RunningJobs {
     private(set) var isFlushing = false
-    /// Whether a compaction, a survey or a purge runs.
+    /// Whether a compaction or a purge runs.
     private(set) var isCompacting = false
-    /// Whether that job is a survey or a purge.
+    /// Whether a survey or a purge runs. A survey only reads, so compactions need not wait for it.
     private(set) var isReclaiming = false
     /// The output of the running flush so far, in bytes.
     var flushBytesWritten = 0
@@ -26,7 +26,7 @@ struct RunningJobs {
     /// (``SnapshotManifest/filesMax``).
     private static let numbersPerJob = UInt64(SnapshotManifest.filesMax)
 
-    var isEmpty: Bool { !isFlushing && !isCompacting && !isManifestLent }
+    var isEmpty: Bool { !isFlushing && !isCompacting && !isReclaiming && !isManifestLent }
 
     /// Records that a job begins.
     mutating func begin(_ kind: StoreJobKind) {
@@ -34,9 +34,10 @@ struct RunningJobs {
         case .flush:
             precondition(!isFlushing, "a second flush")
             isFlushing = true
-        case .compaction, .survey, .purge:
+        case .survey: isReclaiming = true
+        case .compaction, .purge:
             precondition(!isCompacting, "a second compaction")
-            isReclaiming = kind == .survey || kind == .purge
+            if kind == .purge { isReclaiming = true }
             isCompacting = true
         case .checkpoint, .split:
             precondition(!isManifestLent, "a \(kind) beside another job with the manifest")
@@ -74,9 +75,11 @@ struct RunningJobs {
         case .flush:
             precondition(isFlushing, "the end of a flush that is not out")
             (isFlushing, flushBytesWritten) = (false, 0)
-        case .compaction, .survey, .purge:
+        case .survey: isReclaiming = false
+        case .compaction, .purge:
             precondition(isCompacting, "the end of a compaction that is not out")
-            (isCompacting, isReclaiming, compactionBytes) = (false, false, (0, 0))
+            (isCompacting, compactionBytes) = (false, (0, 0))
+            if kind == .purge { isReclaiming = false }
         case .checkpoint, .split: break
         case .snapshotInstall: isReplacing = false
         }
