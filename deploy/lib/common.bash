@@ -140,15 +140,11 @@ build_planted() {
     tenon=$(swift build "${flags[@]}" --show-bin-path)/tenon
 }
 
-# Prints the commit of the previous release: its tag, or in a clone without tags the last commit
-# that set a version without "-dev".
+# Prints the commit of the previous release: its tag, or in a clone without tags the first commit
+# that CHANGELOG.md names.
 previous_release() {
-    local file=Sources/TenonCore/Release.swift commit
     git -C "$root" describe --tags --match 'v[0-9]*' --abbrev=0 HEAD^ 2> /dev/null && return
-    for commit in $(git -C "$root" log --format=%h HEAD^ -- "$file"); do
-        [[ $(git -C "$root" show "$commit:$file") == *-dev\"* ]] || { echo "$commit" && return; }
-    done
-    return 1
+    awk -F '[ ,]' '$1 == "Commit" { print $2; found = 1; exit } END { exit !found }' "$root/CHANGELOG.md"
 }
 
 # Builds the previous release and sets `previous` to the path of its program.
