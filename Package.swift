@@ -64,6 +64,8 @@ let package = Package(
         .target(
             name: "TenonPlacement", dependencies: ["TenonCore"], swiftSettings: strict),
         .target(name: "TenonWire", dependencies: ["TenonCore"], swiftSettings: strict),
+        .target(
+            name: "TenonDispatch", dependencies: ["TenonCore", "TenonWire"], swiftSettings: strict),
         .target(name: "TenonKV", dependencies: ["TenonCore", "TenonStore"], swiftSettings: strict),
         .target(
             name: "TenonDirectory", dependencies: ["TenonCore", "TenonPlacement", "TenonWire"],
@@ -83,7 +85,8 @@ let package = Package(
         .target(
             name: "TenonSimulator",
             dependencies: [
-                "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonWire", "TenonKV",
+                "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonDispatch", "TenonWire",
+                "TenonKV",
                 "TenonNode", "TenonChecker", "TenonDirectory",
             ], swiftSettings: strict),
         // The edge: where sockets, threads and real files are.
@@ -126,7 +129,7 @@ let package = Package(
             name: "TenonHTTP",
             dependencies: [
                 "CTenonSite", "TenonOperations", "TenonRequests", "TenonClient", "TenonSecurity",
-                "TenonText", "TenonWire", "TenonCore",
+                "TenonText", "TenonDispatch", "TenonWire", "TenonCore",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
                 .product(name: "NIOHTTP1", package: "swift-nio"),
@@ -146,7 +149,7 @@ let package = Package(
         .target(
             name: "TenonClient",
             dependencies: [
-                "TenonSecurity", "TenonText", "TenonCore", "TenonWire",
+                "TenonSecurity", "TenonText", "TenonCore", "TenonDispatch", "TenonWire",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
@@ -249,7 +252,7 @@ let package = Package(
         .testTarget(
             name: "TenonClientTests",
             dependencies: [
-                "TenonClient", "TenonCore", "TenonWire",
+                "TenonClient", "TenonCore", "TenonDispatch", "TenonWire",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),

@@ -1,3 +1,5 @@
+internal import TenonDispatch
+
 /// The address of a node.
 public struct Endpoint: Hashable, Sendable, CustomStringConvertible {
     /// A host name, an IPv4 address, or an IPv6 address without brackets.
@@ -9,28 +11,20 @@ public struct Endpoint: Hashable, Sendable, CustomStringConvertible {
     ///
     /// - Throws: ``TenonError/Kind/invalid`` if the text is not an endpoint.
     public init(_ text: some StringProtocol) throws {
-        let refusal = TenonError(
-            .invalid, .notApplied,
-            "\"\(text)\" is no endpoint; write HOST:PORT, an IPv6 address as [::1]:7501")
-        guard let colon = text.lastIndex(of: ":"),
-            let port = Int(text[text.index(after: colon)...]), (1...65_535).contains(port)
-        else { throw refusal }
-        let name = text[..<colon]
-        if name.hasPrefix("["), name.hasSuffix("]") {
-            host = String(name.dropFirst().dropLast())
-        } else {
-            // Without brackets, the last part of an IPv6 address could be the port.
-            guard !name.contains(":") else { throw refusal }
-            host = String(name)
+        guard let address = HostAndPort(text) else {
+            throw TenonError(
+                .invalid, .notApplied,
+                "\"\(text)\" is no endpoint; write HOST:PORT, an IPv6 address as [::1]:7501")
         }
-        guard !host.isEmpty else { throw refusal }
-        self.port = port
+        host = address.host
+        port = address.port
     }
 
     /// The endpoint as `HOST:PORT`. An IPv6 address has brackets.
-    public var description: String {
-        host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
-    }
+    public var description: String { address.description }
+
+    /// The form that ``Dispatch`` uses.
+    var address: HostAndPort { HostAndPort(host: host, port: port) }
 
     /// Parses a list of endpoints, separated by commas.
     ///

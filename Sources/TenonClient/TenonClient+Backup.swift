@@ -1,4 +1,5 @@
 package import TenonCore
+internal import TenonDispatch
 package import TenonWire
 
 /// The requests of backups and restores, for tools of this package (Rule B1).

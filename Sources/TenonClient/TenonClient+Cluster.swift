@@ -1,4 +1,5 @@
 package import TenonCore
+internal import TenonDispatch
 package import TenonWire
 
 /// Status, orders and faults, for the `tenon` command and other tools of this package.

@@ -25,26 +25,19 @@
 //
 // ## Invariants
 //
-// - ``Dispatch`` has no socket, clock, lock or task. Events and the time come from outside, so
-//   tests run the client step by step.
-// - Each call ends exactly once.
-// - If an attempt of a write may have run, all later attempts have the same session (Rule S3).
-// - The low-water mark never passes a write that is still open (Rule S3).
-// - If an attempt of a write may have run, no later refusal changes the outcome to `notApplied`.
-// - The client refuses nodes of another cluster or of a lower epoch (Rule C10).
+// - ``Dispatch`` in TenonDispatch decides all routes and retries. Only the event loop accesses it.
+// - Each waiting task is resumed exactly once.
 //
 // ## Where to read first
 //
 // - `Keyspace/Keyspace.swift`: the reads and writes that users call.
-// - `Dispatch/Dispatch.swift`: the state of the client, and its events.
-// - `Dispatch/Dispatch+Routing.swift`: the choice of a node for each request.
-// - `Dispatch/Attempts.swift`: the retries, and the outcome of a failed write.
 // - `Shell/ClientLoop.swift`: the event loop with its sockets.
 
 internal import TenonSecurity
 package import NIOCore
 internal import Synchronization
 internal import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// A client of one cluster.

@@ -4,6 +4,7 @@ import TenonWire
 import Testing
 
 @testable import TenonClient
+@testable import TenonDispatch
 
 /// The largest things that the client library sends: nodes take each of them.
 @Suite struct ClientBoundTests {

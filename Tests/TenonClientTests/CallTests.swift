@@ -3,6 +3,7 @@ import TenonWire
 import Testing
 
 @testable import TenonClient
+@testable import TenonDispatch
 
 @Suite struct CallTests {
     @Test func `A slot is found by its newest number only`() {

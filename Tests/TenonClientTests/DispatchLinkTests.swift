@@ -3,6 +3,7 @@ import TenonWire
 import Testing
 
 @testable import TenonClient
+@testable import TenonDispatch
 
 @Suite struct DispatchLinkTests {
     @Test func `A silent node is asked for a sign of life, then its calls go elsewhere`() throws {

@@ -3,6 +3,7 @@ import TenonWire
 import Testing
 
 @testable import TenonClient
+@testable import TenonDispatch
 
 @Suite struct DispatchRetryTests {
     @Test func `At the deadline what a node answered is told beside the last failure`() {

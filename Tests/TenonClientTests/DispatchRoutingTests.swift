@@ -3,6 +3,7 @@ import TenonWire
 import Testing
 
 @testable import TenonClient
+@testable import TenonDispatch
 
 @Suite struct DispatchRoutingTests {
     @Test func `The first call fetches the directory and then goes to its leader`() throws {

@@ -3,6 +3,7 @@ import TenonWire
 import Testing
 
 @testable import TenonClient
+@testable import TenonDispatch
 
 /// The nodes to which a client sends requests.
 @Suite struct DispatchTrustTests {

@@ -3,6 +3,7 @@ import TenonWire
 import Testing
 
 @testable import TenonClient
+@testable import TenonDispatch
 
 /// Where reads go that may be stale (Rule S8).
 @Suite struct NearestReplicaTests {

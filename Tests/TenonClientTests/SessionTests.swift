@@ -2,6 +2,7 @@ import TenonCore
 import Testing
 
 @testable import TenonClient
+@testable import TenonDispatch
 
 @Suite struct SessionAllocatorTests {
     private func allocator() -> SessionAllocator {

@@ -3,6 +3,7 @@ import TenonWire
 import Testing
 
 @testable import TenonClient
+@testable import TenonDispatch
 
 /// A client machine, a clock that a test turns, and the nodes' side of its links.
 struct Stage {
@@ -17,7 +18,7 @@ struct Stage {
 
     init(nodes: Int = 3, settings: Dispatch.Settings = .init()) throws {
         dispatch = Dispatch(
-            endpoints: try (1...nodes).map { try Endpoint("10.0.0.\($0):1") },
+            endpoints: try (1...nodes).map { try Endpoint("10.0.0.\($0):1").address },
             settings: settings, seed: 1)
     }
 
@@ -132,7 +133,9 @@ struct Stage {
         let effects = dispatch.takeEffects()
         opened += effects.connects
         closed += effects.closes
-        for completion in effects.completions { ended[completion.id] = completion.result }
+        for completion in effects.completions {
+            ended[completion.id] = CallResult(completion.result)
+        }
         for link in Set(effects.flushes).sorted() { read(link) }
     }
 

@@ -3,6 +3,7 @@ import TenonWire
 import Testing
 
 @testable import TenonClient
+@testable import TenonDispatch
 
 /// Watch positions and page tokens that meet another history.
 @Suite struct TokenOriginTests {

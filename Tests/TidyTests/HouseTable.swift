@@ -22,6 +22,7 @@ enum HouseTable {
         "TenonStore": Row(targets: ["TenonCore"]),
         "TenonPlacement": Row(targets: ["TenonCore"]),
         "TenonWire": Row(targets: ["TenonCore"]),
+        "TenonDispatch": Row(targets: ["TenonCore", "TenonWire"]),
         "TenonKV": Row(targets: ["TenonCore", "TenonStore"]),
         "TenonDirectory": Row(targets: ["TenonCore", "TenonPlacement", "TenonWire"]),
         "TenonNode": Row(targets: [
@@ -33,7 +34,8 @@ enum HouseTable {
         ]),
         "TenonChecker": Row(targets: ["TenonCore"]),
         "TenonSimulator": Row(targets: [
-            "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonPlacement", "TenonWire",
+            "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonPlacement", "TenonDispatch",
+            "TenonWire",
             "TenonKV", "TenonNode", "TenonChecker", "TenonDirectory",
         ]),
     ]
@@ -64,7 +66,7 @@ enum HouseTable {
         "TenonHTTP": Row(
             targets: [
                 "CTenonSite", "TenonOperations", "TenonRequests", "TenonClient", "TenonSecurity",
-                "TenonText", "TenonWire", "TenonCore",
+                "TenonText", "TenonDispatch", "TenonWire", "TenonCore",
             ], products: ["NIOCore", "NIOPosix", "NIOHTTP1"], toolchain: ["Synchronization"]),
         "TenonServer": Row(
             targets: [
@@ -76,7 +78,7 @@ enum HouseTable {
             toolchain: ["Glibc", "Synchronization", "Dispatch", "FoundationEssentials"]),
         "TenonClient": Row(
             targets: [
-                "TenonSecurity", "TenonText", "TenonCore", "TenonWire",
+                "TenonSecurity", "TenonText", "TenonCore", "TenonDispatch", "TenonWire",
             ], products: ["NIOCore", "NIOPosix", "CoreMetrics"],
             toolchain: ["Glibc", "Synchronization", "FoundationEssentials"]),
         "TenonLocalCluster": Row(

@@ -1,4 +1,5 @@
 public import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// A value with the time that is left until it expires.

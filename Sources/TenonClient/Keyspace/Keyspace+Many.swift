@@ -1,4 +1,5 @@
 public import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// Calls with many keys.
@@ -232,7 +233,7 @@ extension Keyspace {
             found = tablets(in: try await client.directory(deadline: deadline))
         }
         if let found { return found }
-        throw .noKeyspace(name, in: client.loop.directory)
+        throw TenonError(.noKeyspace(name, in: client.loop.directory))
     }
 
     /// Returns the tablets of this keyspace in `directory`; nil if the keyspace does not exist.

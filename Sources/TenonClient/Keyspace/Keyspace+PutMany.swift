@@ -1,4 +1,5 @@
 public import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// Fast writes of many records.

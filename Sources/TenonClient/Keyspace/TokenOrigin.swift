@@ -1,4 +1,5 @@
 internal import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// The keyspace in whose history a watch position or a page token lies (Rule S11).

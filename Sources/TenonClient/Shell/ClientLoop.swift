@@ -5,6 +5,7 @@ internal import NIOCore
 internal import NIOPosix
 internal import Synchronization
 internal import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// The event loop of a client, with its sockets and its timer. ``Dispatch`` makes the decisions.
@@ -67,7 +68,7 @@ final class ClientLoop: @unchecked Sendable {
         self.certificates = certificates
 
         certificateTime = configuration.certificateTime ?? { .now }
-        dispatch = Dispatch(endpoints: endpoints, settings: settings, seed: seed)
+        dispatch = Dispatch(endpoints: endpoints.map(\.address), settings: settings, seed: seed)
     }
 
     /// The current time of the monotonic clock.
@@ -152,7 +153,7 @@ final class ClientLoop: @unchecked Sendable {
     }
 
     private func keep(_ waiting: Waiting) {
-        let slot = SlotMap<PendingCall>.slot(of: waiting.id)
+        let slot = Dispatch.slot(of: waiting.id)
         while waiters.count <= slot { waiters.append(nil) }
         precondition(waiters[slot] == nil, "two calls in slot \(slot)")
         waiters[slot] = waiting
@@ -217,23 +218,24 @@ final class ClientLoop: @unchecked Sendable {
         channel.writeAndFlush(buffer, promise: nil)
     }
 
-    private func resume(_ completions: [(id: RequestID, result: CallResult)], at now: Instant) {
+    private func resume(_ completions: [(id: RequestID, result: CallEnd)], at now: Instant) {
         guard !completions.isEmpty else { return }
         var bytes = 0
         for completion in completions {
-            bytes += waiters[SlotMap<PendingCall>.slot(of: completion.id)]?.byteCount ?? 0
+            bytes += waiters[Dispatch.slot(of: completion.id)]?.byteCount ?? 0
         }
         // Release the capacity first, so that a resumed task can start its next call.
         inbox.ended(calls: completions.count, bytes: bytes)
         var writes = 0
         for completion in completions {
-            let slot = SlotMap<PendingCall>.slot(of: completion.id)
+            let slot = Dispatch.slot(of: completion.id)
             guard let waiting = waiters[slot], waiting.id == completion.id else {
                 preconditionFailure("call \(completion.id) ended and nobody waits for it")
             }
             waiters[slot] = nil
-            metrics.count(waiting.kind, completion.result, after: now.since(waiting.startedAt))
-            waiting.waiter.resume(completion.result)
+            let result = CallResult(completion.result)
+            metrics.count(waiting.kind, result, after: now.since(waiting.startedAt))
+            waiting.waiter.resume(result)
             guard waiting.kind.isWrite else { continue }
             writes += 1
             if writes.isMultiple(of: ClientLoop.writersPerSend) {

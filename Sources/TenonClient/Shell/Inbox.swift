@@ -1,5 +1,6 @@
 internal import Synchronization
 internal import TenonCore
+internal import TenonDispatch
 
 /// The queue of calls from tasks to the event loop. Threads share only this queue and the newest
 /// directory.

@@ -1,4 +1,5 @@
 public import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// A lock that this process holds. See ``Keyspace/withLock(_:lease:waitingAtMost:_:)``.

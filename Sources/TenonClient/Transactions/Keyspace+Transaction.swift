@@ -1,4 +1,5 @@
 public import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// Transactions with a fixed list of steps, and the calls that are built on them.

@@ -1,4 +1,5 @@
 package import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// Transactions over several tablets (Rule S10).
@@ -81,7 +82,7 @@ extension Keyspace {
 
     private func openSession() throws(TenonError) -> Session {
         guard let session = client.transactionSessions.open(firstIssue: client.loop.clusterTime)
-        else { throw Dispatch.windowIsFull }
+        else { throw TenonError(Dispatch.windowIsFull) }
         return session
     }
 

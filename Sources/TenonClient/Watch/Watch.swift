@@ -1,4 +1,5 @@
 public import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// The changes of one version, which have taken effect together.

@@ -1,6 +1,7 @@
 import NIOHTTP1
 import TenonClient
 import TenonCore
+import TenonDispatch
 import TenonRequests
 import TenonText
 import TenonWire

@@ -1,4 +1,4 @@
-internal import TenonCore
+package import TenonCore
 
 /// The client's estimate of the cluster's time. Each new write takes the time of its first attempt
 /// from this estimate (Rule S3).
@@ -11,12 +11,15 @@ internal import TenonCore
 /// a minute ahead, or more than ten minutes behind. If the answer to an earlier attempt was lost,
 /// nobody then knows whether the write has run. Without proof from a committed write, the estimate
 /// therefore goes back by at most ``behindMax``.
-struct ClusterClock {
+package struct ClusterClock: Sendable {
     private var anchor = Timestamp.zero
     private var anchoredAt = Instant.zero
     /// The largest step back that a welcome can cause. The client's monotonic clock drifts less
     /// than this in a month.
     private static let behindMax = TimeSpan.seconds(20)
+
+    /// Creates a clock that does not know the time.
+    package init() {}
 
     /// Whether a node has stated the time.
     var isKnown: Bool { anchor > .zero }
@@ -48,7 +51,7 @@ struct ClusterClock {
     }
 
     /// Returns the estimate of the cluster's time at `now`; zero before a node has stated the time.
-    func estimate(at now: Instant) -> Timestamp {
+    package func estimate(at now: Instant) -> Timestamp {
         guard anchor > .zero else { return .zero }
         let elapsed = now.since(anchoredAt).wholeMilliseconds
         return Timestamp(WallTime(milliseconds: anchor.wallTime.milliseconds + UInt64(elapsed)))

@@ -1,5 +1,5 @@
-internal import TenonCore
-internal import TenonWire
+package import TenonCore
+package import TenonWire
 
 /// The nodes that the client trusts, and its reaction if the nodes do not trust the client.
 extension Dispatch {
@@ -7,7 +7,9 @@ extension Dispatch {
     ///
     /// - Returns: the reason why the client sends nothing on this link; nil if the node is
     ///   accepted.
-    mutating func identified(_ link: Int, incarnation: Int, as credential: Credential) -> String? {
+    package mutating func identified(_ link: Int, incarnation: Int, as credential: Credential)
+        -> String?
+    {
         guard links[link].incarnation == incarnation else { return "the connection is closed" }
         links[link].credential = credential
         return distrust(of: credential)
@@ -37,7 +39,7 @@ extension Dispatch {
 
     /// Closes all connections, so that the next ones use the new certificates. Calls under way are
     /// repeated.
-    mutating func certificatesChanged(at now: Instant) {
+    package mutating func certificatesChanged(at now: Instant) {
         for link in links.indices {
             if links[link].state == .ready || links[link].isOpening {
                 hangUp(link, "the client has new certificates", at: now)
@@ -57,31 +59,31 @@ extension Dispatch {
 
     /// Returns the error for an unanswered request of a watch, if only nodes of another cluster
     /// answer. The watch would take a timeout for an outage, and wait for ever.
-    func replacement(ending call: Call) -> TenonError? {
+    func replacement(ending call: Call) -> CallError? {
         guard case .ask(.watch) = call.work, !links.contains(where: { $0.state == .ready })
         else { return nil }
         // A goodbye has no code for its reason. Only another cluster names the client's cluster.
         if let foreign = links.first(where: { $0.problem.contains("not \(cluster)") }) {
-            return TenonError(
+            return CallError(
                 .historyGone, .notApplied,
                 "only another cluster answers (\(foreign.complaint)); if it replaces the watched "
                     + "cluster, read the keys again with a new client")
         }
         // A cluster with another authority ends the connection before its goodbye.
-        return links.first(where: \.isDenied).map { TenonError(.denied, .notApplied, $0.complaint) }
+        return links.first(where: \.isDenied).map { CallError(.denied, .notApplied, $0.complaint) }
     }
 }
 
-extension TenonError {
+extension CallError {
     /// Returns the error for a keyspace that `directory` does not list.
-    static func noKeyspace(_ name: String, in directory: Directory?) -> TenonError {
+    package static func noKeyspace(_ name: String, in directory: Directory?) -> CallError {
         guard directory?.isClipped != true else {
-            return TenonError(
+            return CallError(
                 .denied, .notApplied,
                 "this client has no rights in a keyspace \"\(name)\": see `tenon access test`")
         }
         let names = (directory?.keyspaces ?? []).filter { !$0.id.isSystem }.prefix(10).map(\.name)
-        return TenonError(
+        return CallError(
             .invalid, .notApplied,
             "there is no keyspace \"\(name)\"; there is \(names.joined(separator: ", "))")
     }

@@ -1,7 +1,7 @@
 internal import TenonCore
 internal import TenonWire
 
-/// The client's connection to one node, as a state machine. ``ClientLoop`` owns the socket.
+/// The client's connection to one node, as a state machine. `ClientLoop` owns the socket.
 ///
 /// ```
 /// idle ── openIfNeeded ──▶ connecting ── connected ──▶ greeting ── welcomed ──▶ ready
@@ -10,11 +10,11 @@ internal import TenonWire
 ///           after the pause │                  │
 ///                           └───── resting ◀───┘
 /// ```
-struct Link {
+package struct Link {
     /// The state of the connection.
     enum State: Hashable {
         case idle
-        /// ``ClientLoop`` opens a socket.
+        /// `ClientLoop` opens a socket.
         case connecting(since: Instant)
         /// The client has sent its ``ClientHello``, and waits for the node's ``ServerWelcome``.
         case greeting(since: Instant)
@@ -38,7 +38,7 @@ struct Link {
     static let silenceBoundsMax = 25
 
     /// The address of the node.
-    let endpoint: Endpoint
+    package let endpoint: HostAndPort
     /// The number of the node, from the directory or from the node's welcome; nil before both.
     var node: NodeID?
     /// Whether the client's newest directory contains the node; false before the first directory.
@@ -50,13 +50,13 @@ struct Link {
     private(set) var state = State.idle
     /// Identifies the current connection. The client ignores events of earlier connections, which
     /// have other numbers.
-    private(set) var incarnation = 0
+    package private(set) var incarnation = 0
     /// The reason of the last failure; empty when the link is ready.
     private(set) var problem = ""
     /// Whether the node owes answers but is silent. The client has moved its calls to other nodes,
     /// and ignores refusals that name this node as leader.
     private(set) var isSuspected = false
-    /// The bytes to send. ``ClientLoop`` takes them at the end of each turn.
+    /// The bytes to send. `ClientLoop` takes them at the end of each turn.
     var outbox = ByteWriter()
     /// Splits the received bytes into frames.
     var decoder = FrameDecoder()
@@ -74,7 +74,7 @@ struct Link {
     /// The start of the node's silence; nil if the node owes no answer.
     private var quietSince: Instant?
 
-    init(endpoint: Endpoint, node: NodeID? = nil) {
+    init(endpoint: HostAndPort, node: NodeID? = nil) {
         self.endpoint = endpoint
         self.node = node
     }
@@ -85,7 +85,7 @@ struct Link {
         return true
     }
 
-    /// Starts to open the link for a call. Returns whether ``ClientLoop`` must open a socket.
+    /// Starts to open the link for a call. Returns whether `ClientLoop` must open a socket.
     mutating func openIfNeeded(at now: Instant) -> Bool {
         switch state {
         case .connecting, .greeting, .ready: return false
@@ -119,7 +119,7 @@ struct Link {
     mutating func said(_ goodbye: Goodbye) { self.goodbye = goodbye }
 
     /// Whether the node has refused the certificate, and is about to close the connection.
-    var hasDenial: Bool { goodbye?.isDenial ?? false }
+    package var hasDenial: Bool { goodbye?.isDenial ?? false }
 
     /// Closes the link after a failure, drops the bytes in the outbox, and starts a pause.
     mutating func failed(

@@ -1,4 +1,4 @@
-internal import TenonCore
+package import TenonCore
 internal import TenonWire
 
 extension Dispatch {
@@ -12,7 +12,7 @@ extension Dispatch {
     }
 
     /// Sends the client's hello after a link's socket has opened.
-    mutating func connected(_ link: Int, incarnation: Int, at now: Instant) {
+    package mutating func connected(_ link: Int, incarnation: Int, at now: Instant) {
         guard links[link].incarnation == incarnation else { return }
         links[link].connected(
             ClientHello(cluster: cluster, epoch: epoch, token: settings.token), at: now)
@@ -21,7 +21,7 @@ extension Dispatch {
     }
 
     /// Handles a socket that closed or could not be opened.
-    mutating func disconnected(
+    package mutating func disconnected(
         _ link: Int, incarnation: Int, _ problem: String, isDenial: Bool = false, at now: Instant
     ) {
         guard links[link].incarnation == incarnation else { return }
@@ -31,7 +31,9 @@ extension Dispatch {
     }
 
     /// Handles bytes from a node. Bytes that violate the protocol end the connection.
-    mutating func received(_ chunk: [UInt8], on link: Int, incarnation: Int, at now: Instant) {
+    package mutating func received(
+        _ chunk: [UInt8], on link: Int, incarnation: Int, at now: Instant
+    ) {
         guard links[link].incarnation == incarnation else { return }
         links[link].heard(at: now)
         links[link].decoder.append(chunk)
@@ -78,7 +80,7 @@ extension Dispatch {
                 : pending[slot].attempts.unsent(complaint, pausing: settings.pauses, &random)
             if case .node = pending[slot].call.route {
                 // The order may have reached the node: see ``complete(_:_:)``.
-                complete(slot, .failure(TenonError(.unavailable, .notApplied, complaint)))
+                complete(slot, .failure(CallError(.unavailable, .notApplied, complaint)))
             } else {
                 pause(slot, for: delay, at: now)
             }

@@ -65,8 +65,9 @@ extension Dispatch {
         wakeNoLater(than: now + Dispatch.watchInterval)
     }
 
-    static var windowIsFull: TenonError {
-        TenonError(
+    /// The error of a write that gets no session.
+    package static var windowIsFull: CallError {
+        CallError(
             .overloaded, .notApplied,
             "a write that waits holds back \(SessionAllocator.windowMax) others",
             retryAfter: .milliseconds(100))

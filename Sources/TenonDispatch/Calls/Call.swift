@@ -1,10 +1,10 @@
-internal import TenonCore
-internal import TenonWire
+package import TenonCore
+package import TenonWire
 
 /// A request of a caller, with its destination and its deadline.
-struct Call: Sendable {
+package struct Call: Sendable {
     /// The content of a request.
-    enum Work: Sendable {
+    package enum Work: Sendable {
         /// A write, which needs a session (Rule S3).
         case write(Operation)
         /// A request that can be sent twice without a session.
@@ -12,14 +12,14 @@ struct Call: Sendable {
     }
 
     /// The destination of a request.
-    enum Route: Sendable {
+    package enum Route: Sendable {
         /// The tablet that holds the key: its leader, or the nearest replica for a stale read.
         case key(keyspace: String, Bytes)
         /// The leader of a tablet.
         case tablet(TabletID)
         /// The leader of a tablet, or the nearest replica for a stale read. The request was clipped
         /// to the key range of this generation. If the range has changed since, the call fails as
-        /// ``TenonError/Kind/moved``.
+        /// ``CallError/Kind/moved``.
         case part(TabletID, Generation)
         /// This particular node. The client does not retry: if the node fails, the call fails.
         case node(NodeID)
@@ -37,12 +37,12 @@ struct Call: Sendable {
     let mayBeStale: Bool
     let context: CallContext?
     /// The nodes that a stale read asks only if no other replica answers.
-    var avoided: [NodeID] = []
+    package var avoided: [NodeID] = []
     /// The kinds of answers that fit the request. They are stored, because each look into ``work``
     /// also accesses its key.
     private let answers: AnswerKinds
 
-    init(work: Work, route: Route, deadline: Instant, context: CallContext? = nil) {
+    package init(work: Work, route: Route, deadline: Instant, context: CallContext? = nil) {
         self.context = context
         self.work = work
         self.route = route
@@ -68,7 +68,7 @@ struct Call: Sendable {
     }
 
     /// The name of the operation, for metrics.
-    var kind: RequestKind {
+    package var kind: RequestKind {
         switch work {
         case .write(.put): .put
         case .write(.delete): .delete
@@ -79,7 +79,7 @@ struct Call: Sendable {
     }
 
     /// The approximate size of the keys and values, in bytes.
-    var byteCount: Int {
+    package var byteCount: Int {
         switch work {
         case .write(.put(let key, let value, _)): key.count + value.count
         case .write(let operation): operation.steps?.byteCount ?? 64
@@ -146,21 +146,12 @@ extension Answer {
     }
 }
 
-/// The result of a call: any answer except a refusal, or an error.
+/// The end of a call: any answer except a refusal, or an error.
 ///
-/// A `Result` would be as large as ``TenonError``, and each call moves its result about a dozen
-/// times.
-enum CallResult: Sendable {
+/// A `Result` would be as large as ``CallError``, and each call moves its end several times.
+package enum CallEnd: Sendable {
     case success(Answer)
-    indirect case failure(TenonError)
-
-    /// Returns the answer, or throws the error.
-    func get() throws(TenonError) -> Answer {
-        switch self {
-        case .success(let answer): return answer
-        case .failure(let error): throw error
-        }
-    }
+    indirect case failure(CallError)
 }
 
 /// An unfinished call.
@@ -214,7 +205,7 @@ struct PendingCall {
 
 extension Transaction {
     /// An upper bound of the size of the encoded command, in bytes.
-    var byteCount: Int {
+    package var byteCount: Int {
         conditions.reduce(16) { $0 + 16 + $1.key.count + $1.condition.byteCount }
             + then.reduce(0) { $0 + $1.byteCount } + `else`.reduce(0) { $0 + $1.byteCount }
     }
@@ -222,7 +213,7 @@ extension Transaction {
 
 extension Condition {
     /// An upper bound of the encoded size, in bytes.
-    var byteCount: Int {
+    package var byteCount: Int {
         if case .value(let value) = self { return 16 + value.count }
         return 16
     }
@@ -230,7 +221,7 @@ extension Condition {
 
 extension Operation {
     /// An upper bound of the encoded size, in bytes.
-    var byteCount: Int {
+    package var byteCount: Int {
         switch self {
         case .put(let key, let value, let condition):
             32 + key.count + value.count + condition.byteCount

@@ -1,4 +1,4 @@
-internal import TenonCore
+package import TenonCore
 
 /// Assigns a sequence number to each write of the client, and computes the low-water mark (Rule
 /// S3). All writes below the mark are closed, so tablets may forget their outcomes.
@@ -8,7 +8,7 @@ internal import TenonCore
 /// drops the copy.
 ///
 /// - Invariant: The mark never passes an open write.
-struct SessionAllocator {
+package struct SessionAllocator: Sendable {
     /// The largest distance from the mark to the next sequence number. A slow write holds the mark
     /// back while others pass. At this bound, new writes fail as `overloaded`.
     static let windowMax = 1 << 20
@@ -21,14 +21,14 @@ struct SessionAllocator {
     /// The lowest sequence number that is not closed. If all are closed, this is the next number.
     private(set) var lowWaterMark = SequenceNumber(1)
 
-    init(client: ClientID) { self.client = client }
+    package init(client: ClientID) { self.client = client }
 
     /// The distance from the mark to the next sequence number.
     var windowCount: Int { isClosed.count - head }
 
     /// Returns the session of a new write, with the next sequence number; nil if the window is
     /// full.
-    mutating func open(firstIssue: Timestamp) -> Session? {
+    package mutating func open(firstIssue: Timestamp) -> Session? {
         guard windowCount < SessionAllocator.windowMax else { return nil }
         let sequence = SequenceNumber(lowWaterMark.rawValue + UInt64(windowCount))
         isClosed.append(false)
@@ -39,7 +39,7 @@ struct SessionAllocator {
     /// Closes an open write.
     ///
     /// - Complexity: O(1) amortised.
-    mutating func close(_ sequence: SequenceNumber) {
+    package mutating func close(_ sequence: SequenceNumber) {
         precondition(
             sequence >= lowWaterMark && sequence.rawValue - lowWaterMark.rawValue < windowCount,
             "closing \(sequence), the window is \(lowWaterMark) and \(windowCount) more")

@@ -1,5 +1,6 @@
 internal import Synchronization
 internal import TenonCore
+internal import TenonDispatch
 
 /// The sessions of a client's transactions over tablets (Rules S3, S10).
 ///

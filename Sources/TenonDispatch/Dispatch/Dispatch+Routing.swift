@@ -22,9 +22,9 @@ extension Dispatch {
         /// Request new directories, because the known directory does not contain the keyspace or
         /// node. If ``directoriesToCheck`` new directories do not contain it either, fail with this
         /// error.
-        case unknown(TenonError)
-        case failure(TenonError)
-        /// Fail as ``TenonError/Kind/moved``: the tablet's key range has changed since the call was
+        case unknown(CallError)
+        case failure(CallError)
+        /// Fail as ``CallError/Kind/moved``: the tablet's key range has changed since the call was
         /// clipped to this range.
         case moved
     }
@@ -68,7 +68,7 @@ extension Dispatch {
             complete(slot, .failure(error))
         case .moved:
             let outcome = pending[slot].attempts.outcome
-            complete(slot, .failure(TenonError(.moved, outcome, "the tablet was split")))
+            complete(slot, .failure(CallError(.moved, outcome, "the tablet was split")))
         }
     }
 
@@ -109,7 +109,7 @@ extension Dispatch {
     }
 
     /// Handles the end of a request for the directory.
-    mutating func directoryEnded(_ result: CallResult) {
+    mutating func directoryEnded(_ result: CallEnd) {
         directoryCall = nil
         switch result {
         case .success: directoryRequests.answered = directoryRequests.begun
@@ -168,7 +168,7 @@ extension Dispatch {
         for link in links.indices { links[link].isMember = false }
         for node in directory.nodes {
             // Without a valid address, the client cannot connect to the node.
-            guard let endpoint = try? Endpoint(node.address) else { continue }
+            guard let endpoint = HostAndPort(node.address) else { continue }
             let known =
                 links.firstIndex { $0.node == node.id }
                 ?? links.firstIndex { $0.node == nil && $0.endpoint == endpoint }
@@ -209,7 +209,7 @@ extension Dispatch {
             guard routes.hasDirectory else { return .directory }
             guard let tabletIndex = routes.index(of: tablet) else {
                 return .failure(
-                    TenonError(.invalid, .notApplied, "there is no tablet \(tablet)"))
+                    CallError(.invalid, .notApplied, "there is no tablet \(tablet)"))
             }
             return chooseLeader(at: tabletIndex, deadline, now)
         case .part(let tablet, let generation):
@@ -259,10 +259,10 @@ extension Dispatch {
 
     private func only(_ node: NodeID, _ deadline: Instant, _ now: Instant) -> Target {
         guard let link = link(of: node) else {
-            return .unknown(TenonError(.invalid, .notApplied, "there is no node \(node)"))
+            return .unknown(CallError(.invalid, .notApplied, "there is no node \(node)"))
         }
         guard links[link].isUsable(at: now) else {
-            return .failure(TenonError(.unavailable, .notApplied, links[link].complaint))
+            return .failure(CallError(.unavailable, .notApplied, links[link].complaint))
         }
         return .link(link, header(deadline, tablet: nil, now))
     }

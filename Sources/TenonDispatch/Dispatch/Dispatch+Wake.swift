@@ -1,4 +1,4 @@
-internal import TenonCore
+package import TenonCore
 internal import TenonWire
 
 extension Dispatch {
@@ -6,7 +6,7 @@ extension Dispatch {
     ///
     /// One pass over all slots serves all calls, so a call needs no timer of its own.
     /// - Complexity: O(slots).
-    mutating func wake(at now: Instant) {
+    package mutating func wake(at now: Instant) {
         excuseLinks(at: now)
         nextWake = .distantFuture
         let hadNewLeaders = hasNewLeaders
@@ -62,9 +62,9 @@ extension Dispatch {
         }
     }
 
-    private func expiry(of call: PendingCall) -> TenonError {
+    private func expiry(of call: PendingCall) -> CallError {
         call.stage == .unrouted
-            ? TenonError(.unavailable, .notApplied, reachingNobody)
+            ? CallError(.unavailable, .notApplied, reachingNobody)
             : call.attempts.expired(isUnderWay: call.isSent)
     }
 

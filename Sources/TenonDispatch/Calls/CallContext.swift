@@ -5,10 +5,10 @@ package import TenonWire
 package final class CallContext: Sendable {
     /// The session of the write; nil if the client assigns one. The caller can then repeat the
     /// write through any client, and the write runs only once (Rule S3).
-    let session: Session?
+    package let session: Session?
     let trace: TraceContext
     /// The largest size of all values that a read of many keys may return, in bytes.
-    let readBytesMax: Int
+    package let readBytesMax: Int
 
     package init(session: Session?, trace: TraceContext, readBytesMax: Int) {
         self.session = session
@@ -17,7 +17,9 @@ package final class CallContext: Sendable {
     }
 
     /// Returns `context` with another session.
-    static func replacingSession(of context: CallContext?, by session: Session) -> CallContext {
+    package static func replacingSession(of context: CallContext?, by session: Session)
+        -> CallContext
+    {
         CallContext(
             session: session, trace: context?.trace ?? .none,
             readBytesMax: context?.readBytesMax ?? .max)
@@ -25,27 +27,9 @@ package final class CallContext: Sendable {
 
     /// The context for sending a refused write again as a new write. Each repetition of the request
     /// derives the same sessions, so it finds the outcome of the last one.
-    var next: CallContext {
+    package var next: CallContext {
         var next = session
         if let sequence = session?.sequence { next?.sequence = sequence.next }
         return CallContext(session: next, trace: trace, readBytesMax: readBytesMax)
-    }
-}
-
-extension Keyspace {
-    /// Returns this keyspace with settings for all its calls.
-    package func with(_ context: CallContext) -> Keyspace {
-        var keyspace = self
-        keyspace.context = context
-        return keyspace
-    }
-
-    /// Performs a call with the keyspace's context.
-    func perform(_ work: Call.Work, _ route: Call.Route, deadline: Instant)
-        async throws(TenonError) -> Answer
-    {
-        try await client.loop.perform(
-            Call(work: work, route: route, deadline: deadline, context: context)
-        ).get()
     }
 }

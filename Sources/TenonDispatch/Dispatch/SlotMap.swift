@@ -5,7 +5,7 @@ internal import TenonCore
 /// The lower half of an element's ID is its slot. The upper half counts the uses of the slot, so a
 /// late answer to an old request finds no element.
 ///
-/// The slot of a removed element becomes reusable only after ``reuseEmptied()``. ``ClientLoop``
+/// The slot of a removed element becomes reusable only after ``reuseEmptied()``. `ClientLoop`
 /// stores the waiting tasks by slot, and must first learn that a call has ended.
 ///
 /// Callers change elements in place. An optional element would be copied on each access, and a

@@ -1,4 +1,4 @@
-internal import TenonCore
+package import TenonCore
 internal import TenonWire
 
 /// The retries of one call: its earlier failures, the pauses between attempts, and the final error.
@@ -16,7 +16,7 @@ struct Attempts {
         /// wrong.
         case reroute(TimeSpan)
         /// Return this error to the caller.
-        case fail(TenonError)
+        case fail(CallError)
     }
 
     /// The largest number of redirections in a row without a pause. The bound prevents a busy loop
@@ -42,7 +42,7 @@ struct Attempts {
     init(isWrite: Bool) { self.isWrite = isWrite }
 
     /// The outcome that an error states if the call fails now.
-    var outcome: TenonError.Outcome { isWrite && mayHaveBeenApplied ? .unknown : .notApplied }
+    var outcome: CallError.Outcome { isWrite && mayHaveBeenApplied ? .unknown : .notApplied }
 
     /// Records that the connection was lost or went silent after the attempt was sent. Returns the
     /// pause before the next attempt.
@@ -106,26 +106,24 @@ struct Attempts {
     }
 
     /// Returns an error with the last problem as its message.
-    func error(_ kind: TenonError.Kind) -> TenonError { TenonError(kind, outcome, lastProblem) }
+    func error(_ kind: CallError.Kind) -> CallError { CallError(kind, outcome, lastProblem) }
 
-    /// Returns the error of a call whose deadline has passed: ``TenonError/Kind/overloaded`` if the last
-    /// node was overloaded, otherwise ``TenonError/Kind/unavailable``. `isUnderWay` states whether an
+    /// Returns the error of a call whose deadline has passed: ``CallError/Kind/overloaded`` if the last
+    /// node was overloaded, otherwise ``CallError/Kind/unavailable``. `isUnderWay` states whether an
     /// attempt is still unanswered.
-    func expired(isUnderWay: Bool) -> TenonError {
-        let outcome: TenonError.Outcome = isWrite && isUnderWay ? .unknown : self.outcome
+    func expired(isUnderWay: Bool) -> CallError {
+        let outcome: CallError.Outcome = isWrite && isUnderWay ? .unknown : self.outcome
         guard !isUnderWay else {
-            return TenonError(.unavailable, outcome, "no answer before the deadline")
+            return CallError(.unavailable, outcome, "no answer before the deadline")
         }
         var message = "not possible before the deadline; the last attempt: \(lastProblem)"
         if let lastAnswer, lastAnswer != lastProblem {
             message += "; the last answer of a node: \(lastAnswer)"
         }
         guard let overload else {
-            return TenonError(isLocked ? .conflict : .unavailable, outcome, message)
+            return CallError(isLocked ? .conflict : .unavailable, outcome, message)
         }
-        return TenonError(
-            .overloaded, outcome, message,
-            retryAfter: .nanoseconds(Int64(clamping: overload.nanoseconds)))
+        return CallError(.overloaded, outcome, message, retryAfter: overload)
     }
 
     private mutating func nextPause(
@@ -139,13 +137,19 @@ struct Attempts {
 }
 
 /// The pauses between retries. They grow exponentially up to a bound, and have a random part.
-struct PausePolicy: Hashable {
+package struct PausePolicy: Hashable, Sendable {
     var shortest: TimeSpan
     var longest: TimeSpan
 
+    /// Creates pauses that grow from `shortest` to `longest`.
+    package init(shortest: TimeSpan, longest: TimeSpan) {
+        self.shortest = shortest
+        self.longest = longest
+    }
+
     /// Returns the pause after `failures` earlier pauses. The result is between half and all of
     /// ``shortest`` · 2^failures, or of ``longest`` if that is shorter.
-    func pause(after failures: Int, _ random: inout SeededGenerator) -> TimeSpan {
+    package func pause(after failures: Int, _ random: inout SeededGenerator) -> TimeSpan {
         let doubled = shortest * (1 << min(failures, 20))
         return jittered(min(doubled, longest), &random)
     }

@@ -1,38 +1,41 @@
-internal import TenonCore
+package import TenonCore
 internal import TenonWire
 
 /// The state machine of the client: unfinished calls, links, routes, sessions and retries.
 ///
-/// ``ClientLoop`` passes events to the methods `submit`, `cancel`, `connected`, `received`,
+/// `ClientLoop` passes events to the methods `submit`, `cancel`, `connected`, `received`,
 /// `disconnected` and `wake`. The methods put the resulting actions into ``Effects``. This type has
 /// no socket, clock, lock or task, so tests can run it step by step.
-struct Dispatch {
-    /// The actions that ``ClientLoop`` must perform after an event.
-    struct Effects {
+package struct Dispatch {
+    /// The actions that `ClientLoop` must perform after an event.
+    package struct Effects {
         /// The calls that have ended, with their results.
-        var completions: [(id: RequestID, result: CallResult)] = []
+        package var completions: [(id: RequestID, result: CallEnd)] = []
         /// The links whose socket must be opened.
-        var connects: [Int] = []
+        package var connects: [Int] = []
         /// The links whose socket must be closed. Later events of these sockets are ignored.
-        var closes: [Int] = []
+        package var closes: [Int] = []
         /// The links with bytes in their outbox.
-        var flushes: [Int] = []
+        package var flushes: [Int] = []
         /// Whether a new directory was installed.
-        var hasNewDirectory = false
+        package var hasNewDirectory = false
     }
 
     /// The timeouts, the pauses and the place of a client.
-    struct Settings: Hashable {
-        var silenceBound = TimeSpan.milliseconds(200)
-        var pauses = PausePolicy(shortest: .milliseconds(10), longest: .milliseconds(100))
+    package struct Settings: Hashable {
+        package var silenceBound = TimeSpan.milliseconds(200)
+        package var pauses = PausePolicy(shortest: .milliseconds(10), longest: .milliseconds(100))
         /// The place of the client. Stale reads go to the replica that is nearest to this place.
-        var locality = Locality.unknown
+        package var locality = Locality.unknown
         /// The pauses before a failed link is opened again.
         var reconnects = PausePolicy(shortest: .milliseconds(20), longest: .milliseconds(500))
         /// Whether each connection begins with a TLS handshake.
-        var usesTLS = false
+        package var usesTLS = false
         /// The service token for each hello; empty for none.
-        var token = Secret.empty
+        package var token = Secret.empty
+
+        /// Creates the default settings.
+        package init() {}
     }
 
     /// The time between two regular requests for the directory. A random part of up to half is
@@ -50,9 +53,9 @@ struct Dispatch {
     /// node needs about a twentieth of this time to send the directory.
     static let doubtPauseOfTablet = TimeSpan.microseconds(100)
     /// The number of new directories that must lack a keyspace or node before a call fails as
-    /// ``TenonError/Kind/invalid``. One directory is not enough, because a node that is cut off
+    /// ``CallError/Kind/invalid``. One directory is not enough, because a node that is cut off
     /// returns an old directory. The next request normally goes to another node.
-    static let directoriesToCheck = 2
+    package static let directoriesToCheck = 2
     /// The time between two checks for silent links, while calls wait for answers.
     static let watchInterval = TimeSpan.milliseconds(50)
     /// The number of slots above which wakes are at least ``wakeDistance`` apart. Each wake visits
@@ -68,10 +71,10 @@ struct Dispatch {
     let settings: Settings
     var random: SeededGenerator
     var pending = SlotMap(vacant: PendingCall.vacant)
-    var links: [Link]
-    var routes = RouteTable()
+    package internal(set) var links: [Link]
+    package internal(set) var routes = RouteTable()
     var sessions: SessionAllocator
-    var clock = ClusterClock()
+    package internal(set) var clock = ClusterClock()
     /// The cluster of the first welcome. The client refuses nodes of other clusters.
     var cluster = ClusterID.none
     /// The highest epoch of all welcomes. The client refuses nodes of a lower epoch (Rule C10).
@@ -89,7 +92,7 @@ struct Dispatch {
     /// The end of the pause that ``doubtPauseOfTablet`` describes.
     var nextDoubt = Instant.zero
     /// The time at which ``wake(at:)`` must run; `distantFuture` if nothing waits.
-    var nextWake = Instant.distantFuture
+    package internal(set) var nextWake = Instant.distantFuture
     /// The time of the last check for silent links; nil while no link needs a check.
     var watchedAt: Instant?
     var effects = Effects()
@@ -102,7 +105,7 @@ struct Dispatch {
 
     /// Creates a client of the cluster that has nodes at `endpoints`. The seed decides all random
     /// choices.
-    init(endpoints: [Endpoint], settings: Settings, seed: UInt64) {
+    package init(endpoints: [HostAndPort], settings: Settings, seed: UInt64) {
         precondition(!endpoints.isEmpty, "a client of no endpoints")
         self.settings = settings
         random = SeededGenerator(seed: seed)
@@ -112,9 +115,12 @@ struct Dispatch {
         cursor = Int(random.below(UInt64(endpoints.count)))
     }
 
+    /// Returns the slot of a call: a small number that no other unfinished call has.
+    package static func slot(of id: RequestID) -> Int { SlotMap<PendingCall>.slot(of: id) }
+
     /// Removes and returns the pending actions.
-    mutating func takeEffects() -> Effects {
-        // Slots become reusable only here. ``ClientLoop`` stores the waiting tasks by slot, and
+    package mutating func takeEffects() -> Effects {
+        // Slots become reusable only here. `ClientLoop` stores the waiting tasks by slot, and
         // learns from these effects that their calls have ended.
         pending.reuseEmptied()
         let taken = effects
@@ -125,7 +131,7 @@ struct Dispatch {
     }
 
     /// Removes and returns the bytes to send on a link.
-    mutating func takeOutbox(of link: Int) -> [UInt8] {
+    package mutating func takeOutbox(of link: Int) -> [UInt8] {
         let bytes = links[link].outbox.take()
         // The next turn will probably send a similar amount. An outbox that grows from zero copies
         // its bytes about five times.
@@ -135,7 +141,7 @@ struct Dispatch {
 
     /// Starts a call and returns its ID. The result appears in ``Effects/completions``. The caller
     /// can cancel the call by its token.
-    mutating func submit(_ call: Call, token: UInt64, at now: Instant) -> RequestID {
+    package mutating func submit(_ call: Call, token: UInt64, at now: Instant) -> RequestID {
         let id = insert(call, owner: .caller(token))
         route(SlotMap<PendingCall>.slot(of: id), at: now)
         return id
@@ -144,7 +150,7 @@ struct Dispatch {
     /// Ends the calls with these tokens as `cancelled`, unless they have already ended.
     ///
     /// - Complexity: O(slots), for any number of tokens.
-    mutating func cancel(_ tokens: Set<UInt64>) {
+    package mutating func cancel(_ tokens: Set<UInt64>) {
         for slot in 0..<pending.capacity where pending.isUsed(slot) {
             guard case .caller(let token) = pending[slot].owner, tokens.contains(token) else {
                 continue
@@ -154,7 +160,7 @@ struct Dispatch {
     }
 
     /// Ends all calls and closes all links, because the client shuts down.
-    mutating func shutdown() {
+    package mutating func shutdown() {
         for slot in 0..<pending.capacity where pending.isUsed(slot) {
             abandon(slot, .unavailable, "the client was shut down")
         }
@@ -169,18 +175,19 @@ struct Dispatch {
     }
 
     /// Ends a call with an error, although an attempt may be under way.
-    mutating func abandon(_ slot: Int, _ kind: TenonError.Kind, _ message: String) {
+    mutating func abandon(_ slot: Int, _ kind: CallError.Kind, _ message: String) {
         let expired = pending[slot].attempts.expired(isUnderWay: pending[slot].isSent)
-        complete(slot, .failure(TenonError(kind, expired.outcome, message)))
+        complete(slot, .failure(CallError(kind, expired.outcome, message)))
     }
 
     /// Ends the call in `slot`: closes its session, and passes the result to the owner.
     ///
     /// An error after a lost attempt never states that a write did not happen.
-    mutating func complete(_ slot: Int, _ result: CallResult) {
+    mutating func complete(_ slot: Int, _ result: CallEnd) {
         var result = result
-        if case .failure(let error) = result, pending[slot].attempts.outcome == .unknown {
-            result = .failure(error.withUnknownOutcome)
+        if case .failure(var error) = result, pending[slot].attempts.outcome == .unknown {
+            error.outcome = .unknown
+            result = .failure(error)
         }
         if let session = pending[slot].session { sessions.close(session.sequence) }
         let owner = pending[slot].owner

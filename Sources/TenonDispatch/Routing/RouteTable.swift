@@ -1,11 +1,11 @@
-internal import TenonCore
-internal import TenonWire
+package import TenonCore
+package import TenonWire
 
 /// The client's knowledge of the tablet that holds a key, and of the leader of each tablet.
 ///
 /// Both can be out of date. A node refuses a request that it cannot serve, and the table learns
 /// from the refusal.
-struct RouteTable {
+package struct RouteTable {
     /// The fields of a request header that identify a tablet.
     struct TabletReference: Hashable {
         let id: TabletID
@@ -14,7 +14,7 @@ struct RouteTable {
     }
 
     /// The newest directory; nil before the first directory arrives.
-    private(set) var directory: Directory?
+    package private(set) var directory: Directory?
     /// The highest number of a node in any directory so far.
     private(set) var highestNode = NodeID(0)
     /// The reference to each tablet, in the order of the directory. It contains only numbers: a
@@ -90,7 +90,7 @@ struct RouteTable {
     /// Returns the index of the tablet of `keyspace` that holds `key`.
     ///
     /// - Complexity: O(log tablets).
-    func index(in keyspace: KeyspaceID, holding key: Bytes) -> Int? {
+    package func index(in keyspace: KeyspaceID, holding key: Bytes) -> Int? {
         guard let tablets = directory?.tablets else { return nil }
         return tablets.index(in: keyspace, holding: key)
     }
@@ -141,7 +141,7 @@ extension [TabletDescriptor] {
     /// like ``Directory/tablets``.
     ///
     /// - Complexity: O(log tablets).
-    func index(in keyspace: KeyspaceID, holding key: Bytes) -> Int? {
+    package func index(in keyspace: KeyspaceID, holding key: Bytes) -> Int? {
         var low = 0
         var high = count
         while low < high {

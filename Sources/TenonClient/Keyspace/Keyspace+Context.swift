@@ -1,0 +1,21 @@
+internal import TenonCore
+package import TenonDispatch
+internal import TenonWire
+
+extension Keyspace {
+    /// Returns this keyspace with settings for all its calls.
+    package func with(_ context: CallContext) -> Keyspace {
+        var keyspace = self
+        keyspace.context = context
+        return keyspace
+    }
+
+    /// Performs a call with the keyspace's context.
+    func perform(_ work: Call.Work, _ route: Call.Route, deadline: Instant)
+        async throws(TenonError) -> Answer
+    {
+        try await client.loop.perform(
+            Call(work: work, route: route, deadline: deadline, context: context)
+        ).get()
+    }
+}

@@ -1,0 +1,50 @@
+internal import TenonCore
+internal import TenonDispatch
+internal import TenonWire
+
+/// The result of a call: any answer except a refusal, or an error.
+///
+/// A `Result` would be as large as ``TenonError``, and each call moves its result about a dozen
+/// times.
+enum CallResult: Sendable {
+    case success(Answer)
+    indirect case failure(TenonError)
+
+    /// Converts the end of a call, so that a failure has the public error.
+    init(_ end: CallEnd) {
+        switch end {
+        case .success(let answer): self = .success(answer)
+        case .failure(let error): self = .failure(TenonError(error))
+        }
+    }
+
+    /// Returns the answer, or throws the error.
+    func get() throws(TenonError) -> Answer {
+        switch self {
+        case .success(let answer): return answer
+        case .failure(let error): throw error
+        }
+    }
+}
+
+extension TenonError {
+    /// Creates the public form of an error of ``Dispatch``.
+    init(_ error: CallError) {
+        let kind: Kind =
+            switch error.kind {
+            case .unavailable: .unavailable
+            case .overloaded: .overloaded
+            case .conflict: .conflict
+            case .invalid: .invalid
+            case .tooLarge: .tooLarge
+            case .diskFull: .diskFull
+            case .historyGone: .historyGone
+            case .denied: .denied
+            case .cancelled: .cancelled
+            case .moved: .moved
+            }
+        self.init(
+            kind, error.outcome == .unknown ? .unknown : .notApplied, error.message,
+            retryAfter: error.retryAfter.map { .nanoseconds(Int64(clamping: $0.nanoseconds)) })
+    }
+}
