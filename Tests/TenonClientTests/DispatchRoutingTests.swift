@@ -160,11 +160,45 @@ import Testing
         #expect(stage.error(of: nowhere)?.kind == .invalid)
     }
 
+    @Test func `A tablet that was created since is found in a fresh directory`() throws {
+        var stage = try Stage()
+        try stage.settle()
+        stage.submit(.ask(.contentDigest), .tablet(TabletID(4)))
+        var directory = Stage.directory()
+        directory.tablets.append(
+            TabletDescriptor(
+                id: TabletID(4), keyspace: KeyspaceID(2), generation: .first, lower: "",
+                upper: nil))
+        try stage.answer(try #require(stage.sent.first), .directory(directory))
+        try stage.openAll()
+        #expect(stage.sent.map(\.request.header.tablet) == [TabletID(4)])
+    }
+
+    @Test(arguments: [true, false])
+    func `A call can choose its first node, and can end at the first refusal`(isRepeated: Bool)
+        throws
+    {
+        var stage = try Stage()
+        try stage.settle()
+        var call = Call(
+            work: .write(.delete(key: "a", condition: .none)), route: .tablet(TabletID(2)),
+            deadline: stage.now + .seconds(1))
+        (call.firstLink, call.isRepeated) = (2, isRepeated)
+        let id = stage.dispatch.submit(call, token: 1, at: stage.now)
+        stage.act()
+        try stage.openAll()
+        try #require(stage.sent.map(\.link) == [2])
+        try stage.answer(stage.sent[0], .refusal(Refusal(.notLeader, "", leader: NodeID(2))))
+        try stage.openAll()
+        #expect(stage.sent.map(\.link) == (isRepeated ? [1] : []))
+        #expect(stage.error(of: id)?.outcome == (isRepeated ? nil : .notApplied))
+    }
+
     @Test func `A call's slot is not used again before its end was told`() throws {
         var stage = try Stage()
         try stage.settle()
         let call = Call(
-            work: .ask(.get(key: "a", at: nil)), route: .tablet(TabletID(99)),
+            work: .ask(.get(key: "a", at: nil)), route: .part(TabletID(99), .first),
             deadline: stage.now + .seconds(1))
         let first = stage.dispatch.submit(call, token: 1, at: stage.now)
         let second = stage.dispatch.submit(call, token: 2, at: stage.now)

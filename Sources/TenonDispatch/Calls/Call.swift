@@ -38,6 +38,12 @@ package struct Call: Sendable {
     let context: CallContext?
     /// The nodes that a stale read asks only if no other replica answers.
     package var avoided: [NodeID] = []
+    /// The index of the endpoint that gets the first attempt of a call to a tablet, if its node
+    /// answers. The simulator uses it to reach nodes that a client would avoid.
+    package var firstLink: Int?
+    /// Whether a refusal or a lost connection leads to another attempt. The simulator turns this
+    /// off, because a successful retry would hide a wrong outcome of the first attempt.
+    package var isRepeated = true
     /// The kinds of answers that fit the request. They are stored, because each look into ``work``
     /// also accesses its key.
     private let answers: AnswerKinds
@@ -186,7 +192,7 @@ struct PendingCall {
         attempts: Attempts(isWrite: false))
 
     let owner: Owner
-    let call: Call
+    var call: Call
     /// The session of a write, unless its context names one. It is set with the first attempt, and
     /// all attempts use it (Rule S3).
     /// If the tablet refuses the session's time and no attempt has run, the write gets a new one.

@@ -78,7 +78,9 @@ extension Dispatch {
                 pending[slot].isSent
                 ? pending[slot].attempts.lost(complaint, pausing: settings.pauses, &random)
                 : pending[slot].attempts.unsent(complaint, pausing: settings.pauses, &random)
-            if case .node = pending[slot].call.route {
+            pending[slot].call.firstLink = nil
+            let isForNode = if case .node = pending[slot].call.route { true } else { false }
+            if isForNode || !pending[slot].call.isRepeated {
                 // The order may have reached the node: see ``complete(_:_:)``.
                 complete(slot, .failure(CallError(.unavailable, .notApplied, complaint)))
             } else {
@@ -202,13 +204,13 @@ extension Dispatch {
         }
         let decision = pending[slot].attempts.refused(
             refusal, isLeaderKnown: isLeaderKnown, pausing: settings.pauses, &random)
+        if case .reroute = decision { doubtDirectory(at: now) }
         switch decision {
-        case .again: route(slot, at: now)
-        case .pause(let delay): pause(slot, for: delay, at: now)
-        case .reroute(let delay):
-            pause(slot, for: delay, at: now)
-            doubtDirectory(at: now)
         case .fail(let error): complete(slot, .failure(error))
+        case _ where !pending[slot].call.isRepeated:
+            complete(slot, .failure(pending[slot].attempts.error(.unavailable)))
+        case .again: route(slot, at: now)
+        case .pause(let delay), .reroute(let delay): pause(slot, for: delay, at: now)
         }
     }
 

@@ -1,5 +1,5 @@
 internal import TenonCore
-internal import TenonWire
+package import TenonWire
 
 extension Dispatch {
     /// The next step of a call.
@@ -19,9 +19,9 @@ extension Dispatch {
         /// Pause, and request a new directory meanwhile, because the known directory is out of
         /// date.
         case stale(String)
-        /// Request new directories, because the known directory does not contain the keyspace or
-        /// node. If ``directoriesToCheck`` new directories do not contain it either, fail with this
-        /// error.
+        /// Request new directories, because the known directory does not contain the keyspace,
+        /// tablet or node. If ``directoriesToCheck`` new directories do not contain it either, fail
+        /// with this error.
         case unknown(CallError)
         case failure(CallError)
         /// Fail as ``CallError/Kind/moved``: the tablet's key range has changed since the call was
@@ -161,7 +161,8 @@ extension Dispatch {
         }
     }
 
-    private mutating func adopt(_ directory: Directory) {
+    /// Routes by `directory` from now on, even if it is older than the known directory.
+    package mutating func adopt(_ directory: Directory) {
         let highestKnown = routes.directory == nil ? nil : routes.highestNode
         routes.install(directory, near: settings.locality)
         effects.hasNewDirectory = true
@@ -208,10 +209,10 @@ extension Dispatch {
         case .tablet(let tablet):
             guard routes.hasDirectory else { return .directory }
             guard let tabletIndex = routes.index(of: tablet) else {
-                return .failure(
-                    CallError(.invalid, .notApplied, "there is no tablet \(tablet)"))
+                return .unknown(CallError(.invalid, .notApplied, "there is no tablet \(tablet)"))
             }
-            return chooseLeader(at: tabletIndex, deadline, now)
+            return firstTarget(of: slot, tablet: tabletIndex, now)
+                ?? chooseLeader(at: tabletIndex, deadline, now)
         case .part(let tablet, let generation):
             guard routes.hasDirectory else { return .directory }
             guard let tabletIndex = routes.index(of: tablet),
@@ -227,11 +228,20 @@ extension Dispatch {
         }
     }
 
+    /// Returns the step to ``Call/firstLink``; nil without such a link, or if its node is silent.
+    private func firstTarget(of slot: Int, tablet tabletIndex: Int, _ now: Instant) -> Target? {
+        guard let link = pending[slot].call.firstLink, links[link].isUsable(at: now),
+            !links[link].isSuspected
+        else { return nil }
+        return .link(link, header(pending[slot].call.deadline, tablet: tabletIndex, now))
+    }
+
     /// Returns the nearest replica if the call accepts stale data, and otherwise the tablet's
     /// leader.
     private mutating func holder(
         at tabletIndex: Int, for slot: Int, _ deadline: Instant, _ now: Instant
     ) -> Target {
+        if let first = firstTarget(of: slot, tablet: tabletIndex, now) { return first }
         if pending[slot].call.mayBeStale, let link = nearest(at: tabletIndex, for: slot, at: now) {
             return .link(link, header(deadline, tablet: tabletIndex, now))
         }

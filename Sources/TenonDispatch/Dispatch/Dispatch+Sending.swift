@@ -21,6 +21,7 @@ extension Dispatch {
             links[link].outbox.frame(.request, id: id) { writer in request.encode(to: &writer) }
         }
         pending[slot].stage = .sent(link: link)
+        pending[slot].call.firstLink = nil
         hasSent(on: link, at: now)
     }
 

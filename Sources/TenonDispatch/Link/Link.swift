@@ -52,7 +52,7 @@ package struct Link {
     /// have other numbers.
     package private(set) var incarnation = 0
     /// The reason of the last failure; empty when the link is ready.
-    private(set) var problem = ""
+    package private(set) var problem = ""
     /// Whether the node owes answers but is silent. The client has moved its calls to other nodes,
     /// and ignores refusals that name this node as leader.
     private(set) var isSuspected = false
