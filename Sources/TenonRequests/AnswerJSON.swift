@@ -95,14 +95,27 @@ package enum AnswerJSON {
         return ok(members, at: page.at, page.age)
     }
 
-    /// The answer to a transaction.
-    package static func transacted(_ transaction: TransactionResult) -> JSON {
-        ok(
+    /// The answer to a transaction. The transaction has run, so values that do not fit into
+    /// `valueBytesMax` cause no error: their results have `valueOmitted` instead.
+    package static func transacted(_ transaction: TransactionResult, valueBytesMax: Int = .max) -> JSON {
+        var bytesLeft = valueBytesMax
+        let results = transaction.results.map { step in
+            let bytes = step.storedValue?.bytes.count ?? 0
+            guard bytes <= bytesLeft else { return resultWithoutValue(step) }
+            bytesLeft -= bytes
+            return result(step)
+        }
+        return ok(
             [
-                .init("succeeded", .bool(transaction.succeeded)),
-                .init("results", .array(transaction.results.map(result))),
+                .init("succeeded", .bool(transaction.succeeded)), .init("results", .array(results)),
                 .init("version", version(transaction.version)),
             ], at: transaction.at)
+    }
+
+    private static func resultWithoutValue(_ step: OperationResult) -> JSON {
+        let empty = result(step.mapValue { StoredValue(bytes: Bytes(), version: $0.version) })
+        guard case .object(let members) = empty else { return empty }
+        return .object(members.map { $0.name == "value" ? .init("valueOmitted", true) : $0 })
     }
 
     /// The answer for an error.

@@ -42,7 +42,8 @@ extension JSONRequest {
         case .transaction(let conditions, let then, let otherwise):
             AnswerJSON.transacted(
                 try await keys.transaction(
-                    if: conditions, then: then, else: otherwise, timeout: timeout))
+                    if: conditions, then: then, else: otherwise, timeout: timeout),
+valueBytesMax: keys.readBytesMax)
         }
     }
 

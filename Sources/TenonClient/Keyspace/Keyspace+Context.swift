@@ -10,6 +10,9 @@ extension Keyspace {
         return keyspace
     }
 
+    /// The largest size of all values in the result of a call, in bytes.
+    package var readBytesMax: Int { context?.readBytesMax ?? .max }
+
     /// Performs a call with the keyspace's context.
     func perform(_ work: Call.Work, _ route: Call.Route, deadline: Instant)
         async throws(TenonError) -> Answer

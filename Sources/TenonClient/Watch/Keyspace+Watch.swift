@@ -148,7 +148,12 @@ extension Keyspace {
             let answer = try await perform(
                 .ask(.watch(request)), .key(keyspace: name, key), deadline: deadline)
             guard case .changes(let batch) = answer else { throw answer.unexpectedAnswer }
-            values = (values + batch.changes.map(PastValue.init)).suffix(max(0, limit))
+            for change in batch.changes {
+                // A transaction can delete a range, and then write the key again.
+                if values.last?.version == change.version { values.removeLast() }
+                values.append(PastValue(change))
+            }
+            values = values.suffix(max(0, limit))
             guard batch.isCut else { break }
             request.after = batch.through
         }

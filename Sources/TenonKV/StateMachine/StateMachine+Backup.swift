@@ -11,6 +11,9 @@ extension StateMachine {
     private static let backupPageBytes = 128 << 10
     /// The largest number of current values in a page.
     private static let backupPageItems = 1_024
+    /// The size at which a page ends within the range deletions of one version, in bytes. Only the
+    /// gaps in tables of format 1 make these deletions larger than their transaction.
+    private static let deletionPageBytesMax = Limits.transactionBytesMax + (1 << 20)
 
     /// Returns the next page.
     ///
@@ -92,15 +95,21 @@ extension StateMachine {
         let after = max(first, request.position?.version ?? first)
         guard after < request.through else { return page }
         let walk = VersionWalk(from: request.keys.lower, to: request.keys.upper)
-        var batch = ChangeBatch(
-            changes: store.rangeDeletions(in: walk, after.next...request.through)
-                .compactMap { $0.clipped(to: request.keys) }.sorted { $0.version < $1.version },
-            through: request.through)
-        batch.cut(at: StateMachine.backupPageBytes)
-        page.items = batch.changes.map(BackupItem.init)
-        if batch.isCut {
-            (page.next, page.position) = (request.keys.lower, .init(version: batch.through))
+        let batch = store.rangeDeletions(
+            in: walk, after.next...request.through, bytesMax: StateMachine.backupPageBytes)
+        let parts = batch.changes.map(BackupItem.init)
+        var bytes = 0
+        let fitting = parts.dropFirst(request.position?.partsSent(of: parts) ?? 0).prefix {
+            bytes += $0.byteCount
+            return bytes <= StateMachine.deletionPageBytesMax
         }
+        page.items = Array(fitting)
+        if fitting.endIndex < parts.count {
+            page.position = BackupPage.Position(after: parts[..<fitting.endIndex])
+        } else if batch.isCut {
+            page.position = BackupPage.Position(version: batch.through)
+        }
+        if page.position != nil { page.next = request.keys.lower }
         return page
     }
 

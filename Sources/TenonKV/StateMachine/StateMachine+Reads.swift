@@ -62,9 +62,12 @@ extension StateMachine {
         answer.values.reserveCapacity(keys.count)
         var missing: BlockRead?
         var bytes = 0
+        // Deleted values and the neighbours of a key pin blocks, but add nothing to the answer.
+        var isOverPinned: Bool { blocks.bytes > store.configuration.scanPinnedBytesMax }
         for key in keys {
             switch store.get(.user(key), at: point.time, blocks: blocks) {
             case .needs(let read):
+                if isOverPinned, missing == nil, !answer.values.isEmpty { return .ready(.success(answer)) }
                 bytes += read.bytes
                 if missing == nil { missing = read } else { missing?.merge(read) }
             case .ready(let found):
@@ -72,7 +75,7 @@ extension StateMachine {
                 guard bytes <= configuration.answerBytesMax || answer.values.isEmpty else { break }
                 answer.values.append(found)
             }
-            if bytes > configuration.answerBytesMax { break }
+            if bytes > configuration.answerBytesMax || missing != nil && isOverPinned { break }
         }
         return missing.map { .needs($0) } ?? .ready(.success(answer))
     }

@@ -25,7 +25,8 @@ package struct ChangeScan: Sendable {
     private var walk: VersionWalk
     /// The changes so far, in no order.
     private var batch: ChangeBatch
-    private var bytes = 0
+    /// The approximate memory of these changes.
+    package private(set) var bytes: Int
 
     /// Starts a scan of the changes above `after`, up to the closed version `through`.
     package init(
@@ -34,9 +35,9 @@ package struct ChangeScan: Sendable {
         precondition(after < through, "changes after \(after) and up to \(through)")
         self.after = after
         walk = VersionWalk(from: interval.lower, to: interval.upper)
-        let deletions = state.store.rangeDeletions(in: walk, after.next...through)
-        batch = ChangeBatch(
-            changes: deletions.compactMap { $0.clipped(to: interval) }, through: through)
+        batch = state.store.rangeDeletions(
+            in: walk, after.next...through, bytesMax: ChangeScan.batchBytesMax)
+        bytes = batch.changes.reduce(0) { $0 + $1.byteCount }
     }
 
     /// Visits the next keys.
@@ -54,6 +55,8 @@ package struct ChangeScan: Sendable {
             batch.cut(at: ChangeScan.batchBytesMax)
             bytes = ChangeScan.batchBytesMax
         }
-        return walk.isFinished ? .done(batch) : .more
+        guard walk.isFinished else { return .more }
+        batch.joinDeletions()
+        return .done(batch)
     }
 }

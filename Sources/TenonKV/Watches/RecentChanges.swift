@@ -59,7 +59,13 @@ package struct RecentChanges {
             batch.changes.append(part)
             size += part.byteCount
         }
+        batch.joinDeletions()
         return batch
+    }
+
+    /// The number of changes that a search above `version` visits, approximately.
+    package func visits(after version: Timestamp) -> Int {
+        version < start ? 0 : min(changes.count - place(after: version), Self.visitsMax)
     }
 
     /// Returns the index of the first change above `version`.
@@ -79,8 +85,7 @@ extension VersionedChange {
         guard case .deleteRange(let from, let to) = change else {
             return interval.contains(change.key) ? self : nil
         }
-        let end = to == KeyInterval.aboveAllKeys ? nil : to
-        let part = KeyInterval(lower: from, upper: end).clipped(to: interval)
+        let part = KeyInterval(lower: from, upper: to).clipped(to: interval)
         guard !part.isEmpty else { return nil }
         return VersionedChange(.deleteRange(from: part.lower, to: part.upper), at: version)
     }

@@ -45,7 +45,9 @@ final class FollowUp {
         guard let position else { return .refusal(AuditQueue.notRecorded) }
         var held = waiter
         held.followUp = nil
-        if held.connection.isOpen { held.connection.countLoading(answer.valueBytes, for: &held) }
+        if held.connection.isOpen {
+            held.connection.countLoading(upTo: answer.valueBytes, for: &held)
+        }
         queue.hold(answer, to: held, for: position, until: deadline)
         return nil
     }

@@ -185,10 +185,10 @@ final class ClientConnection {
 
     // MARK: Reads that wait for memory
 
-    /// Counts `bytes` of blocks that are loaded to answer `waiter`.
-    func countLoading(_ bytes: Int, for waiter: inout RequestWaiter) {
+    /// Raises the count of the memory that is loaded to answer `waiter` to `bytes`.
+    func countLoading(upTo bytes: Int, for waiter: inout RequestWaiter) {
         precondition(isOpen, "\(bytes) B of blocks are loaded for the closed connection \(id)")
-        let count = Int32(clamping: Int(waiter.loadingBytes) + bytes) - waiter.loadingBytes
+        let count = max(0, Int32(clamping: bytes) - waiter.loadingBytes)
         waiter.loadingBytes += count
         loadingBytes += Int(count)
         memory.answerBytes += Int(count)

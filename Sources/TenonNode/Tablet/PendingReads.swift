@@ -55,6 +55,14 @@ struct PendingRead {
         }
     }
 
+    /// Whether the read can visit many more entries than its ``cost`` suggests.
+    var isWalk: Bool {
+        switch question {
+        case .scan, .watch, .backup: true
+        default: false
+        }
+    }
+
     /// The approximate cost of the read, in look-ups.
     var cost: Int {
         switch question {
@@ -160,13 +168,13 @@ struct PendingReads {
     }
 
     /// Removes and returns the next reads whose index is applied, with a total cost of about
-    /// `budget`. The last read may exceed the budget.
+    /// `budget`. The last read may exceed the budget. Only the last read can be a walk.
     mutating func takeServable(applied: LogIndex, budget: Int) -> [PendingRead] {
         var ready: [PendingRead] = []
         var left = budget
         while left > 0, let first = awaitingIndex.first, first.index <= applied {
             let count = first.reads.prefix { read in
-                defer { left -= read.cost }
+                defer { left = read.isWalk ? 0 : left - read.cost }
                 return left > 0
             }.count
             ready.append(contentsOf: first.reads.prefix(count))

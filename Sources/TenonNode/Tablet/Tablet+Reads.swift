@@ -72,13 +72,22 @@ extension Tablet {
     /// that the first answers leave early and other work continues (Rule S9).
     private static let lookUpsPerTurn = 128
 
+    /// The number of entries that a walk visits for the cost of a look-up.
+    private static let stepsPerLookUp = 64
+
     /// Serves waiting reads whose entry is applied, up to the bound of a turn.
     func serveReads(into output: inout TabletOutput) {
-        let applied = machine.appliedIndex
-        for read in reads.takeServable(applied: applied, budget: Tablet.lookUpsPerTurn) {
-            serve(read, into: &output)
+        var steps: Int { store.scanSteps + reads.watches.visits }
+        var left = Tablet.lookUpsPerTurn
+        while reads.hasServable(applied: machine.appliedIndex), !applying.isPaused {
+            guard left > 0 else { return output.wantsTurn = true }
+            let before = steps
+            for read in reads.takeServable(applied: machine.appliedIndex, budget: left) {
+                left -= max(1, read.cost)
+                serve(read, into: &output)
+            }
+            left -= max(0, steps - before) / Tablet.stepsPerLookUp
         }
-        if reads.hasServable(applied: applied) { output.wantsTurn = true }
     }
 
     /// Continues a read after a job has loaded its missing blocks.
@@ -184,7 +193,9 @@ extension Tablet {
             answer(read.waiter, .refusal(Refusal(error)), into: &output)
         case .needs(let blockRead):
             var read = read
-            read.waiter.connection.countLoading(blockRead.bytes, for: &read.waiter)
+            // The pinned blocks count with their size after decompression.
+            let bytes = (read.blocks?.bytes ?? 0) + blockRead.bytes
+            read.waiter.connection.countLoading(upTo: bytes, for: &read.waiter)
             read.waiter.beginFetch()
             let number = reads.awaitBlocks(read)
             output.jobs.append(

@@ -23,6 +23,7 @@ extension Tablet {
         }
         let after = request.after ?? machine.readFloor
         let closed = watchedVersion(in: interval)
+        reads.watches.visits += reads.watches.recent?.visits(after: after) ?? 0
         let batch =
             after >= closed
             ? ChangeBatch(through: after)
@@ -91,6 +92,10 @@ extension Tablet {
             guard reads.watches.catchUp?.isLoading == false,
                 var catchUp = exchange(&reads.watches.catchUp, with: nil)
             else { return }
+            guard catchUp.countMemory() else {
+                catchUp.read.waiter.connection.hold(catchUp.read, of: self)
+                continue
+            }
             switch catchUp.scan.step(machine, blocks: catchUp.blocks) {
             case .needs(let read):
                 catchUp.isLoading = true

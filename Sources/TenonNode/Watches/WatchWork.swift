@@ -10,6 +10,16 @@ struct WatchWork {
         var scan: ChangeScan
         var blocks = PinnedBlocks()
         var isLoading = false
+
+        /// Counts the scan's growth as memory for the client's answers, because a watch can have a
+        /// scan in each of many tablets. Returns false if this memory is used up.
+        mutating func countMemory() -> Bool {
+            let (connection, bytes) = (read.waiter.connection, scan.bytes + blocks.bytes)
+            guard bytes > read.waiter.loadingBytes else { return true }
+            guard connection.takesAnswer(to: read.waiter) else { return false }
+            connection.countLoading(upTo: bytes, for: &read.waiter)
+            return true
+        }
     }
 
     /// The time without a request after which the replica drops its recent changes.
@@ -25,6 +35,8 @@ struct WatchWork {
     var catchUp: CatchUp?
     /// Requests that wait for their scan.
     var behind = FIFO<PendingRead>()
+    /// The number of recent changes that requests have visited.
+    var visits = 0
     private var lastRequest = Instant.zero
 
     /// Notes a request, and begins to keep the changes after `version`.

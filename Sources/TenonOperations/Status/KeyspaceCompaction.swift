@@ -2,7 +2,7 @@ package import TenonCore
 package import TenonText
 package import TenonWire
 
-/// Follows the sweeps of a keyspace on all nodes (Rule S13).
+/// Follows the full purges of a keyspace on all nodes (Rule S13).
 ///
 ///     repeat {
 ///         compaction.note(report, in: directory)
@@ -16,7 +16,7 @@ package struct KeyspaceCompaction: Sendable {
         var replicas: [NodeStatus.Tablet] = []
         /// The size of the tables in the node's first answer.
         var bytesBefore: UInt64?
-        /// The boot in which the node has accepted the order. A restart ends all sweeps.
+        /// The boot in which the node has accepted the order. A restart ends all full purges.
         var orderedBoot: BootNumber?
         var silences = 0
         var isOver = false
@@ -25,7 +25,7 @@ package struct KeyspaceCompaction: Sendable {
         var freedBytes: UInt64 { max(bytesBefore ?? 0, bytes) - bytes }
         var needsOrder: Bool { node.status.map { $0.boot != orderedBoot } ?? false }
 
-        /// The figures of the whole replicas. Other replicas do not sweep.
+        /// The figures of the whole replicas. Other replicas do not purge.
         var space: ReplicaSpace {
             ReplicaSpace(sumOf: replicas.filter { $0.health == "whole" }.compactMap(\.space))
         }
@@ -61,7 +61,7 @@ package struct KeyspaceCompaction: Sendable {
             }
             part.replicas = status.tablets.filter { ids.contains($0.tablet) }
             (part.bytesBefore, part.silences) = (part.bytesBefore ?? part.bytes, 0)
-            part.isOver = !part.needsOrder && part.space.sweepBytesLeft == nil
+            part.isOver = !part.needsOrder && part.space.purgeBytesLeft == nil
             return part
         }
     }
@@ -89,7 +89,7 @@ package struct KeyspaceCompaction: Sendable {
         let names = parts.filter { !$0.isOver }.map {
             $0.node.node.name + ($0.node.status?.counters.diskShort == 1 ? " (disk full)" : "")
         }
-        return "\(ByteSize.rounded(space.sweepBytesLeft ?? 0)) of tables left on "
+        return "\(ByteSize.rounded(space.purgeBytesLeft ?? 0)) of tables left on "
             + names.joined(separator: ", ")
     }
 

@@ -16,7 +16,7 @@ extension ReplicaSpace {
         [
             "liveBytes": .integer(liveBytes), "reclaimableBytes": .integer(reclaimableBytes),
             "retainedBytes": .integer(retainedBytes), "tombstones": .integer(tombstones),
-            "sweepBytesLeft": sweepBytesLeft.map { .integer($0) } ?? .null,
+            "purgeBytesLeft": purgeBytesLeft.map { .integer($0) } ?? .null,
             "heldBy": holder?.json ?? .null,
         ]
     }

@@ -15,6 +15,8 @@ package struct BlockRead: Sendable {
         var store: UInt32
         var table: Table
         var blocks: Range<Int>
+        /// Whether the read needs the last block, and the earlier blocks are its readahead.
+        var isBackward = false
 
         func key(of index: Int) -> BlockKey {
             BlockKey(store: store, block: UInt32(index), table: table.number)
@@ -78,8 +80,9 @@ package struct BlockRead: Sendable {
         var loaded = LoadedBlocks()
         var bytes = 0
         for part in parts where bytes < BlockRead.runBytesMax {
-            let blocks = try part.table.readBlocks(part.blocks)
-            for (index, block) in zip(part.blocks, blocks) {
+            let blocks = try part.table.readBlocks(part.blocks, backward: part.isBackward)
+            let indexes = part.isBackward ? part.blocks.reversed() : Array(part.blocks)
+            for (index, block) in zip(indexes, blocks) {
                 loaded.blocks.append((part.key(of: index), block))
                 bytes += block.bytes.count
             }

@@ -68,7 +68,7 @@ final class MemorySupply: BlockSupply {
             return block
         }
         missing.add(
-            BlockRead.Part(store: store, table: table, blocks: wanted(index, of: table)))
+            BlockRead.Part(store: store, table: table, blocks: wanted(index, of: table), isBackward: readahead == .backward))
         return nil
     }
 
@@ -138,7 +138,7 @@ final class FileSupply: BlockSupply {
         bytesDecoded += blocks.reduce(0) { $0 + $1.bytes.count }
         self.table = table
         first = index
-        bytesRead += table.bytes(of: index..<end)
+        bytesRead += table.bytes(of: index..<index + blocks.count)
         return blocks[0]
     }
 

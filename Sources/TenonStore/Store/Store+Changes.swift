@@ -40,11 +40,12 @@ extension Store {
         merge.seek(to: walk.key, walk.version)
         var found: [VersionedChange] = []
         var (steps, bytes, passed) = (0, 0, 0)
+        defer { counters.scanSteps += steps }
         while let cursor = merge.current, compareKeys(cursor.key, walk.upper) < 0 {
             guard steps < configuration.scanStepsMax, bytes < bytesMax else {
                 return .ready(found)
             }
-            steps += 1
+            steps += 1 + Store.extraSteps(for: cursor.key)
             let isSameKey = cursor.key == walk.key
             // Of several entries with the same key and version, only the first counts.
             if versions.contains(cursor.version), !isSameKey || cursor.version <= walk.version {
@@ -77,21 +78,66 @@ extension Store {
             + runs.filter { !$0.isEmpty }.map { RunCursor($0, supply) }
     }
 
-    /// Returns the deletions of ranges that lie in the rest of `walk`, with a version in `versions`.
-    /// A deletion may come in several parts.
+    /// The number of steps that a range deletion counts for. Each is clipped and sorted.
+    private static let stepsPerDeletion = 4
+
+    /// Returns the oldest deletions of ranges that lie in the rest of `walk`, with a version in
+    /// `versions`. They are in the order of versions and keys.
+    ///
+    /// The batch ends with the version at which it reaches `bytesMax` or the bound of its work, so
+    /// it can be cut and empty. A deletion from a table of format 1 comes in parts, with a gap for
+    /// each write of its version.
     package func rangeDeletions(
-        in walk: VersionWalk, _ versions: ClosedRange<Timestamp>
-    ) -> [VersionedChange] {
-        let sources = memtables.map(\.tombstones) + levels.tablesWithTombstones.map(\.tombstones)
-        let parts = sources.flatMap { source in
-            source.deletions[..<source.count(through: versions.upperBound)]
-                .dropFirst(source.count(through: versions.lowerBound.previous))
-                .compactMap { $0.clipped(from: walk.key, to: walk.upper) }
+        in walk: VersionWalk, _ versions: ClosedRange<Timestamp>, bytesMax: Int
+    ) -> ChangeBatch {
+        let tables = levels.tablesWithTombstones.filter { $0.overlaps(walk.key, walk.upper) }
+        let sources = memtables.map(\.tombstones) + tables.map(\.tombstones)
+        let countMax = max(1, configuration.scanStepsMax / Store.stepsPerDeletion)
+        var batch = ChangeBatch(through: sources.version(ofDeletion: countMax, in: versions))
+        let visited = sources.flatMap { $0.deletions(in: versions.lowerBound...batch.through) }
+        counters.scanSteps += visited.count * Store.stepsPerDeletion
+        var bytes = 0
+        for part in visited.compactMap({ $0.clipped(from: walk.key, to: walk.upper) }).rejoined() {
+            if bytes >= bytesMax, let last = batch.changes.last, last.version < part.version {
+                batch.through = last.version
+                break
+            }
+            let change = part.change
+            batch.changes.append(change)
+            bytes += change.byteCount
         }
-        return parts.rejoined().map {
-            let (from, to) = (StoreKey(prefixed: $0.lower), StoreKey(prefixed: $0.upper))
-            return VersionedChange(.deleteRange(from: from.bytes, to: to.bytes), at: $0.version)
+        batch.isCut = batch.through < versions.upperBound
+        return batch
+    }
+}
+
+extension RangeTombstones {
+    fileprivate func deletions(in versions: ClosedRange<Timestamp>) -> ArraySlice<RangeDeletion> {
+        deletions[count(through: versions.lowerBound.previous)..<count(through: versions.upperBound)]
+    }
+}
+
+extension [RangeTombstones] {
+    /// Returns the lowest of `versions` up to which all sources together have `number` deletions;
+    /// the highest if they have fewer.
+    fileprivate func version(ofDeletion number: Int, in versions: ClosedRange<Timestamp>) -> Timestamp {
+        func isReached(at version: Timestamp) -> Bool {
+            reduce(0) { $0 + $1.deletions(in: versions.lowerBound...version).count } >= number
         }
+        var (low, high) = (versions.lowerBound, versions.upperBound)
+        guard isReached(at: high) else { return high }
+        while low < high {
+            let middle = Timestamp(low.rawValue + (high.rawValue - low.rawValue) / 2)
+            if isReached(at: middle) { high = middle } else { low = middle.next }
+        }
+        return low
+    }
+}
+
+extension RangeDeletion {
+    fileprivate var change: VersionedChange {
+        let to = upper == RangeDeletion.openEnd ? nil : StoreKey(prefixed: upper).bytes
+        return VersionedChange(.deleteRange(from: StoreKey(prefixed: lower).bytes, to: to), at: version)
     }
 }
 

@@ -18,6 +18,9 @@ extension Store {
         return range.isReversed ? scan.runBackward() : scan.runForward()
     }
 
+    /// The further steps that a long key counts for, because a walk copies and compares its bytes.
+    static func extraSteps(for key: [UInt8]) -> Int { key.count / 256 }
+
     /// Returns a cursor for each source that may contain keys of the half-open range, newest first.
     /// Leaves out the tables that a range tombstone hides from a read at `time`.
     func cursors(
@@ -118,6 +121,7 @@ struct PageScan {
             let key = Array(cursor.key)
             bound = key
             if isExhausted { return end(before: bound) }
+            steps += Store.extraSteps(for: key)
             let found = visible(of: key, &merge)
             if merge.isBlocked { break }
             if let found, !append(key, found) { return end(before: bound) }
@@ -195,7 +199,7 @@ struct PageScan {
                 // The look-up does not tell the age of the deletion, so each missing key counts.
                 if found == nil, time == .newest { skipped.add(key) }
             }
-            steps += PageScan.stepsPerKeyBackward
+            steps += PageScan.stepsPerKeyBackward + Store.extraSteps(for: key)
             bound = key
         }
     }

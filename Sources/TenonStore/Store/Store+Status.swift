@@ -63,6 +63,9 @@ extension Store {
     /// Memory for the open tables and their samples, in bytes. - Complexity: O(1).
     package var pinnedBytes: Int { levels.pinnedBytes + garbage.sampleBytes }
 
+    /// The entries that scans and walks have visited since the store was opened.
+    package var scanSteps: Int { counters.scanSteps }
+
     /// The current sizes and counters.
     ///
     /// - Complexity: O(tables).

@@ -142,11 +142,16 @@ final class Table: Sendable {
         return bytes
     }
 
-    /// Reads consecutive data blocks with a single file call, then verifies and decompresses them.
-    /// Blocks the thread.
+    /// Decompressed bytes after which ``readBlocks(_:backward:)`` ends. The size on disk is no bound,
+    /// because a block can expand 255 times.
+    private static let decodedBytesMax = 1 << 20
+
+    /// Reads, verifies and decompresses consecutive data blocks, or only the first of them if they
+    /// are large. Blocks the thread.
     ///
-    /// - Throws: `damaged` for the first block that is wrong, `file` if the file call fails.
-    func readBlocks(_ blocks: Range<Int>) throws(StoreError) -> [Block] {
+    /// - Parameter backward: whether the result begins with the last block.
+    /// - Throws: `damaged` if a block is wrong, `file` if a file call fails.
+    func readBlocks(_ blocks: Range<Int>, backward: Bool = false) throws(StoreError) -> [Block] {
         guard !blocks.isEmpty else { return [] }
         let first = index.places[blocks.lowerBound]
         let last = index.places[blocks.upperBound - 1]
@@ -154,9 +159,12 @@ final class Table: Sendable {
         let bytes = Bytes(try Table.read(start..<last.offset + last.bytes, of: file))
         var read: [Block] = []
         read.reserveCapacity(blocks.count)
-        for place in index.places[blocks] {
+        var decoded = 0
+        for step in 0..<blocks.count where decoded < Table.decodedBytesMax {
+            let place = index.places[backward ? blocks.upperBound - 1 - step : blocks.lowerBound + step]
             let framed = bytes[place.offset - start..<place.offset - start + place.bytes]
             let content = try BlockFrame.decode(framed, as: .data, at: place, file: file.path)
+            decoded += content.count
             do throws(DecodingError) {
                 read.append(try Block(content))
             } catch {
@@ -171,7 +179,7 @@ final class Table: Sendable {
     private static let atHandBytesMax = 64 << 10
 
     /// Returns a verified and decompressed data block if its bytes are in memory. Never waits for
-    /// the disk. Also returns nil if the block is damaged: ``readBlocks(_:)`` throws the reason.
+    /// the disk. Also returns nil if the block is damaged: a read by a job throws the reason.
     func blockAtHand(_ block: Int) -> Block? {
         let place = index.places[block]
         guard place.bytes <= Table.atHandBytesMax,

@@ -117,7 +117,8 @@ extension JSON {
             case UInt8(ascii: "\r"): output += "\\r".utf8
             case 0..<0x20:
                 output += "\\u00".utf8
-                output += [byte >> 4, byte & 15].map { hexadecimalDigits[Int($0)] }
+                output.append(hexadecimalDigits[Int(byte >> 4)])
+                output.append(hexadecimalDigits[Int(byte & 15)])
             default: output.append(byte)
             }
         }

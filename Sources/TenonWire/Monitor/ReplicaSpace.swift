@@ -10,8 +10,8 @@ package struct ReplicaSpace: Hashable, Sendable {
     package var retainedBytes: UInt64 = 0
     /// The exact number of tombstones, for keys and for ranges.
     package var tombstones: UInt64 = 0
-    /// The size of the tables that a sweep must still visit; nil without a sweep.
-    package var sweepBytesLeft: UInt64?
+    /// The size of the tables that a full purge must still visit; nil without one.
+    package var purgeBytesLeft: UInt64?
     /// The oldest hold beyond the retention. Nil unless the replica leads, because only the leader
     /// raises the history floor.
     package var holder: HistoryHolder?
@@ -26,7 +26,7 @@ package struct ReplicaSpace: Hashable, Sendable {
             reclaimableBytes &+= part.reclaimableBytes
             retainedBytes &+= part.retainedBytes
             tombstones &+= part.tombstones
-            if let left = part.sweepBytesLeft { sweepBytesLeft = (sweepBytesLeft ?? 0) &+ left }
+            if let left = part.purgeBytesLeft { purgeBytesLeft = (purgeBytesLeft ?? 0) &+ left }
         }
         holder = parts.compactMap(\.holder).min { $0.version < $1.version }
     }
@@ -53,13 +53,13 @@ package struct HistoryHolder: Hashable, Sendable {
 }
 
 extension ReplicaSpace: WireValue {
-    /// Layout: four numbers of 8 · (flag 1, sweep 8) · (flag 1, kind 1 · name · version 8).
+    /// Layout: four numbers of 8 · (flag 1, full purge 8) · (flag 1, kind 1 · name · version 8).
     package func encode(to writer: inout ByteWriter) {
         for number in [liveBytes, reclaimableBytes, retainedBytes, tombstones] {
             writer.uint64(number)
         }
-        writer.flag(sweepBytesLeft != nil)
-        if let sweepBytesLeft { writer.uint64(sweepBytesLeft) }
+        writer.flag(purgeBytesLeft != nil)
+        if let purgeBytesLeft { writer.uint64(purgeBytesLeft) }
         writer.flag(holder != nil)
         guard let holder else { return }
         writer.uint8(holder.kind.rawValue)
@@ -70,7 +70,7 @@ extension ReplicaSpace: WireValue {
     package init(from reader: inout ByteReader) throws(DecodingError) {
         (liveBytes, reclaimableBytes) = (try reader.uint64(), try reader.uint64())
         (retainedBytes, tombstones) = (try reader.uint64(), try reader.uint64())
-        sweepBytesLeft = try reader.flag("sweep") ? reader.uint64() : nil
+        purgeBytesLeft = try reader.flag("full purge") ? reader.uint64() : nil
         guard try reader.flag("holder") else { return }
         // A newer release may know further kinds.
         let kind = HistoryHolder.Kind(rawValue: try reader.uint8())
