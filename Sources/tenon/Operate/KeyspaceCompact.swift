@@ -61,11 +61,11 @@ extension KeyspaceCommand {
             while true {
                 try await compaction.note(StatusReport(asking: client), in: client.describe())
                 for node in compaction.unordered {
-                    do {
+                    do throws(TenonError) {
                         try await client.compact(keyspace.id, on: node)
                         compaction.ordered(node)
-                    } catch  where error.kind == .unavailable || error.kind == .overloaded {
-                        continue
+                    } catch {
+                        guard [.unavailable, .overloaded].contains(error.kind) else { throw error }
                     }
                 }
                 if compaction.isOver || watch.seconds >= limit.inSeconds { return compaction }
