@@ -89,6 +89,7 @@ package struct WorkloadParameters: Sendable {
     package var tablets: [(id: TabletID, lower: Bytes)]
     /// The longest pause between two pages of a scan.
     package var pagePauseMax: TimeSpan
+    var agingSize = AgingSize()
 
     package init(
         seed: UInt64, tablets: [(id: TabletID, lower: Bytes)], pagePauseMax: TimeSpan = .zero

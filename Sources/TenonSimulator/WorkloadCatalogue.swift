@@ -1,18 +1,26 @@
+internal import TenonChecker
+
 /// The workloads that a scenario can name. To add a workload, add a file to `Workloads/` and a line
 /// to `makers`.
 package enum WorkloadCatalogue {
     /// The names of all workloads, in the order of reports.
-    package static let names = makers.map(\.name)
+    package static let names = makers.map(\.name) + aging
+
+    /// The names of the loads that age.
+    package static let aging = AgingLoad.Kind.allCases.map(\.workloadName)
 
     /// The names of the workloads that fit every scenario. `stale` is missing, because it needs
     /// tablets that are never split. `ledger` needs several tablets.
-    package static let general = names.filter {
+    package static let general = makers.map(\.name).filter {
         $0 != StaleWorkload.name && $0 != LedgerWorkload.name
     }
 
     /// Returns a new workload; nil if no workload has this name.
     package static func make(_ name: String, _ parameters: WorkloadParameters) -> (any Workload)? {
-        makers.first { $0.name == name }?.make(parameters)
+        if let kind = AgingLoad.Kind.allCases.first(where: { $0.workloadName == name }) {
+            return AgingWorkload(kind, parameters)
+        }
+        return makers.first { $0.name == name }?.make(parameters)
     }
 
     private typealias Maker = @Sendable (WorkloadParameters) -> any Workload

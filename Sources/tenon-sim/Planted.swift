@@ -258,6 +258,7 @@
                 .readPassesLock, .commitAtOwnVersion, .watchPassesOpen, .watchPassesSnapshot,
                 .expiryIgnoresVersion, .expiryIgnoresLocks:
                 "transactions"
+            case .purgeDropsNeededTombstone, .purgePassesFloor, .garbageIgnored: "aging"
             case .splitWhileOpen: "participants"
             case .clientTimeGuessed, .answersUnbounded, .strangerEndsNode: ScenarioCatalogue.wide
             default: "everything"
@@ -266,7 +267,16 @@
 
         /// The checks that must find the fault. Failures of other checks do not count: their cause
         /// may be chance or another defect.
-        fileprivate var checks: [Check] { transactionChecks ?? engineChecks }
+        fileprivate var checks: [Check] { transactionChecks ?? garbageChecks ?? engineChecks }
+
+        /// The checks for faults of the removal of garbage; nil for all other faults.
+        private var garbageChecks: [Check]? {
+            switch self {
+            case .purgeDropsNeededTombstone, .purgePassesFloor: [.recordsExact]
+            case .garbageIgnored: [.garbageGoes]
+            default: nil
+            }
+        }
 
         /// The checks for faults of transactions, watches and expiry; nil for all other faults.
         private var transactionChecks: [Check]? {

@@ -22,8 +22,12 @@ import Testing
         return workload.failures()
     }
 
-    /// The workload `ledger` needs several tablets. Planted faults test its checks.
-    @Test(arguments: WorkloadCatalogue.names.filter { $0 != "ledger" })
+    /// The workload `ledger` needs several tablets, and the aging loads need real stores. Planted
+    /// faults test their checks.
+    @Test(
+        arguments: WorkloadCatalogue.names.filter {
+            $0 != "ledger" && !WorkloadCatalogue.aging.contains($0)
+        })
     func `a right tablet passes`(name: String) {
         for seed in UInt64(1)...4 {
             #expect(failures(of: name, .none, calls: 500, seed: seed) == [], "seed \(seed)")

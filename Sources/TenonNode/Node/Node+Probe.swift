@@ -3,7 +3,7 @@ import TenonDirectory
 import TenonKV
 import TenonLog
 package import TenonRaft
-import TenonStore
+package import TenonStore
 import TenonWire
 
 /// The state of one tablet on a node, as the simulator's checks read it between two steps.
@@ -118,6 +118,9 @@ extension Node {
     package var probeCount: Int { tablets.count }
 
     package func probeID(_ place: Int) -> TabletID { tablets.all[place].id }
+
+    /// Returns the store of the tablet at `place`, which the caller may only read.
+    package func probeStore(_ place: Int) -> Store { tablets.all[place].store }
 
     /// Returns the state of the tablet at `place`. - Complexity: O(1).
     package func probe(_ place: Int) -> TabletProbe {

@@ -46,7 +46,8 @@ extension ScenarioCatalogue {
 
     private static func wideRun(seed: UInt64) -> ReplayFile {
         var draws = SeededGenerator(seed: seed ^ 0x0A11_5CE4)
-        var scenario = draws.pick(all)
+        // The bounds for the garbage of aging loads hold only for their own keys and values.
+        var scenario = draws.pick(all.filter { !$0.isAging })
         var drawing = SettingDrawing(seed: seed)
         let setting = drawing.draw(for: &scenario)
         return ReplayFile(

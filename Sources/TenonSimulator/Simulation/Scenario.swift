@@ -41,6 +41,9 @@ package struct Scenario: Sendable {
     package var hasLocalReads = false
     /// Whether principals get and lose their rights during the load (Rule P1).
     package var hasRevocations = false
+    /// The size of each aging load of a run; empty without such loads. With them, stores are
+    /// always small, and the run ends with a check of their garbage (Rule S13).
+    package var agingSizes: [AgingSize] = []
     /// The locality of each node, with the additional machines last. Empty if the nodes have no
     /// locality.
     package var localities: [String] = []
@@ -52,6 +55,8 @@ package struct Scenario: Sendable {
         self.summary = summary
         self.mix = mix
     }
+
+    var isAging: Bool { !agingSizes.isEmpty }
 
     /// Returns the workloads that `seed` draws.
     func workloads(seed: UInt64) -> [String] {
@@ -82,6 +87,13 @@ package struct Scenario: Sendable {
         return (0..<nodeCount + spareCount).map { _ in draws.below(2) == 0 ? 1 << 10 : most }
     }
 
+    /// Returns the time between two full purges of a node; nil for the default of a server.
+    func sweepInterval(of node: NodeID, seed: UInt64) -> TimeSpan? {
+        var draws = SeededGenerator(seed: seed ^ UInt64(node.rawValue) << 32)
+        guard isAging, draws.below(3) == 0 else { return nil }
+        return .seconds(1 + Int(draws.below(4)))
+    }
+
     /// Returns the options of the cluster. The seed draws the sizes of stores and logs.
     package func options(seed: UInt64) -> ClusterOptions {
         var options = drawnOptions(seed: seed)
@@ -105,7 +117,7 @@ package struct Scenario: Sendable {
             options.log.zeroingStepBytes = 16 << 10
             options.log.forwardingStepBytes = 4 << 10
         }
-        guard isSmall, draws.below(4) != 0 else { return options }
+        guard isSmall, draws.below(4) != 0 || isAging else { return options }
         options.store.memtableBytesMax = 4 << Int(10 + draws.below(4))
         options.store.tableBytesMax = options.store.memtableBytesMax
         options.store.levelBytesBase = options.store.memtableBytesMax * 4
@@ -113,6 +125,7 @@ package struct Scenario: Sendable {
         options.retainedLogBytes = 1 << Int(10 + draws.below(6))
         options.retention = .seconds(1 + Int(draws.below(10)))
         options.blockCacheBytes = 4 << Int(10 + draws.below(4))
+        if isAging { options.retention = .milliseconds(500 << Int(draws.below(3))) }
         return options
     }
 }

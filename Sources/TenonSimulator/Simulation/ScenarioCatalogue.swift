@@ -9,7 +9,7 @@ package enum ScenarioCatalogue {
         members, membersEverything, moves, time, relay, quietGroups, splits,
         splitSessions, cities, leases, stale, elsewhere, learners, witness,
         keyspaces, absences, scans, evictions, borders, stalls,
-        backlogs, revocations, transactions, participants,
+        backlogs, revocations, transactions, participants, aging,
     ]
 
     /// Returns the scenario with this name; nil if there is none.
@@ -256,6 +256,28 @@ package enum ScenarioCatalogue {
         scenario.mix.gapMax = .seconds(1)
         scenario.mix.lasts = .milliseconds(50)...(.seconds(2))
         scenario.spareCount = 2
+        return scenario
+    }()
+
+    private static let aging: Scenario = {
+        var mix = FaultMix([
+            (.split, 4), (.crash, 4), (.powerCut, 3), (.powerCutAll, 1), (.dieWriting, 3),
+            (.isolate, 4), (.cutPair, 2), (.diskFull, 4), (.handOver, 2),
+        ])
+        mix.gapMax = .milliseconds(1_500)
+        mix.lasts = .milliseconds(100)...(.seconds(2))
+        var scenario = Scenario(
+            "aging", "Data that is deleted, expires and is replaced, while nodes fail.", mix: mix)
+        scenario.workloads = WorkloadCatalogue.aging
+        // Short-lived records make new tables worth a purge. These tables also have the tombstones
+        // for long-lived records, whose older tables are not worth a purge yet.
+        scenario.agingSizes = [
+            AgingSize(live: 40, perWrite: 1), AgingSize(live: 60, perWrite: 2),
+            AgingSize(live: 6, perWrite: 6),
+        ]
+        scenario.workloadsPerRun = scenario.agingSizes.count
+        scenario.operationsPerSecond = 100
+        scenario.span = .seconds(12)
         return scenario
     }()
 

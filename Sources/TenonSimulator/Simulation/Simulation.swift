@@ -71,6 +71,13 @@ package final class Simulation {
                 $0.locality = locality
             }
         }
+        for host in cluster.hosts {
+            guard let interval = scenario.sweepInterval(of: host.id, seed: seed) else { continue }
+            host.adjust = { [others = host.adjust] in
+                others?(&$0)
+                $0.sweepInterval = interval
+            }
+        }
         for host in cluster.hosts.suffix(scenario.witnessCount) { host.isWitness = true }
         checker = StepChecker(cluster)
         checker.tell = tell
@@ -84,9 +91,10 @@ package final class Simulation {
         let names = scenario.workloads(seed: seed)
         let rate = scenario.operationsPerSecond / max(1, names.count)
         for (place, name) in names.enumerated() {
-            let parameters = WorkloadParameters(
+            var parameters = WorkloadParameters(
                 seed: seed &* 0x9E37 &+ UInt64(place), tablets: tablets,
                 pagePauseMax: .milliseconds(scenario.setting[.pageMilliseconds] ?? 0))
+            if scenario.isAging { parameters.agingSize = scenario.agingSizes[place] }
             guard let workload = WorkloadCatalogue.make(name, parameters) else {
                 preconditionFailure("scenario \(scenario.name) names the workload \(name)")
             }
@@ -149,6 +157,7 @@ package final class Simulation {
                 return
             }
         }
+        if scenario.isAging { checkAgedReplicas() }
     }
 
     /// Adds the witnesses to the cluster, and waits until every tablet has a witness among its
@@ -265,6 +274,18 @@ package final class Simulation {
             + splitsUnderWay.map { "the split of tablet \($0.tablet) does not end" }
             + citiesWithoutCopy
         fail(.convergence, differences.joined(separator: "; "))
+    }
+
+    /// Lets the retention pass without a request, and then checks the garbage of each replica.
+    private func checkAgedReplicas() {
+        pass(cluster.options.retention + AgedReplicaCheck.patience)
+        let check = AgedReplicaCheck(
+            workloads: runs.compactMap { $0.workload as? AgingWorkload }, tablets: dataTablets)
+        do throws(CheckFailure) {
+            for host in cluster.hosts { try check.run(on: host) }
+        } catch {
+            fail(error.check, error.message)
+        }
     }
 
     private var splitsUnderWay: [TabletSplit] {
