@@ -116,9 +116,11 @@ let package = Package(
             name: "TenonOperations",
             dependencies: ["TenonClient", "TenonText", "TenonPlacement", "TenonWire", "TenonCore"],
             swiftSettings: strict),
+        .systemLibrary(name: "CExpat", pkgConfig: "expat", providers: [.apt(["libexpat1-dev"])]),
         .target(
             name: "TenonBackup",
             dependencies: [
+                "CExpat", "TenonDirectory",
                 "TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),

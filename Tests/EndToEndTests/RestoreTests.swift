@@ -1,5 +1,6 @@
 import Foundation
 import TenonClient
+import TenonDispatch
 import TenonWire
 import Testing
 
@@ -72,6 +73,29 @@ struct RestoreTests {
             try await new.succeed("put", "plain", "2")
             let refusal = try await new.failure("restore", "--from", backup, "--resume")
             #expect(refusal.contains("data that the backup lacks"))
+        }
+    }
+
+    @Test func `a dry run meets each refusal, and revocations return`() async throws {
+        defer { try? FileManager.default.removeItem(atPath: backup) }
+        try await TestCluster.with(nodes: 1, options: ["locality=city=rome,dc=a"]) { old in
+            try await old.succeed("keyspace", "create", "near", "--local-reads-within", "5s")
+            for _ in 0..<2 { try await old.succeed("node", "invite", "n2") }
+            _ = try await old.client("laptop", roles: "all-data")
+            try await old.succeed("cert", "revoke", "laptop")
+            try await old.succeed("backup", "run", "--to", backup, "--once")
+        }
+        try await TestCluster.with(nodes: 1) { new in
+            let policy = try await new.failure("restore", "--from", backup, "--dry-run")
+            #expect(policy.contains("--without-policies"))
+            let restore = ["restore", "--from", backup, "--without-policies"]
+            let helper = try await new.client("helper", roles: "operator", "auditor", "all-data")
+            let right = try await helper.tenon(arguments: restore + ["--dry-run"])
+            #expect(right.exitCode == 2 && right.errors.contains("lacks the role security"))
+            #expect(try await !new.succeed("access", "list").contains("laptop"))
+            #expect(try await new.tenon(arguments: restore).exitCode == 0)
+            let rules = try await new.succeed("access", "list", "--json")
+            #expect(rules.contains("client/laptop") && rules.contains("node/2"))
         }
     }
 

@@ -18,6 +18,13 @@ from cluster import TENON, ClusterTest, eventually, free_port
 class Proxy(http.server.BaseHTTPRequestHandler):
     """Speaks TLS in front of moto. The faults in `server.faults` meet the next requests."""
 
+    protocol_version = "HTTP/1.1"
+    disable_nagle_algorithm = True
+
+    def handle(self):
+        self.server.connections.append(self.client_address)
+        super().handle()
+
     def forward(self):
         body = self.rfile.read(int(self.headers["content-length"]))
         fault = self.server.faults.pop(0) if self.server.faults else None
@@ -34,6 +41,7 @@ class Proxy(http.server.BaseHTTPRequestHandler):
         self.send_header("content-length", len(content) + (fault == "cut"))
         self.end_headers()
         self.wfile.write(content)
+        self.close_connection = fault == "cut"
 
     do_GET = do_PUT = do_DELETE = forward
 
@@ -79,7 +87,7 @@ class S3(ClusterTest):
         tls.load_cert_chain(folder / "s3.pem", folder / "s3.key")
         cls.proxy = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Proxy)
         cls.proxy.socket = tls.wrap_socket(cls.proxy.socket, server_side=True)
-        cls.proxy.moto, cls.proxy.faults = port, []
+        cls.proxy.moto, cls.proxy.faults, cls.proxy.connections = port, [], []
         threading.Thread(target=cls.proxy.serve_forever, daemon=True).start()
         cls.addClassCleanup(cls.proxy.server_close)
         cls.addClassCleanup(cls.proxy.shutdown)
@@ -109,6 +117,13 @@ class S3(ClusterTest):
         for name, source in ("s3", location), ("folder", folder / "a/b"):
             tenon("restore", "--from", source, "--keyspace", "default", "--into", name)
             self.assertEqual(*(tenon("export", "--format", "tsv", "--keyspace", each) for each in ("default", name)))
+
+    def test_the_requests_of_a_round_share_a_connection(self):
+        self.proxy.faults.clear()
+        self.proxy.connections.clear()
+        self.cluster.tenon("backup", "run", "--to", "s3://bank/shared", "--once")
+        # The round has at least seven requests. On a slow machine, a connection can rest too long.
+        self.assertLessEqual(len(self.proxy.connections), 3)
 
     def test_a_wrong_secret_a_foreign_certificate_and_a_missing_server_are_errors(self):
         self.assertIn("SignatureDoesNotMatch", self.failure(AWS_SECRET_ACCESS_KEY="wrong"))

@@ -22,6 +22,7 @@ import Testing
         var settings = BackupAgent.Settings()
         (settings.fileBytes, settings.chunkBytes, settings.bytesPerSecond) = (1, 2_000, 0)
         (settings.every, settings.fullEvery) = (isHasty ? .zero : .seconds(600), .seconds(90))
+        settings.roundsPerIndex = 3
         return try await BackupAgent(from: cluster, to: target, settings)
     }
 
@@ -36,6 +37,11 @@ import Testing
     @discardableResult
     private func compare(with cluster: ModelCluster) async throws -> [ClosedRange<Timestamp>] {
         let catalog = try await Catalog(of: target)
+        let outline = try await Catalog(.outline, of: target)
+        #expect(outline.names == catalog.names && outline.bytes == catalog.bytes)
+        for name in [nil] + catalog.keyspaceNames {
+            #expect(outline.windows(of: name) == catalog.windows(of: name))
+        }
         let versions = await cluster.history.map(\.version)
         for window in catalog.windows() {
             let inside = versions.filter(window.contains)
@@ -43,11 +49,12 @@ import Testing
                 inside[$0]
             }
             for version in [window.lowerBound, window.upperBound] + samples {
-                let keyspaces = catalog.keyspaces(at: version)
+                let keyspaces = outline.keyspaces(at: version)
                 let listed = keyspaces.map { $0.id }
                 try #require(await cluster.keyspaces(at: version).isSubset(of: listed))
+                let rounds = try await outline.excerpt(for: listed, at: version, in: target)
                 for keyspace in keyspaces {
-                    let plan = try #require(RestorePlan(keyspace.id, at: version, in: catalog))
+                    let plan = try #require(RestorePlan(keyspace.id, at: version, in: rounds))
                     let expected = await cluster.content(of: keyspace.id, at: version)
                     try #require(try await records(plan) == expected, "\(keyspace) at \(version)")
                 }
@@ -216,7 +223,7 @@ import Testing
         }
         let before = await target.files.count
         for failure in [3, nil] {
-            var catalog = try await Catalog(of: target)
+            var catalog = try await Catalog(.outline, of: target)
             await target.fail(after: failure)
             try? await catalog.remove(
                 rounds: catalog.obsoleteRounds(keeping: .seconds(30)), from: target)
@@ -235,13 +242,12 @@ import Testing
             try await cluster.write(30)
             _ = try await (agent.runRound(), stranger.runRound())
         }
-        let foreign = await other.files.sorted { $0.key < $1.key }
-        let last = await target.list("manifests").last
+        let foreign = await other.files.filter { $0.key.contains("/") }.sorted { $0.key < $1.key }
         for (name, bytes) in await target.files where name != BackupLabel.name {
             var flipped = bytes.array
             flipped[flipped.count / 2] ^= 1
-            // Without its manifest, the last round looks like a round that has not ended.
-            for damage in [Bytes(flipped), foreign[1].value] + (name == last ? [] : [nil]) {
+            // Backups of earlier releases lack the files `newest` and `index`.
+            for damage in [Bytes(flipped), foreign[1].value] + (name.contains("/") ? [nil] : []) {
                 try await target.set(name, to: damage)
                 #expect(try await Catalog(of: target).verify(in: target) != [], "\(name)")
             }

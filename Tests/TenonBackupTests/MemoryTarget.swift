@@ -9,6 +9,13 @@ actor MemoryTarget: BackupTarget {
     private var changesLeft: Int?
     /// Whether the first failed change takes effect, as if only its answer were lost.
     private var losesAnswer = false
+    private var listedMax = Int.max
+    private var manifestReads = 0
+
+    func cutLists(after count: Int) { listedMax = count }
+
+    /// Returns the number of manifests that were read since the last call.
+    func takeManifestReads() -> Int { exchange(&manifestReads, with: 0) }
 
     func fail(after changes: Int?, losingAnswer: Bool = false) {
         (changesLeft, losesAnswer) = (changes, losingAnswer)
@@ -27,10 +34,11 @@ actor MemoryTarget: BackupTarget {
     func write(_ name: String, _ bytes: Bytes) throws { try set(name, to: bytes) }
     func remove(_ name: String) throws { try set(name, to: nil) }
     func list(_ folder: String) -> [String] {
-        files.keys.filter { $0.hasPrefix(folder + "/") }.sorted()
+        Array(files.keys.filter { $0.hasPrefix(folder + "/") }.sorted().prefix(listedMax))
     }
 
     func read(_ name: String, from offset: Int, count: Int) -> Bytes? {
-        files[name].map { $0[min(offset, $0.count)..<min(offset + count, $0.count)] }
+        if name.hasPrefix("manifests/") { manifestReads += 1 }
+        return files[name].map { $0[min(offset, $0.count)..<min(offset + count, $0.count)] }
     }
 }

@@ -8,8 +8,9 @@ import Testing
     /// Source: Amazon S3 API reference, "Signature Calculations for the Authorization Header".
     @Test func `the example of the reference has the published signature`() throws {
         let signature = S3Signature(
-            accessKey: "AKIAIOSFODNN7EXAMPLE",
-            secret: Secret("wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY"), region: "us-east-1")
+            key: S3Key(
+                id: "AKIAIOSFODNN7EXAMPLE",
+                secret: Secret("wJalrXUtnFEMI/K7MDENG/bPxRfiCYEXAMPLEKEY")), region: "us-east-1")
         let request = WebRequest(
             method: "GET", path: "/test.txt",
             headers: ["host": "examplebucket.s3.amazonaws.com", "range": "bytes=0-9"])

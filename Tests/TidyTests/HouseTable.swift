@@ -58,8 +58,12 @@ enum HouseTable {
         "TenonOperations": Row(
             targets: ["TenonClient", "TenonText", "TenonPlacement", "TenonWire", "TenonCore"],
             toolchain: ["Synchronization"]),
+        "CExpat": Row(targets: [], toolchain: []),
         "TenonBackup": Row(
-            targets: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"],
+            targets: [
+                "CExpat", "TenonDirectory", "TenonClient", "TenonSecurity", "TenonText",
+                "TenonWire", "TenonCore",
+            ],
             products: ["NIOCore", "NIOPosix", "NIOHTTP1"],
             toolchain: ["Glibc", "Synchronization", "FoundationEssentials"]),
         "CTenonSite": Row(targets: [], toolchain: []),

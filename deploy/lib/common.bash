@@ -105,7 +105,7 @@ build_release() {
         return
     fi
     require_swift
-    require_packages liblz4-dev libssl-dev pkg-config
+    require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
     build "tenon" --package-path "$root" --configuration release --product tenon
     tenon=$(swift build --package-path "$root" --configuration release --show-bin-path)/tenon
 }
@@ -132,7 +132,7 @@ build_planted() {
         return
     fi
     require_swift
-    require_packages liblz4-dev libssl-dev pkg-config
+    require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
     local flags
     flags=(--package-path "$root" --configuration release --traits PlantedFaults
         --scratch-path "$root/.build-planted")
@@ -158,7 +158,7 @@ build_previous() {
     previous=$folder/.build/release/tenon
     [ ! -x "$previous" ] || return 0
     require_swift
-    require_packages liblz4-dev libssl-dev pkg-config
+    require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
     mkdir -p "$folder"
     git -C "$root" archive "$release" | tar --extract --directory "$folder"
     build "tenon $release" --package-path "$folder" --configuration release --product tenon

@@ -28,6 +28,8 @@ package struct BackupAgent {
         /// The size of the values after which a second replica confirms them, in bytes. A round can
         /// end at each of these points.
         var chunkBytes: UInt64 = 16 << 20
+        /// The number of rounds after which the index is replaced.
+        var roundsPerIndex = 64
 
         package init() {}
     }
@@ -55,6 +57,8 @@ package struct BackupAgent {
     private let target: any BackupTarget
     private let settings: Settings
     private var catalog: Catalog
+    /// Whether a failed write may have left a manifest that the catalog lacks.
+    private var isCatalogInDoubt = false
     private var record: BackupRecord
     /// The version of the directory after the agent's last order.
     private var directoryVersion = Timestamp.zero
@@ -68,7 +72,7 @@ package struct BackupAgent {
         (self.source, self.target, self.settings) = (source, target, settings)
         let directory = try await source.describe(notBefore: Timestamp(1))
         try directory.requireBackups()
-        catalog = try await Catalog(of: target)
+        catalog = try await Catalog(.outline, of: target)
         if let other = catalog.cluster, other != directory.cluster {
             throw BackupError(
                 .refused, "\(target) has a backup of cluster \(other): give a new --to")
@@ -122,6 +126,7 @@ package struct BackupAgent {
 
     /// Copies one round, writes its manifest, and removes obsolete rounds.
     mutating func runRound() async throws -> Report {
+        if isCatalogInDoubt { try await readCatalogAgain() }
         let round = try await nextRound()
         let outcome: Round.Outcome
         let manifest: Manifest
@@ -134,8 +139,11 @@ package struct BackupAgent {
             throw error
         }
         let (name, bytes) = try manifest.encoded()
+        isCatalogInDoubt = true
         try await target.write(name, bytes)
+        isCatalogInDoubt = false
         catalog.append(manifest, named: name)
+        let unpublished = await publish(name)
         noteProgress(at: manifest)
         directoryVersion = try await source.send(.progress(record))
         // Only new values make old rounds obsolete.
@@ -146,7 +154,32 @@ package struct BackupAgent {
         return Report(
             through: round.through, bytes: manifest.dataFiles.reduce(0) { $0 + $1.bytes },
             isComplete: record.completeThrough == round.through, isCut: outcome.isCut,
-            problems: silent + outcome.problems)
+            problems: silent + outcome.problems + unpublished)
+    }
+
+    private mutating func readCatalogAgain() async throws {
+        let found = try await Catalog(.outline, of: target)
+        // A disk that is away looks like an empty folder.
+        guard found.label != nil else {
+            throw BackupError(.target, "\(target)/\(BackupLabel.name) is missing: check the target")
+        }
+        (catalog, isCatalogInDoubt) = (found, false)
+    }
+
+    /// Replaces the files that lead readers to a new manifest. Returns the problems, because the
+    /// round can be restored without these files.
+    private mutating func publish(_ manifest: String) async -> [String] {
+        do {
+            try await NewestRound(manifest: manifest).write(to: target)
+            if catalog.roundsBeyondIndex >= settings.roundsPerIndex
+                || catalog.damaged.contains(RoundIndex.name)
+            {
+                try await catalog.writeIndex(to: target)
+            }
+            return []
+        } catch {
+            return ["\(error)"]
+        }
     }
 
     /// Chooses a version that includes every write that was acknowledged before this call.

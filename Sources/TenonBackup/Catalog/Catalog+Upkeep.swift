@@ -1,4 +1,5 @@
 package import TenonCore
+import TenonText
 
 /// The check of a backup, and the removal of old rounds.
 extension Catalog {
@@ -9,21 +10,46 @@ extension Catalog {
     package func verify(in target: any BackupTarget, progress: (Int) -> Void = { _ in })
         async throws -> [String]
     {
-        var problems = damaged.map { "\(target)/\($0) is damaged, or from another cluster" }
-        var settings: Set<StoredFile> = []
-        for (number, manifest) in manifests.enumerated() {
-            let isNew = settings.insert(manifest.settings).inserted
-            let found = try await Catalog.problems(
-                of: manifest.dataFiles + (isNew ? [manifest.settings] : []), in: target)
-            problems += found
-            for part in manifest.parts where found.isEmpty {
-                guard try await digest(of: part, in: target) != part.digest else { continue }
-                problems.append("\(target)/\(names[number]) has values that its replicas lack")
-            }
-            progress(number + 1)
+        precondition(detail == .files, "a catalog with \(detail) names no files")
+        var problems = damaged.map {
+            "\(target)/\($0) is damaged, missing, or from another cluster"
+        }
+        for start in stride(from: 0, to: rounds, by: Catalog.readsMax) {
+            let batch = start..<min(start + Catalog.readsMax, rounds)
+            problems += try await Array(batch).map(width: 4) {
+                try await self.problems(ofRound: $0, in: target)
+            }.joined()
+            progress(batch.upperBound)
         }
         if let newest, windows().last?.upperBound != newest {
             problems.append("the last round cannot be restored: \(missing(newest, of: nil))")
+        }
+        guard problems.isEmpty, let last = manifests.last else { return problems }
+        let settings = try await last.readSettings(from: target)
+        do {
+            try settings.requireRestorableRules(at: max(.now, last.through.wallTime))
+            return []
+        } catch {
+            return ["the access rules cannot be restored: \(error)"]
+        }
+    }
+
+    private func problems(ofRound number: Int, in target: any BackupTarget) async throws -> [String]
+    {
+        let manifest = manifests[number]
+        var problems = try await Catalog.problems(of: manifest.dataFiles, in: target)
+        do {
+            if number == 0 || manifests[number - 1].settings != manifest.settings {
+                _ = try await manifest.readSettings(from: target)
+            }
+            for part in manifest.parts where problems.isEmpty {
+                for notes in part.notes { _ = try await digest(of: notes, part.keys, in: target) }
+                if try await digest(of: part.values, part.keys, in: target) != part.digest {
+                    problems.append("\(target)/\(names[number]) has values that its replicas lack")
+                }
+            }
+        } catch let error as BackupError where error.kind == .damaged {
+            problems.append(error.description)
         }
         return problems
     }
@@ -42,9 +68,11 @@ extension Catalog {
         }.compactMap(\.self)
     }
 
-    private func digest(of part: Part, in target: any BackupTarget) async throws -> BackupDigest {
+    private func digest(of files: [StoredFile], _ keys: KeyInterval, in target: any BackupTarget)
+        async throws -> BackupDigest
+    {
         let reader = RunReader(
-            part.values, keys: part.keys, readBytes: StoredFile.bytesMax, in: target)
+            files, keys: keys, readBytes: StoredFile.bytesMax, in: target)
         var digest = BackupDigest()
         try await reader.advance()
         while let item = reader.current {
@@ -59,27 +87,34 @@ extension Catalog {
         // The newest version that can be restored always stays, even if later rounds have a gap.
         guard let complete = windows().last?.upperBound else { return 0 }
         let oldest = complete.earlier(by: span)
-        guard let start = manifests.lastIndex(where: { $0.through <= oldest }) else { return 0 }
+        guard let start = stretches.lastIndex(where: { $0.first <= oldest }) else { return 0 }
         let bases = manifests[start].keyspaces.flatMap {
             coverage(of: $0.id, upTo: oldest).spans.compactMap(\.chain?.base.manifest)
         }
-        return min(start, bases.min() ?? start)
+        return stretches[..<bases.reduce(start, min)].reduce(0) { $0 + $1.rounds }
     }
 
     /// Removes the oldest rounds, and the files that failed rounds have left before them.
+    ///
+    /// - Parameter count: a result of ``obsoleteRounds(keeping:)``.
     package mutating func remove(rounds count: Int, from target: any BackupTarget) async throws {
-        precondition(count < manifests.count, "\(count) of \(manifests.count) rounds are removed")
+        var start = 0
+        let kept = stretches.firstIndex { stretch in
+            defer { start += stretch.rounds }
+            return start == count
+        }
+        guard let kept else {
+            preconditionFailure("no stretch begins at round \(count) of \(rounds)")
+        }
         guard count > 0 else { return }
-        var rest = Catalog(label: label)
-        for place in count..<manifests.count { rest.append(manifests[place], named: names[place]) }
-        let first = manifests[count].through
+        let first = stretches[kept].first
         func isOld(_ name: String) -> Bool { Timestamp(inName: name).map { $0 < first } ?? false }
         // The manifests go first, so that no manifest names a removed file.
         for name in try await target.list(Manifest.folder) where isOld(name) {
             try await target.remove(name)
         }
-        self = rest
-        let settings = Set(manifests.map(\.settings.name))
+        forget(stretches: kept)
+        let settings = Set(stretches.map(\.firstSettings))
         let old = try await target.list(StoredFile.folder).filter {
             isOld($0) && !settings.contains($0)
         }

@@ -1,50 +1,43 @@
 package import TenonCore
 import TenonText
 
-/// All manifests of a backup, and the versions that they can restore.
+/// The rounds of a backup, and the versions that they can restore.
 package struct Catalog: Sendable {
+    package enum Detail: Sendable {
+        /// Only the versions and ranges of the parts. Similar rounds share a ``Stretch``.
+        case outline
+        /// Each round with the names of its files.
+        case files
+    }
+
     /// The number of files that are read from the target at the same time.
     static let readsMax = 16
 
     package let label: BackupLabel?
-    /// The valid manifests, the oldest first.
-    package private(set) var manifests: [Manifest] = []
-    /// The names of the files of ``manifests``.
+    let detail: Detail
+    /// The valid rounds, the oldest first.
+    private(set) var stretches: [Stretch] = []
+    /// The names of the manifests of all valid rounds.
     private(set) var names: [String] = []
-    /// The manifests that are damaged or belong to another cluster.
-    package private(set) var damaged: [String] = []
+    /// The number of rounds that were added since the index was read or written.
+    private(set) var roundsBeyondIndex = 0
+    /// The files that are damaged, missing or from another cluster.
+    package internal(set) var damaged: [String] = []
     /// The coverage of the keyspaces by the parts of the newest epoch.
     private(set) var coverages: [KeyspaceID: Coverage] = [:]
     private var windowsOfKeyspaces: [KeyspaceID: [ClosedRange<Timestamp>]] = [:]
 
-    init(label: BackupLabel?) { self.label = label }
+    init(_ detail: Detail, label: BackupLabel?) { (self.detail, self.label) = (detail, label) }
 
-    /// Reads all manifests of a target.
-    package init(of target: any BackupTarget) async throws {
-        self.init(label: try await BackupLabel.read(from: target))
-        let files = try await target.list(Manifest.folder).filter {
-            $0.hasSuffix(".json") && Timestamp(inName: $0) != nil
-        }
-        let read = try await files.map(width: Catalog.readsMax) { name in
-            try await target.read(name, from: 0, count: Manifest.bytesMax)
-                .flatMap { Manifest.decoded($0, named: name) }
-        }
-        for (name, manifest) in zip(files, read) {
-            if let manifest, manifest.cluster == cluster ?? manifest.cluster {
-                append(manifest, named: name)
-            } else {
-                damaged.append(name)
-            }
-        }
-    }
+    /// The manifest of each stretch.
+    var manifests: LazyMapSequence<[Stretch], Manifest> { stretches.lazy.map(\.manifest) }
 
-    /// Reads a target that must contain a backup.
-    package static func existing(in target: any BackupTarget) async throws -> Catalog {
-        let catalog = try await Catalog(of: target)
-        guard catalog.newest != nil else {
-            throw BackupError(.refused, "\(target) contains no backup: check the location")
-        }
-        return catalog
+    /// The number of valid rounds.
+    package var rounds: Int { names.count }
+
+    /// The names of the keyspaces of all rounds, in ascending order.
+    package var keyspaceNames: [String] {
+        Set(stretches.flatMap(\.manifest.keyspaces).map(\.name)).sorted()
     }
 
     /// The cluster of the backup; nil for an empty target.
@@ -56,12 +49,17 @@ package struct Catalog: Sendable {
     }
 
     /// The size of all parts, in bytes.
-    package var bytes: Int {
-        manifests.reduce(0) { $0 + $1.dataFiles.reduce(0) { $0 + $1.bytes } }
-    }
+    package var bytes: Int { stretches.reduce(0) { $0 &+ $1.bytes } }
 
     /// Adds the newest manifest.
     mutating func append(_ manifest: Manifest, named name: String) {
+        append(Stretch(manifest, named: name), names: [name])
+        roundsBeyondIndex += 1
+    }
+
+    /// Adds the newest rounds.
+    mutating func append(_ stretch: Stretch, names added: ArraySlice<String>) {
+        let manifest = stretch.manifest
         if manifest.epoch != manifests.last?.epoch { coverages = [:] }
         for (place, part) in manifest.parts.enumerated() {
             coverages[part.keyspace, default: Coverage()]
@@ -70,8 +68,30 @@ package struct Catalog: Sendable {
                 windowsOfKeyspaces[part.keyspace, default: []].extend(by: window)
             }
         }
-        manifests.append(manifest)
-        names.append(name)
+        names += added
+        if detail == .outline, let joined = stretches.last?.joined(with: stretch) {
+            stretches[stretches.count - 1] = joined
+        } else {
+            stretches.append(detail == .outline ? stretch.outline : stretch)
+        }
+    }
+
+    /// Forgets the oldest stretches.
+    mutating func forget(stretches count: Int) {
+        var (rest, names) = (Catalog(detail, label: label), names[...])
+        for (place, stretch) in stretches.enumerated() {
+            if place >= count { rest.append(stretch, names: names.prefix(stretch.rounds)) }
+            names.removeFirst(stretch.rounds)
+        }
+        rest.roundsBeyondIndex = roundsBeyondIndex
+        self = rest
+    }
+
+    /// Replaces the index of the target by the outline of this catalog.
+    mutating func writeIndex(to target: any BackupTarget) async throws {
+        try await RoundIndex(stretches: stretches.map(\.outline)).write(to: target)
+        roundsBeyondIndex = 0
+        damaged.removeAll { $0 == RoundIndex.name }
     }
 
     // MARK: Versions
@@ -90,13 +110,14 @@ package struct Catalog: Sendable {
     package func windows(of name: String? = nil) -> [ClosedRange<Timestamp>] {
         var windows: [ClosedRange<Timestamp>] = []
         var previous: (through: Timestamp, living: Set<KeyspaceID>)?
-        for manifest in manifests where manifest.through > previous?.through ?? .zero {
+        for stretch in stretches where stretch.manifest.through > previous?.through ?? .zero {
+            let manifest = stretch.manifest
             let wanted = manifest.keyspaces.filter { $0.name == name ?? $0.name }
             // If a keyspace has vanished, the time of its drop and its last changes are unknown.
             let start = previous.flatMap {
                 $0.living.isSubset(of: wanted.map(\.id)) ? $0.through.next : nil
             }
-            var common = wanted.isEmpty ? [] : [(start ?? manifest.through)...manifest.through]
+            var common = wanted.isEmpty ? [] : [(start ?? stretch.first)...manifest.through]
             for keyspace in wanted {
                 let own = ownWindows(of: keyspace, includingAbsence: name == nil)
                 common = common.flatMap { part in
@@ -139,7 +160,7 @@ package struct Catalog: Sendable {
         var epoch = manifests.first?.epoch
         for (number, manifest) in manifests.enumerated() {
             if manifest.epoch != epoch {
-                guard manifest.through <= version else { break }
+                guard stretches[number].first <= version else { break }
                 (coverage, epoch) = (Coverage(), manifest.epoch)
             }
             for (place, part) in manifest.parts.enumerated()

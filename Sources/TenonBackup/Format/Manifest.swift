@@ -2,6 +2,7 @@ import FoundationEssentials
 package import TenonCore
 import TenonSecurity
 import TenonText
+import TenonWire
 
 /// The description of a round, as the JSON file `manifests/THROUGH-SHA256.json`. Files that no
 /// manifest names do not count.
@@ -36,6 +37,19 @@ package struct Manifest: Codable, Hashable, Sendable {
     /// The files of all parts.
     var dataFiles: [StoredFile] { parts.flatMap(\.files) }
 
+    /// Whether all ranges, versions and names of files are possible.
+    var isValid: Bool { parts.allSatisfy { $0.isValid(in: self) } && settings.isValid }
+
+    /// Reads the keyspaces and the access rules of the round.
+    func readSettings(from target: any BackupTarget) async throws -> ClusterSettings {
+        let bytes = try await settings.read(from: target)
+        guard let content = try? ClusterSettings(decoding: bytes) else {
+            throw BackupError(
+                .damaged, "\(target)/\(settings.name) is malformed: try tenon \(release)")
+        }
+        return content
+    }
+
     /// Returns the name and the content of the manifest's file.
     func encoded() throws -> (name: String, bytes: Bytes) {
         let bytes = Bytes(try JSONText.encode(self, pretty: true))
@@ -46,8 +60,7 @@ package struct Manifest: Codable, Hashable, Sendable {
     static func decoded(_ bytes: Bytes, named name: String) -> Manifest? {
         guard name.hasSuffix("-\(bytes.sha256.hexadecimalText).json"),
             let manifest = try? JSONDecoder().decode(Manifest.self, from: Data(bytes.array)),
-            Timestamp(inName: name) == manifest.through,
-            manifest.parts.allSatisfy({ $0.isValid(in: manifest) }), manifest.settings.isValid
+            Timestamp(inName: name) == manifest.through, manifest.isValid
         else { return nil }
         return manifest
     }

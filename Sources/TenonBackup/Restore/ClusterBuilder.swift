@@ -10,23 +10,82 @@ struct ClusterBuilder {
     private static let patience = Duration.seconds(60)
 
     let client: TenonClient
+    /// The identity of the client.
+    let credential: Credential
+    /// The keyspaces of the backup, each with its name in the cluster.
+    let keyspaces: [(settings: ClusterSettings.Keyspace, name: String)]
+    /// The access rules; nil if they are not restored.
+    let rules: AccessRules?
+    let keepsPolicies: Bool
     /// Settings that were left out, each with its remedy.
     private(set) var notes: [String] = []
 
-    /// Creates a keyspace, and splits it at its borders.
-    mutating func create(_ keyspace: ClusterSettings.Keyspace, as name: String, withPolicy: Bool)
-        async throws
-    {
-        let settings = KeyspaceSettings(keyspace.record, withPolicy: withPolicy)
-        let exists = try await client.describe(notBefore: .zero).keyspace(named: name) != nil
-        do throws(TenonError) {
-            try await client.direct(
-                exists
-                    ? .alterKeyspace(name: name, settings) : .createKeyspace(name: name, settings))
-        } catch {
-            guard error.kind == .invalid, withPolicy else { throw error }
-            throw BackupError(.refused, "\(error.message); or give --without-policies")
+    /// Gives all orders to a model of the cluster, and throws the first refusal. Returns notes.
+    func rehearse() async throws -> [String] {
+        var cluster = try await model()
+        let plan = accessPlan(in: cluster)
+        for order in plan?.revocations ?? [] { try cluster.apply(.access(order)) }
+        for (settings, name) in keyspaces {
+            try cluster.apply(
+                order(for: settings, as: name, in: cluster.directory),
+                remedy: keepsPolicies ? "; or give --without-policies" : "")
+            try cluster.requireDataRights(in: name)
         }
+        for order in plan?.rights ?? [] { try cluster.apply(.access(order)) }
+        let unchecked = "without the role auditor or security, your rights for data are unchecked"
+        return (plan?.notes ?? []) + (cluster.sender == nil ? [unchecked] : [])
+    }
+
+    /// Revokes certificates, and creates the keyspaces.
+    mutating func begin(progress: (String) -> Void) async throws {
+        if rules != nil, let plan = accessPlan(in: try await model()) {
+            for order in plan.revocations { try await client.direct(.access(order)) }
+            notes += plan.notes
+        }
+        for (settings, name) in keyspaces {
+            progress("creating \(name)")
+            try await create(settings, as: name)
+        }
+    }
+
+    /// Replaces the roles, grants and tokens. It plans again, because grants end during a long load.
+    func finish() async throws {
+        guard rules != nil, let plan = accessPlan(in: try await model()) else { return }
+        for order in plan.rights { try await client.direct(.access(order)) }
+    }
+
+    private func model() async throws -> ClusterModel {
+        let directory = try await client.describe(notBefore: Timestamp(1))
+        guard !directory.isClipped else {
+            throw BackupError(
+                .refused, "a restore needs the role operator: see `tenon access grant`")
+        }
+        do {
+            let report = try await client.accessReport()
+            return try ClusterModel(
+                directory, rules: report.rules, at: report.time, sender: credential)
+        } catch let error as TenonError where error.kind == .denied && rules == nil {
+            return try ClusterModel(directory, rules: .founding, at: .now, sender: nil)
+        }
+    }
+
+    private func accessPlan(in cluster: ClusterModel) -> AccessPlan? {
+        rules.map { AccessPlan($0, of: keyspaces.map(\.settings.record), in: cluster) }
+    }
+
+    private func order(
+        for keyspace: ClusterSettings.Keyspace, as name: String, in directory: Directory
+    ) -> DirectoryOrder {
+        let settings = KeyspaceSettings(keyspace.record, withPolicy: keepsPolicies)
+        return directory.keyspace(named: name) == nil
+            ? .createKeyspace(name: name, settings) : .alterKeyspace(name: name, settings)
+    }
+
+    /// Creates a keyspace, and splits it at its borders.
+    private mutating func create(_ keyspace: ClusterSettings.Keyspace, as name: String) async throws
+    {
+        try await client.direct(
+            order(for: keyspace, as: name, in: client.describe(notBefore: .zero)))
         var (left, since) = (Int.max, ContinuousClock.now)
         while case let missing = try await split(name, at: keyspace.borders), missing > 0 {
             if missing < left { (left, since) = (missing, .now) }
@@ -61,40 +120,6 @@ struct ClusterBuilder {
             }
         }
         return missing.values.reduce(0) { $0 + $1.count }
-    }
-
-    /// Replaces the access rules. The orders that could lock this client out come last.
-    mutating func restore(_ rules: AccessRules?, of keyspaces: [Directory.Keyspace]) async throws {
-        guard let rules else {
-            return notes.append("the backup has no access rules, because its agent was no auditor")
-        }
-        let (present, nodes) = (try await client.accessReport(), try await client.describe().nodes)
-        let names = Dictionary(keyspaces.map { ($0.id, $0.name) }) { first, _ in first }
-        var orders: [AccessOrder] = rules.roles.map { role in
-            let kept = role.rules.filter { $0.keyspace.map { names[$0] != nil } ?? true }
-            let exists = present.rules.role(named: role.name) != nil
-            return .defineRole(AccessRole(name: role.name, rules: kept), isReplacing: exists)
-        }
-        let soon = present.time.later(by: .seconds(60))
-        let grants = rules.grants.filter { $0.until > soon }.sorted { $0.until > $1.until }
-        orders += grants.map(AccessOrder.grant) + rules.tokens.map(AccessOrder.addToken)
-        orders += rules.audited.compactMap { setting in
-            names[setting.keyspace].map { .setAudit(keyspace: $0, setting.mode) }
-        }
-        for revocation in rules.revocations {
-            if let node = nodes.first(where: { .node($0.id) == revocation.holder }) {
-                notes.append("old certificates of \(node.name) are valid: run `tenon cert renew`")
-            } else {
-                orders.append(.revokeCertificates(revocation))
-            }
-        }
-        let surplus = present.rules.grants.filter { old in
-            !grants.contains { $0.principal == old.principal && $0.role == old.role }
-        }
-        let security = Duty.security.rawValue
-        orders += (surplus.filter { $0.role != security } + surplus.filter { $0.role == security })
-            .map { .revoke(principal: $0.principal, role: $0.role) }
-        for order in orders { try await client.direct(.access(order)) }
     }
 }
 

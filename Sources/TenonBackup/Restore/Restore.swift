@@ -1,12 +1,12 @@
 package import TenonClient
 package import TenonCore
 import TenonText
-import TenonWire
+package import TenonWire
 
 /// Writes the state of a backup at one version to a running cluster, as a client.
 ///
 ///     init      plans each keyspace, and checks the cluster and all needed files; writes nothing
-///     run       creates each keyspace, writes it and reads it back; then the access rules
+///     run       revokes certificates; creates, writes and reads back each keyspace; grants rights
 package struct Restore {
     package struct Options: Sendable {
         /// The version to restore; nil for the last round.
@@ -17,6 +17,8 @@ package struct Restore {
         package var resumes = false
         /// Whether keyspaces get their placement policies and numbers of replicas.
         package var keepsPolicies = true
+        /// The identity of the client. The default stands for `admin`.
+        package var credential = Credential.insecure
 
         package init() {}
     }
@@ -41,11 +43,12 @@ package struct Restore {
     package let version: Timestamp
     private let client: TenonClient
     private let options: Options
-    private let catalog: Catalog
+    private var catalog: Catalog
     private let target: any BackupTarget
     private var keyspaces: [(settings: ClusterSettings.Keyspace, loader: KeyspaceLoader)] = []
     /// The access rules of the last round; nil if they are not restored.
     private var rules: AccessRules?
+    private var rehearsalNotes: [String] = []
 
     /// Plans a restore, and finds every reason to refuse it before the first write.
     package init(
@@ -53,7 +56,7 @@ package struct Restore {
         progress: (String) -> Void = { _ in }
     ) async throws {
         (self.client, self.options, self.target) = (client, options, target)
-        catalog = try await Catalog.existing(in: target)
+        catalog = try await Catalog.existing(.outline, in: target)
         version = options.version ?? catalog.newest ?? .zero
         try await plan()
         progress("checking the files")
@@ -61,28 +64,50 @@ package struct Restore {
         let problems = try await Catalog.problems(of: files, in: target)
         guard problems.isEmpty else { throw damage(problems, among: files) }
         try await requireSpace(in: client.describe(notBefore: Timestamp(1)))
+        rehearsalNotes = try await builder.rehearse()
+    }
+
+    private var builder: ClusterBuilder {
+        ClusterBuilder(
+            client: client, credential: options.credential,
+            keyspaces: keyspaces.map { ($0.settings, $0.loader.keyspace.name) }, rules: rules,
+            keepsPolicies: options.keepsPolicies)
+    }
+
+    /// The notes about things that the backup lacks.
+    private var omissions: [String] {
+        options.keyspace == nil && rules == nil
+            ? ["the backup has no access rules, because its agent was no auditor"] : []
     }
 
     private mutating func plan() async throws {
         let name = options.keyspace?.name
-        guard let manifest = catalog.manifest(at: version), let newest = catalog.manifests.last,
+        guard options.version != nil || !catalog.damaged.contains(NewestRound.name) else {
+            throw BackupError(
+                .damaged,
+                "\(target)/\(NewestRound.name) is damaged; the last round in the list is of "
+                    + "\(version.text): give --at \(version)")
+        }
+        let wanted = catalog.keyspaces(at: version).filter { $0.name == name ?? $0.name }
+        var rounds = try await catalog.excerpt(for: wanted.map(\.id), at: version, in: target)
+        if !rounds.damaged.isEmpty {
+            // The index promises too much. Only all manifests tell which versions are left.
+            catalog = try await Catalog(.files, of: target)
+            rounds = catalog
+        }
+        guard let manifest = rounds.manifest(at: version), let newest = catalog.manifests.last,
             catalog.windows(of: name).contains(where: { $0.contains(version) })
         else { throw catalog.missing(version, of: name) }
-        let wanted = catalog.keyspaces(at: version).filter { $0.name == name ?? $0.name }
-        for keyspace in try await settings(of: manifest).keyspaces
+        for keyspace in try await manifest.readSettings(from: target).keyspaces
         where wanted.contains(where: { $0.id == keyspace.record.id }) {
-            guard let plan = RestorePlan(keyspace.record.id, at: version, in: catalog) else {
+            guard let plan = RestorePlan(keyspace.record.id, at: version, in: rounds) else {
                 throw catalog.missing(version, of: name)
             }
             let into = client.keyspace(options.keyspace?.newName ?? keyspace.record.name)
             keyspaces.append((keyspace, KeyspaceLoader(plan: plan, target: target, keyspace: into)))
         }
         // A right that was revoked after the chosen second must not return.
-        if name == nil { rules = try await settings(of: newest).rules }
-    }
-
-    private func settings(of manifest: Manifest) async throws -> ClusterSettings {
-        try ClusterSettings(decoding: await manifest.settings.read(from: target))
+        if name == nil { rules = try await newest.readSettings(from: target).rules }
     }
 
     /// Returns the error for damaged files, with the newest earlier version that does not need them.
@@ -90,7 +115,7 @@ package struct Restore {
         let bad = files.filter { file in problems.contains { $0.contains(file.name + " ") } }
         let first = bad.compactMap { Timestamp(inName: $0.name) }.min() ?? .zero
         let windows = catalog.windows(of: options.keyspace?.name)
-        let earlier = catalog.manifests.map(\.through).last { through in
+        let earlier = catalog.names.compactMap(Timestamp.init(inName:)).last { through in
             through < first && windows.contains { $0.contains(through) }
         }
         let offer = earlier.map { "; the last round before it is of \($0.text): give --at \($0)" }
@@ -100,8 +125,6 @@ package struct Restore {
     /// Refuses a cluster or a keyspace that is in use.
     private func requireSpace(in directory: Directory) async throws {
         try directory.requireBackups()
-        // Without the right, the restore would fail only after all data is written.
-        if rules != nil { _ = try await client.accessReport() }
         let isSource = directory.cluster == catalog.cluster
         for existing in directory.keyspaces where !existing.id.isSystem {
             let planned = keyspaces.first { $0.loader.keyspace.name == existing.name }
@@ -131,18 +154,22 @@ package struct Restore {
     package func run(progress: (String) -> Void = { _ in }) async throws
         -> (keyspaces: [Restored], notes: [String])
     {
-        var builder = ClusterBuilder(client: client)
-        for (settings, loader) in keyspaces {
-            progress("creating \(loader.keyspace.name)")
-            try await builder.create(
-                settings, as: loader.keyspace.name, withPolicy: options.keepsPolicies)
-        }
+        var builder = builder
+        try await builder.begin(progress: progress)
         var restored: [Restored] = []
         for (_, loader) in keyspaces { restored.append(try await load(loader, progress)) }
-        if options.keyspace == nil {
-            try await builder.restore(rules, of: keyspaces.map(\.settings.record))
+        try await builder.finish()
+        return (restored, builder.notes + omissions)
+    }
+
+    /// Reads all records as ``run(progress:)`` does, but writes nothing. Returns the notes.
+    package func runDry(progress: (String) -> Void = { _ in }) async throws -> [String] {
+        for (_, loader) in keyspaces {
+            progress("reading \(loader.keyspace.name)")
+            let reader = StateReader(loader.plan, in: target)
+            while try await reader.next() != nil { try Task.checkCancellation() }
         }
-        return (restored, builder.notes)
+        return rehearsalNotes + omissions
     }
 
     private func load(_ loader: KeyspaceLoader, _ progress: (String) -> Void) async throws

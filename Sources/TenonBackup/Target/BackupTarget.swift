@@ -17,11 +17,18 @@ package protocol BackupTarget: Sendable, CustomStringConvertible {
 
 /// Returns the target at a location: `s3://BUCKET/PATH`, or the path of a folder.
 ///
-/// - Parameter environment: the variables that configure S3, such as `AWS_ACCESS_KEY_ID`.
-package func backupTarget(at location: String, environment: [String: String]) throws
+/// - Parameters:
+///   - environment: the variables that configure S3, such as `AWS_ACCESS_KEY_ID`.
+///   - warn: receives a line now and then while a request is repeated.
+package func backupTarget(
+    at location: String, environment: [String: String],
+    warn: @escaping @Sendable (String) -> Void = { _ in }
+) throws
     -> any BackupTarget
 {
-    if location.hasPrefix("s3://") { return try S3Target(location, environment: environment) }
+    if location.hasPrefix("s3://") {
+        return try S3Target(location, environment: environment, warn: warn)
+    }
     guard !location.isEmpty, location.firstRange(of: "://") == nil else {
         throw BackupError(.refused, "\"\(location)\" is neither a folder nor s3://BUCKET/PATH")
     }

@@ -11,8 +11,9 @@ struct BackupCommand: AsyncParsableCommand {
         commandName: "backup", abstract: "Copy a cluster to a folder or to an S3 store.",
         discussion: """
             A location is a folder, or s3://BUCKET/PATH. S3 needs AWS_ACCESS_KEY_ID and \
-            AWS_SECRET_ACCESS_KEY. AWS_ENDPOINT_URL, AWS_REGION, AWS_SESSION_TOKEN and \
-            AWS_CA_BUNDLE are optional.
+            AWS_SECRET_ACCESS_KEY, or a profile in ~/.aws with a key or a credential_process. \
+            AWS_PROFILE, AWS_ENDPOINT_URL, AWS_REGION, AWS_SESSION_TOKEN, \
+            AWS_S3_ADDRESSING_STYLE and AWS_CA_BUNDLE are optional.
 
             EXAMPLES
               tenon backup run --to /srv/backup
@@ -26,15 +27,23 @@ struct BackupLocation: ParsableArguments {
     @Option(help: ArgumentHelp("The backup: a folder, or s3://BUCKET/PATH.", valueName: "location"))
     var from: String
 
-    func target() throws -> any BackupTarget {
-        try backupTarget(at: from, environment: ProcessInfo.processInfo.environment)
+    func target() throws -> any BackupTarget { try BackupLocation.target(at: from) }
+
+    /// Returns the target at a location. Its warnings go to standard error.
+    static func target(at location: String) throws -> any BackupTarget {
+        try backupTarget(at: location, environment: ProcessInfo.processInfo.environment) {
+            Console.note("warning: " + $0)
+        }
     }
 
     /// Runs `body` with the manifests of the backup. Errors become messages and exit codes.
-    func withCatalog(_ body: (inout Catalog, any BackupTarget) async throws -> Void) async throws {
+    func withCatalog(
+        _ detail: Catalog.Detail = .outline,
+        _ body: (inout Catalog, any BackupTarget) async throws -> Void
+    ) async throws {
         try await reportingErrors(isOrder: false) {
             let target = try target()
-            var catalog = try await Catalog.existing(in: target)
+            var catalog = try await Catalog.existing(detail, in: target)
             try await body(&catalog, target)
         }
     }
@@ -53,11 +62,12 @@ extension BackupCommand {
 
         func run() async throws {
             try await location.withCatalog { catalog, _ in
-                let names = Set(catalog.manifests.flatMap(\.keyspaces).map(\.name)).sorted()
-                let windows: [Window] = ([nil] + names).flatMap { name in
+                let windows: [Window] = ([nil] + catalog.keyspaceNames).flatMap { name in
                     catalog.windows(of: name).map { (name, $0) }
                 }
-                for name in catalog.damaged { Console.note("warning: \(name) is damaged") }
+                for name in catalog.damaged {
+                    Console.note("warning: \(name) is damaged or missing")
+                }
                 print(json ? self.json(catalog, windows).text : text(catalog, windows))
             }
         }
@@ -67,7 +77,7 @@ extension BackupCommand {
                 [$0.keyspace ?? "(all)", $0.versions.lowerBound.text, $0.versions.upperBound.text]
             }
             let table = TextTable(header: ["keyspace", "from", "through"], rows: rows)
-            return "cluster \(catalog.cluster ?? .none): \(catalog.manifests.count) rounds, "
+            return "cluster \(catalog.cluster ?? .none): \(catalog.rounds) rounds, "
                 + "\(ByteSize.rounded(UInt64(catalog.bytes)))\n\n"
                 + (rows.isEmpty ? "the first full backup is not complete yet" : table.description)
         }
@@ -84,7 +94,7 @@ extension BackupCommand {
             }
             return [
                 "cluster": .string("\(catalog.cluster ?? .none)"),
-                "rounds": .integer(catalog.manifests.count), "bytes": .integer(catalog.bytes),
+                "rounds": .integer(catalog.rounds), "bytes": .integer(catalog.bytes),
                 "windows": .array(rows), "damaged": .strings(catalog.damaged),
             ]
         }
@@ -105,8 +115,8 @@ extension BackupCommand {
         @Flag(help: "Print JSON.") var json = false
 
         func run() async throws {
-            try await location.withCatalog { catalog, target in
-                let rounds = catalog.manifests.count
+            try await location.withCatalog(.files) { catalog, target in
+                let rounds = catalog.rounds
                 let problems = try await catalog.verify(in: target) {
                     Console.progress("\($0) of \(rounds) rounds")
                 }
@@ -138,7 +148,7 @@ extension BackupCommand {
         func run() async throws {
             try await location.withCatalog { catalog, target in
                 let (count, all) = (
-                    catalog.obsoleteRounds(keeping: keep.span), catalog.manifests.count
+                    catalog.obsoleteRounds(keeping: keep.span), catalog.rounds
                 )
                 if !dryRun, count > 0 { try await catalog.remove(rounds: count, from: target) }
                 print("\(dryRun ? "would remove" : "removed") \(count) of \(all) rounds")

@@ -68,8 +68,7 @@ extension BackupCommand {
             // The agent often shares a machine with a node. Threads inherit the low priority.
             _ = nice(10)
             try await connection.withClient(defaultTimeout: .seconds(10), locality: locality) {
-                let target = try backupTarget(
-                    at: to, environment: ProcessInfo.processInfo.environment)
+                let target = try BackupLocation.target(at: to)
                 var agent = try await BackupAgent(from: $0, to: target, settings)
                 if !agent.copiesRules {
                     Console.note(

@@ -1,7 +1,9 @@
 import ArgumentParser
 import TenonBackup
 import TenonClient
+import TenonSecurity
 import TenonText
+import TenonWire
 
 /// `tenon restore`: writes a second of a backup to a running cluster.
 struct RestoreCommand: AsyncParsableCommand {
@@ -31,7 +33,8 @@ struct RestoreCommand: AsyncParsableCommand {
     @Flag(help: "Continue an interrupted restore.") var resume = false
     @Flag(help: "Use the default placement, if the cluster lacks the cities of a policy.")
     var withoutPolicies = false
-    @Flag(help: "Check the files and the cluster, but write nothing.") var dryRun = false
+    @Flag(help: "Check the files, the policies and your rights, but write nothing.") var dryRun =
+        false
     @Flag(help: "Print JSON.") var json = false
 
     func validate() throws {
@@ -48,12 +51,27 @@ struct RestoreCommand: AsyncParsableCommand {
         }
     }
 
-    private var options: Restore.Options {
+    private func options() throws -> Restore.Options {
         var options = Restore.Options()
         options.version = at.flatMap(Timestamp.init(moment:))
         options.keyspace = keyspace.map { ($0, into ?? $0) }
         (options.resumes, options.keepsPolicies) = (resume, !withoutPolicies)
+        options.credential = try credential()
         return options
+    }
+
+    /// Returns the identity that the nodes see.
+    private func credential() throws -> Credential {
+        var credential = Credential.insecure
+        if let certificate = try connection.identity.certificateFolder?.load().certificate,
+            let holder = certificate.holder
+        {
+            credential = Credential(
+                holder, serial: "\(certificate.serial)", issuedAt: certificate.issuedAt)
+        }
+        let token = connection.identity.token
+        if token != .empty { credential.token = token.revealed.sha256 }
+        return credential
     }
 
     func run() async throws {
@@ -61,14 +79,17 @@ struct RestoreCommand: AsyncParsableCommand {
             defer { Console.progressEnded() }
             let watch = Stopwatch()
             let restore = try await Restore(
-                from: location.target(), to: client, options, progress: Console.progress)
-            guard !dryRun else { return show([], of: restore, seconds: watch.seconds) }
+                from: location.target(), to: client, options(), progress: Console.progress)
+            guard !dryRun else {
+                let notes = try await restore.runDry(progress: Console.progress)
+                show([], of: restore, seconds: watch.seconds)
+                for note in notes { Console.note("note: " + note) }
+                return
+            }
             do {
                 let (keyspaces, notes) = try await restore.run(progress: Console.progress)
                 show(keyspaces, of: restore, seconds: watch.seconds)
                 for note in notes { Console.note("note: " + note) }
-            } catch let error as BackupError where error.kind == .refused {
-                throw error
             } catch {
                 Console.progressEnded()
                 Console.error("\(error)")

@@ -6,9 +6,7 @@ import TenonText
 ///
 /// Source: Amazon S3 API reference, "Authenticating Requests (AWS Signature Version 4)".
 struct S3Signature: Sendable {
-    var accessKey: String
-    var secret: Secret
-    var sessionToken: Secret?
+    var key: S3Key
     var region: String
 
     /// Returns `request` with the headers that prove its sender. All its headers are signed.
@@ -24,7 +22,7 @@ struct S3Signature: Sendable {
         }
         request.headers["x-amz-date"] = stamp
         request.headers["x-amz-content-sha256"] = content
-        request.headers["x-amz-security-token"] = sessionToken?.revealed.text
+        request.headers["x-amz-security-token"] = key.sessionToken?.revealed.text
         let headers = request.headers.sorted { $0.key < $1.key }
         let names = headers.map(\.key).joined(separator: ";")
         let canonical = [
@@ -35,13 +33,13 @@ struct S3Signature: Sendable {
             "AWS4-HMAC-SHA256", stamp, scope.joined(separator: "/"),
             Bytes(canonical.joined(separator: "\n")).sha256.hexadecimalText,
         ]
-        var key = Bytes(Array("AWS4".utf8) + secret.revealed.array)
+        var proof = Bytes(Array("AWS4".utf8) + key.secret.revealed.array)
         for message in scope + [text.joined(separator: "\n")] {
-            key = try KeyedDigest(secret: Secret(key)).digest(of: Bytes(message), count: 32)
+            proof = try KeyedDigest(secret: Secret(proof)).digest(of: Bytes(message), count: 32)
         }
         request.headers["authorization"] =
-            "AWS4-HMAC-SHA256 Credential=\(accessKey)/\(scope.joined(separator: "/")), "
-            + "SignedHeaders=\(names), Signature=\(key.hexadecimalText)"
+            "AWS4-HMAC-SHA256 Credential=\(key.id)/\(scope.joined(separator: "/")), "
+            + "SignedHeaders=\(names), Signature=\(proof.hexadecimalText)"
         return request
     }
 

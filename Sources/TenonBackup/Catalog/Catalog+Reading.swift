@@ -1,0 +1,96 @@
+import TenonCore
+
+/// The reading of a catalog from its target.
+extension Catalog {
+    /// The most manifests that are in memory before they are added.
+    private static let batchMax = 1_024
+
+    /// Reads the catalog of a target. An outline needs only the manifests that the index lacks.
+    package init(_ detail: Detail = .files, of target: any BackupTarget) async throws {
+        self.init(detail, label: try await BackupLabel.read(from: target))
+        // These files come before the list, because an agent may add a round meanwhile.
+        let newest = try await NewestRound.read(from: target, damaged: &damaged)
+        let index = try await RoundIndex.read(from: target, damaged: &damaged)
+        let listed = try await target.list(Manifest.folder).filter {
+            $0.hasSuffix(".json") && Timestamp(inName: $0) != nil
+        }
+        if let name = newest?.manifest, name > listed.last ?? "" {
+            try await noteUnlisted(name, in: target)
+        }
+        var rest = listed[...]
+        for stretch in index?.stretches ?? [] where detail == .outline && accepts(stretch.manifest)
+        {
+            let before = rest.prefix { Timestamp(inName: $0) ?? .zero < stretch.first }
+            let following = rest.dropFirst(before.count)
+            guard stretch.begins(following) else { continue }
+            try await read(before, from: target)
+            append(stretch, names: following.prefix(stretch.rounds))
+            rest = following.dropFirst(stretch.rounds)
+        }
+        try await read(rest, from: target)
+    }
+
+    /// Reads a target that must contain a backup.
+    package static func existing(_ detail: Detail, in target: any BackupTarget) async throws
+        -> Catalog
+    {
+        let catalog = try await Catalog(detail, of: target)
+        guard catalog.newest != nil else {
+            throw BackupError(.refused, "\(target) contains no backup: check the location")
+        }
+        return catalog
+    }
+
+    /// Returns a catalog with the files of the rounds that restore `keyspaces` at `version`.
+    func excerpt(for keyspaces: [KeyspaceID], at version: Timestamp, in target: any BackupTarget)
+        async throws -> Catalog
+    {
+        let parts = keyspaces.flatMap { RestorePlan($0, at: version, in: self)?.parts ?? [] }
+        let starts = parts.map { stretches[$0.id.manifest].first }
+        let (first, last) = (starts.reduce(version, min), starts.reduce(version, max))
+        let following = names.drop { Timestamp(inName: $0) ?? .zero < first }
+        let inside = following.prefix { Timestamp(inName: $0) ?? .zero < last }
+        var excerpt = Catalog(.files, label: label)
+        try await excerpt.read(following.prefix(inside.count + 1), from: target)
+        return excerpt
+    }
+
+    /// Handles a newest manifest that the list lacks.
+    private mutating func noteUnlisted(_ name: String, in target: any BackupTarget) async throws {
+        guard Timestamp(inName: name) != nil,
+            name.split(separator: "/").dropLast() == [Manifest.folder[...]]
+        else {
+            return damaged.append(NewestRound.name)
+        }
+        guard try await target.read(name, from: 0, count: 1) == nil else {
+            throw BackupError(
+                .target,
+                "the list of \(target) lacks the newest round, although \(name) exists: try again, "
+                    + "or check the store")
+        }
+        damaged.append(name)
+    }
+
+    private mutating func read(_ names: ArraySlice<String>, from target: any BackupTarget)
+        async throws
+    {
+        for start in stride(from: names.startIndex, to: names.endIndex, by: Catalog.batchMax) {
+            let batch = Array(names[start...].prefix(Catalog.batchMax))
+            let manifests = try await batch.map(width: Catalog.readsMax) { name in
+                try await target.read(name, from: 0, count: Manifest.bytesMax)
+                    .flatMap { Manifest.decoded($0, named: name) }
+            }
+            for (name, manifest) in zip(batch, manifests) {
+                if let manifest, accepts(manifest) {
+                    append(manifest, named: name)
+                } else {
+                    damaged.append(name)
+                }
+            }
+        }
+    }
+
+    private func accepts(_ manifest: Manifest) -> Bool {
+        manifest.cluster == cluster ?? manifest.cluster
+    }
+}

@@ -1,0 +1,58 @@
+import TenonCore
+
+/// The server, the path and the region of a bucket. Answers of the store can correct them.
+struct S3Address: Hashable, Sendable {
+    /// The place of the bucket's name: `HOST/BUCKET` or `BUCKET.HOST`.
+    private enum Style: String { case auto, path, virtual }
+
+    private(set) var region: String
+    private let bucket: String
+    /// Nil for Amazon.
+    private var endpoint: WebOrigin?
+    private var style: Style
+
+    init(bucket: String, _ settings: S3Settings) throws {
+        let profile = try settings.readProfile()
+        self.bucket = bucket
+        region = settings.variable("REGION", "DEFAULT_REGION") ?? profile["region"] ?? "us-east-1"
+        let name = settings.variable("S3_ADDRESSING_STYLE") ?? profile["addressing_style"] ?? "auto"
+        guard let style = Style(rawValue: name) else {
+            throw BackupError(
+                .refused, "\(name) is no addressing style: give auto, path or virtual")
+        }
+        self.style = style
+        if let text = settings.variable("ENDPOINT_URL_S3", "ENDPOINT_URL")
+            ?? profile["endpoint_url"]
+        {
+            guard let (origin, path) = WebOrigin.split(text), path.count <= 1 else {
+                throw BackupError(.refused, "\(text) is not of the form https://HOST:PORT")
+            }
+            endpoint = origin
+        }
+    }
+
+    private var isInPath: Bool {
+        // Amazon's certificates do not cover the name of a bucket with dots.
+        style == .auto ? endpoint != nil || bucket.contains(".") : style == .path
+    }
+
+    var origin: WebOrigin {
+        let amazon = "s3.\(region).amazonaws.com" + (region.hasPrefix("cn-") ? ".cn" : "")
+        var origin = endpoint ?? WebOrigin(usesTLS: true, host: amazon)
+        if !isInPath { origin.host = bucket + "." + origin.host }
+        return origin
+    }
+
+    /// Returns the path on the server for a path in the bucket, which is empty for the bucket itself.
+    func path(of inner: String) -> String {
+        isInPath ? "/" + S3Signature.escaped(bucket) + inner : inner.isEmpty ? "/" : inner
+    }
+
+    /// Returns the address that a refusal asks for; nil if the refusal has another cause.
+    func corrected(after failure: S3Failure) -> S3Address? {
+        var next = self
+        if failure.asksForVirtualHost, style == .auto { next.style = .virtual }
+        if let region = failure.region, Limits.isName(region) { next.region = region }
+        return next == self ? nil : next
+    }
+}
