@@ -299,7 +299,7 @@ let package = Package(
             name: "EndToEndTests",
             dependencies: [
                 "TenonAuthority", "TenonSecurity", "TenonText", "TenonWire", "TenonDrills",
-                "TenonLocalCluster", "TenonClient", "TenonChecker", "TenonCore",
+                "TenonLocalCluster", "TenonClient", "TenonDispatch", "TenonChecker", "TenonCore",
             ],
             swiftSettings: strict),
     ]
