@@ -77,23 +77,19 @@ SSE42 static uint32_t hardware(uint32_t crc, const uint8_t *at, size_t length) {
     return ~narrow;
 }
 
-static int has_hardware;
-
-__attribute__((constructor)) static void detect_hardware(void) {
+static int prepare_hardware(void) {
     __builtin_cpu_init();
-    has_hardware = __builtin_cpu_supports("sse4.2") != 0;
-    if (has_hardware) fill_after_zeros();
+    if (!__builtin_cpu_supports("sse4.2")) return 0;
+    fill_after_zeros();
+    return 1;
 }
-
-uint32_t ctenon_crc32c(uint32_t crc, const void *bytes, size_t length) {
-    return has_hardware ? hardware(crc, bytes, length)
-                        : ctenon_crc32c_portable(crc, bytes, length);
-}
-#elif defined(__aarch64__) && defined(__ARM_FEATURE_CRC32)
+#elif defined(__aarch64__)
 #include <arm_acle.h>
+#include <sys/auxv.h>
 
-uint32_t ctenon_crc32c(uint32_t crc, const void *bytes, size_t length) {
-    const uint8_t *at = bytes;
+// The instruction is optional in ARMv8.0, so a default build may use it only in this function.
+__attribute__((target("crc")))
+static uint32_t hardware(uint32_t crc, const uint8_t *at, size_t length) {
     crc = ~crc;
     while (length >= 8) {
         uint64_t word;
@@ -105,8 +101,19 @@ uint32_t ctenon_crc32c(uint32_t crc, const void *bytes, size_t length) {
     while (length--) crc = __crc32cb(crc, *at++);
     return ~crc;
 }
+
+static int prepare_hardware(void) { return (getauxval(AT_HWCAP) & HWCAP_CRC32) != 0; }
 #else
-uint32_t ctenon_crc32c(uint32_t crc, const void *bytes, size_t length) {
-    return ctenon_crc32c_portable(crc, bytes, length);
-}
+#define hardware ctenon_crc32c_portable
+
+static int prepare_hardware(void) { return 0; }
 #endif
+
+static int has_hardware;
+
+__attribute__((constructor)) static void detect_hardware(void) { has_hardware = prepare_hardware(); }
+
+uint32_t ctenon_crc32c(uint32_t crc, const void *bytes, size_t length) {
+    return has_hardware ? hardware(crc, bytes, length)
+                        : ctenon_crc32c_portable(crc, bytes, length);
+}

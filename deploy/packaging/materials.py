@@ -5,6 +5,7 @@ usage: materials.py ROOT CHECKOUTS VERSION FOLDER
 
 import json
 import pathlib
+import platform
 import re
 import subprocess
 import sys
@@ -55,8 +56,15 @@ def runtime():
 
 
 def library(name):
-    version = output("dpkg-query", "--show", "--showformat=${Version}", name)
-    return component(name, version, LIBRARIES[name], f"pkg:deb/debian/{name}@{version}")
+    """Finds the installed package, which newer systems name with the suffix t64."""
+    native = output("dpkg", "--print-architecture").strip()
+    fields = "${db:Status-Status} ${Architecture} ${Package} ${Version}\n"
+    system = platform.freedesktop_os_release()["ID"]
+    for line in output("dpkg-query", "--show", f"--showformat={fields}").splitlines():
+        status, architecture, found, version = line.split(" ")
+        if (status, architecture) == ("installed", native) and found in (name, f"{name}t64"):
+            return component(found, version, LIBRARIES[name], f"pkg:deb/{system}/{found}@{version}")
+    sys.exit(f"package: neither {name} nor {name}t64 is installed: install one of them")
 
 
 def copyright_text(linked, checkouts):
