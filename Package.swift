@@ -246,7 +246,8 @@ let package = Package(
             name: "TenonServerTests",
             dependencies: [
                 "TenonServer", "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode",
-                "TenonDirectory", "TenonAuthority", "TenonLocalCluster",
+                "TenonDirectory", "TenonAuthority", "TenonLocalCluster", "TenonClient",
+                "TenonSecurity", "TenonText",
                 .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),

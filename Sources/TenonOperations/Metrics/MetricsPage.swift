@@ -169,6 +169,9 @@ struct MetricsPage {
         let (used, total) = (counters.logSegmentsUsed, counters.logSegmentsTotal)
         page.add(used, ["state": "used"])
         page.add(total - min(used, total), ["state": "free"])
+        page.counter(
+            "stderr_dropped_lines_total", "Log lines that standard error has not taken.",
+            server.droppedLogLines)
         page.gauge("process_open_fds", "Open file descriptors.", server.openFiles)
         page.gauge("process_max_fds", "The limit of file descriptors.", server.filesMax)
         page.gauge(
