@@ -97,6 +97,8 @@ final class RunningProcess: Sendable {
         }
     }
 
+    var pid: pid_t { process.processIdentifier }
+
     func write(_ text: String) {
         // Or a pipe without a reader would end the tests, too.
         signal(SIGPIPE, SIG_IGN)

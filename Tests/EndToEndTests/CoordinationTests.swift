@@ -165,10 +165,13 @@ struct CoordinationTests {
         async throws -> Bool
     {
         let file = "\(cluster.folder)/held-\(leaseSeconds)"
-        let script = "echo $PPID $TENON_LOCK_TOKEN $TENON_LOCK_VALUE > \(file); exec sleep 600"
-        async let holder = cluster.tenon(
-            "lock", "!lock", "--lease", "\(leaseSeconds)s", "--timeout", "\(Patience.seconds)s",
-            "--", "sh", "-c", script)
+        let script = "echo $$ $TENON_LOCK_TOKEN $TENON_LOCK_VALUE > \(file); exec sleep 600"
+        let holder = try RunningProcess(
+            [
+                "lock", "!lock", "--lease", "\(leaseSeconds)s", "--timeout", "\(Patience.seconds)s",
+                "--", "sh", "-c", script,
+            ], environment: cluster.environment)
+        defer { holder.kill() }
         var words: [String] = []
         let isHeld = await Eventually.holds {
             let text = try? String(contentsOfFile: file, encoding: .utf8)
@@ -179,13 +182,13 @@ struct CoordinationTests {
         // The holder renews its lock for longer than the lease.
         do {
             try await keys.withLock("!lock", waitingAtMost: .seconds(leaseSeconds + 1)) { _ in }
-            let early = try await holder
+            let early = await holder.finish()
             #expect(early.errors.contains("lockLost"), "\(early.errors)")
             return false
         } catch let error as TenonError {
             #expect(error.kind == .conflict)
         }
-        let process = try #require(pid_t(words[0]))
+        let (process, job) = (holder.pid, try #require(pid_t(words[0])))
         kill(process, SIGSTOP)
         defer { kill(process, SIGCONT) }
         try await keys.withLock("!lock", lease: Patience.time) { [words] lock in
@@ -196,9 +199,9 @@ struct CoordinationTests {
                 if: [lock.condition], then: [.put("~report", "second")])
             #expect(!late.succeeded && own.succeeded)
         }
+        #expect(await Eventually.holds { kill(job, 0) != 0 }, "the job outlives the lease")
         kill(process, SIGCONT)
-        // The pipes of the command close only when its program has ended as well.
-        let first = try await holder
+        let first = await holder.finish()
         #expect(first.exitCode == 3 && first.errors.contains("lockLost"), "\(first.errors)")
         #expect(
             try await keys.getMany(["!lock", "~report"]).map { $0?.text } == [nil, "second"])
