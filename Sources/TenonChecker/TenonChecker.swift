@@ -39,4 +39,5 @@
 // - `Footprint.swift`: the facts about single keys that follow from an answer.
 // - `Replay/VersionReplay.swift`: the check of whole tablets, and the treatment of unknown writes.
 // - `RegisterCheck.swift` and `RegisterSearch.swift`: the search for a linearizable order.
+// - `AgingLoad.swift`: loads whose correct content follows from the number of their writes.
 // - `DrillMeasures.swift`: the definitions of lost writes, stale reads and gaps.

@@ -14,4 +14,21 @@ struct BenchTests {
             }
         }
     }
+
+    @Test func `an aging workload finds exactly its live records, also after an earlier run`()
+        async throws
+    {
+        try await TestCluster.with(nodes: 1) { cluster in
+            let runs = [
+                ("queue", 9), ("queue", 2), ("sessions", 3), ("window", 3), ("daily-set", 6),
+            ]
+            for (workload, history) in runs {
+                let run = try await cluster.tenon(
+                    "bench", "--workload", workload, "--keys", "241", "--history", "\(history)",
+                    "--clients", "2", "--rest", "10ms", "--json")
+                #expect(run.exitCode == 0, "\(run.output)\(run.errors)")
+                #expect(run.output.contains(#""verified":true"#))
+            }
+        }
+    }
 }

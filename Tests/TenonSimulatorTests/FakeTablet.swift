@@ -71,7 +71,7 @@ struct FakeTablet {
         case .write(let command): return write(command)
         case .watch, .backup, .lifetime, .describe, .status, .accessReport, .monitor, .security,
             .transferLeadership,
-            .contentDigest,
+            .contentDigest, .compact,
             .direct, .injectFault,
             .clearFaults, .acceptClock:
             preconditionFailure("a fake tablet cannot answer \(body)")

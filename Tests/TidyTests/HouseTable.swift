@@ -104,7 +104,7 @@ enum HouseTable {
                 "TenonAudit", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonRequests",
                 "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
                 "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
-                "TenonCore",
+                "TenonChecker", "TenonCore",
             ],
             products: ["ArgumentParser", "Histogram", "Logging", "UnixSignals"],
             toolchain: ["Glibc", "Synchronization", "Foundation", "Dispatch"]),

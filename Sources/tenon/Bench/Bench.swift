@@ -1,5 +1,6 @@
 import ArgumentParser
 import Foundation
+import TenonChecker
 import TenonClient
 import TenonCore
 import TenonDrills
@@ -8,7 +9,11 @@ import TenonText
 
 /// The operations of a benchmark's clients.
 enum BenchWorkload: String, ExpressibleByArgument, CaseIterable, Sendable {
-    case put, get, mixed, scan, transfer
+    case put, get, mixed, scan, transfer, queue, sessions, window
+    case dailySet = "daily-set"
+
+    /// The load that ``AgingBench`` runs; nil for the workloads of ``BenchRun``.
+    var aging: AgingLoad.Kind? { AgingLoad.Kind(rawValue: rawValue) }
 }
 
 /// The threads that run the tasks of a benchmark's clients.
@@ -27,16 +32,23 @@ struct Bench: AsyncParsableCommand {
             and latency counts from the due time. At the end, the command reads every written \
             value back. The exit code is 1 if a value is wrong.
 
+            The workloads queue, sessions, window and daily-set age: they keep --keys live keys, \
+            and remove older ones by deletes, expiry, range deletions and replacement. They write \
+            until --history is reached, not for --seconds. After --rest, they report the space and \
+            the memory of each node, and the cost of a read of ten keys. They first delete all \
+            keys that begin with --key-prefix and tenon-bench/WORKLOAD/.
+
             EXAMPLES
               tenon bench --local 3 --workload put --clients 256 --value-size 100 \\
                 --keys 1000000 --seconds 30
               tenon bench --keyspace accounts --key-prefix sh/ --workload get --clients 1
+              tenon bench --local 3 --workload queue --clients 8 --keys 100000 --history 20
             """)
 
     @OptionGroup var connection: ConnectionOptions
     @Option(
         help:
-            "put, get, mixed (half puts, half gets), scan (100 keys each) or transfer (between two keys)."
+            "mixed has half puts and half gets, a scan reads 100 keys, a transfer changes two keys."
     )
     var workload: BenchWorkload
     @Option(help: "The number of clients.")
@@ -60,6 +72,13 @@ struct Bench: AsyncParsableCommand {
     @Option(
         help: ArgumentHelp("The operations per second of all clients together.", valueName: "ops"))
     var rate: Double?
+    @Option(help: ArgumentHelp("Write n times the live keys of an aging workload.", valueName: "n"))
+    var history = 10
+    @Option(
+        help: ArgumentHelp(
+            "The time without writes after an aging workload; more than the retention (default: 90s).",
+            valueName: "time"))
+    var rest: TimeOption?
     @Option(
         help: ArgumentHelp(
             "Start a temporary cluster with this number of nodes.", valueName: "nodes"))
@@ -100,6 +119,25 @@ struct Bench: AsyncParsableCommand {
         }
         guard keyPrefix.utf8.count + 16 <= Limits.keyBytesMax else {
             throw ValidationError("--key-prefix may have at most \(Limits.keyBytesMax - 16) bytes.")
+        }
+        if workload.aging != nil { try validateAging() }
+    }
+
+    private func validateAging() throws {
+        guard rate == nil, probe == nil, watches == 0, !skewed else {
+            throw ValidationError(
+                "Use the workload \(workload.rawValue) without --rate, --probe, --watches and --skewed."
+            )
+        }
+        guard history > 0, history <= AgingLoad.recordsMax / keys else {
+            throw ValidationError(
+                "--history times --keys must be from 1 to \(AgingLoad.recordsMax).")
+        }
+        // A transaction can contain two values.
+        guard (AgingLoad.digits...Limits.valueBytesMax / 2).contains(valueSize) else {
+            throw ValidationError(
+                "For this workload, --value-size must be from \(AgingLoad.digits) to "
+                    + "\(Limits.valueBytesMax / 2).")
         }
     }
 
@@ -166,6 +204,7 @@ struct Bench: AsyncParsableCommand {
             keys: BenchKeys(
                 count: UInt64(keys), valueSize: valueSize, prefix: Bytes(keyPrefix)),
             seconds: seconds, rate: rate, isSkewed: skewed)
+        if let kind = workload.aging { return try await measure(kind, plan, client) }
         var pauseProbe: PauseProbe?
         try await reportingClusterErrors { pauseProbe = try probe.map(PauseProbe.init) }
         defer { pauseProbe?.stop() }
@@ -178,5 +217,18 @@ struct Bench: AsyncParsableCommand {
                 "\(report.mismatches) values differ from the written ones: keep the data folders")
             throw Exit.negative
         }
+    }
+
+    private func measure(_ kind: AgingLoad.Kind, _ plan: BenchPlan, _ client: TenonClient)
+        async throws
+    {
+        let bench = AgingBench(
+            kind: kind, plan: plan, keyPrefix: keyPrefix, history: history,
+            rest: rest?.duration ?? .seconds(90))
+        let report = try await bench.run(client)
+        print(json ? report.json.text : report.text)
+        guard let violation = report.violation else { return }
+        Console.error("\(violation): keep the data folders")
+        throw Exit.negative
     }
 }

@@ -44,10 +44,7 @@ struct BenchPart: Sendable {
         [
             "fromSeconds": .decimal(from, digits: 1), "seconds": .decimal(seconds, digits: 1),
             "opsPerSecond": .decimal(operationsPerSecond, digits: 1),
-            "latencyMicros": [
-                "p50": .integer(micros(50)), "p99": .integer(micros(99)),
-                "p999": .integer(micros(99.9)), "max": .integer(latency.max),
-            ],
+            "latencyMicros": latency.json,
         ]
     }
 
@@ -55,5 +52,20 @@ struct BenchPart: Sendable {
     var row: [String] {
         [JSON.decimal(from, digits: 0).text + " s", "\(Int(operationsPerSecond))"]
             + [micros(50), micros(99), micros(99.9), latency.max].map { "\($0 / 1_000) ms" }
+    }
+}
+
+/// The percentiles of latencies in microseconds.
+extension Histogram<UInt64> {
+    var json: JSON {
+        [
+            "p50": .integer(valueAtPercentile(50)), "p99": .integer(valueAtPercentile(99)),
+            "p999": .integer(valueAtPercentile(99.9)), "max": .integer(max),
+        ]
+    }
+
+    var text: String {
+        "p50 \(valueAtPercentile(50)) us, p99 \(valueAtPercentile(99)) us, "
+            + "p99.9 \(valueAtPercentile(99.9)) us, max \(max) us"
     }
 }

@@ -78,6 +78,7 @@ struct BenchReport: Sendable {
         let name: String
         let syncs: UInt64
         let bytesWritten: UInt64
+        let scanSteps: UInt64
         let cpuSeconds: Double
     }
 
@@ -131,14 +132,13 @@ struct BenchReport: Sendable {
                 name: node.node.name, syncs: now.logSyncs &- then.logSyncs,
                 bytesWritten: now.logBytesWritten &- then.logBytesWritten
                     &+ now.storeBytesWritten &- then.storeBytesWritten,
+                scanSteps: now.scanSteps &- then.scanSteps,
                 cpuSeconds: Double(now.cpuMicroseconds &- then.cpuMicroseconds) / 1e6)
         }
     }
 }
 
 extension BenchReport {
-    private func micros(_ percentile: Double) -> UInt64 { latency.valueAtPercentile(percentile) }
-
     /// The report for scripts.
     var json: JSON {
         var members: [JSON.Member] = [
@@ -151,12 +151,7 @@ extension BenchReport {
             .init("opsPerSecond", .decimal(operationsPerSecond, digits: 1)),
             .init("errors", .integer(errors)), .init("verified", .bool(isVerified)),
             .init("valuesCompared", .integer(comparison.compared)),
-            .init(
-                "latencyMicros",
-                [
-                    "p50": .integer(micros(50)), "p99": .integer(micros(99)),
-                    "p999": .integer(micros(99.9)), "max": .integer(latency.max),
-                ]),
+            .init("latencyMicros", latency.json),
             .init("parts", .array(parts.map(\.json))),
             .init("nodes", .array(nodes.map(BenchReport.json))),
             .init("clientCpuSeconds", .decimal(clientCPUSeconds, digits: 3)),
@@ -179,8 +174,7 @@ extension BenchReport {
             "\(plan.workload.rawValue): \(Int(operationsPerSecond)) operations/s "
                 + "(\(plan.clients) clients, \(plan.keys.valueSize) B, \(plan.keys.count) keys, "
                 + "\(JSON.decimal(seconds, digits: 1).text) s)",
-            "latency: p50 \(micros(50)) us, p99 \(micros(99)) us, p99.9 \(micros(99.9)) us, "
-                + "max \(latency.max) us",
+            "latency: \(latency.text)",
             "errors: \(errors)" + (problem.map { " (\($0))" } ?? ""),
             "values compared: \(comparison.compared), wrong: \(mismatches)",
             "client CPU: \(JSON.decimal(clientCPUSeconds, digits: 2).text) s",

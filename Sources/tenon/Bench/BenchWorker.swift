@@ -123,6 +123,8 @@ struct BenchWorker {
                 if random.below(2) == 0 { try await put(place) } else { try await get(place) }
             case .scan: try await scan(place)
             case .transfer: try await transfer(from: place)
+            case .queue, .sessions, .window, .dailySet:
+                preconditionFailure("the workload \(plan.workload) belongs to AgingBench")
             }
             let ended = ContinuousClock.now
             result.latencies.append(UInt32(clamping: BenchWorker.micros(ended - begun)))
