@@ -6,7 +6,7 @@ package struct CheckedCommand: Hashable, Sendable {
     package var session: Session?
     /// The keys that the command reads when it is applied; empty for a plain put. The node loads
     /// their blocks before the proposal (Rule S9).
-    package var keysRead: [Bytes]
+    package var keysRead: [KeyRead]
     /// The tablets that a prepare names; empty for every other command.
     package var participants: [Participant] = []
     /// The logic version that a step of a transaction needs (Rule U1); nil if any version will do.
@@ -48,7 +48,7 @@ extension StateMachine {
             header.kind == .transaction ? Limits.transactionBytesMax : Limits.commandBytesMax
         guard command.count <= bound else { throw .tooLarge(bytes: command.count, bound: bound) }
         var checked = CheckedCommand(
-            session: header.session, keysRead: CommandReads.keys(of: operation))
+            session: header.session, keysRead: KeyRead.all(of: operation))
         if case .step(.prepare(let prepare)) = operation {
             checked.participants = prepare.participants
         }

@@ -19,7 +19,7 @@
 // - The flush record, from which a restart continues.
 // - Two digests, by which replicas are compared.
 //
-//     command ─▶ validate ─▶ (Raft) ─▶ entry ─▶ prefetch ─▶ apply ─▶ outcomes ─▶ client
+//     command ─▶ validate ─▶ (Raft) ─▶ entry ─▶ ReadSet ──▶ apply ─▶ outcomes ─▶ client
 //                                                             │ ▲
 //                                             new or repeated │ │ known outcome
 //                                                             ▼ │
@@ -43,6 +43,7 @@
 // - `StateMachine/StateMachine.swift`: the state of a tablet, and the settings that must be equal
 //   on all nodes.
 // - `StateMachine/StateMachine+Apply.swift`: the way of an entry from its check to its outcomes.
+// - `Apply/ReadSet.swift`: the facts that an apply needs from the disk, and their bounds.
 // - `Sessions/SessionTable.swift`: the decision whether a write is new, repeated or expired.
 // - `Transactions/StateMachine+Votes.swift`: the tablet's part in a transaction over tablets.
 // - `StateMachine/StateMachine+Reads.swift`: the versions at which reads are allowed.

@@ -51,6 +51,13 @@ package enum AnswerJSON {
         ok(members(of: read.value), at: read.at, read.age)
     }
 
+    /// The answer to a get that asks for the lifetime.
+    package static func gotWithLifetime(_ read: Response<ExpiringValue?>) -> JSON {
+        let left = read.value?.expiresIn.map { JSON.number("\(TimeSpan($0).wholeMilliseconds)") }
+        let lifetime = left.map { [JSON.Member("expiresInMs", $0)] } ?? []
+        return ok(members(of: read.value?.stored) + lifetime, at: read.at, read.age)
+    }
+
     /// The answer to a getMany. If the keys are in several tablets, each item has its own `at`, and
     /// the answer has the `at` of the first item.
     package static func gotMany(_ reads: [Response<StoredValue?>]) -> JSON {
@@ -97,7 +104,9 @@ package enum AnswerJSON {
 
     /// The answer to a transaction. The transaction has run, so values that do not fit into
     /// `valueBytesMax` cause no error: their results have `valueOmitted` instead.
-    package static func transacted(_ transaction: TransactionResult, valueBytesMax: Int = .max) -> JSON {
+    package static func transacted(_ transaction: TransactionResult, valueBytesMax: Int = .max)
+        -> JSON
+    {
         var bytesLeft = valueBytesMax
         let results = transaction.results.map { step in
             let bytes = step.storedValue?.bytes.count ?? 0

@@ -26,6 +26,9 @@ extension JSONRequest {
         case .get(let key, let at, let staleness):
             AnswerJSON.got(
                 try await keys.read(key, at: at, staleness: staleness, timeout: timeout))
+        case .getWithLifetime(let key, let staleness):
+            AnswerJSON.gotWithLifetime(
+                try await keys.readWithLifetime(key, staleness: staleness, timeout: timeout))
         case .getMany(let list, let at, let staleness):
             AnswerJSON.gotMany(
                 try await keys.readMany(list, at: at, staleness: staleness, timeout: timeout))
@@ -43,7 +46,7 @@ extension JSONRequest {
             AnswerJSON.transacted(
                 try await keys.transaction(
                     if: conditions, then: then, else: otherwise, timeout: timeout),
-valueBytesMax: keys.readBytesMax)
+                valueBytesMax: keys.readBytesMax)
         }
     }
 

@@ -10,6 +10,7 @@ package struct JSONRequest: Sendable {
         case putExpiring(Bytes, Bytes, TimeSpan, Condition)
         case add(Addition)
         case get(Bytes, at: Version?, Staleness)
+        case getWithLifetime(Bytes, Staleness)
         case getMany([Bytes], at: Version?, Staleness)
         case delete(Bytes, Condition)
         case deleteRange(from: Bytes, to: Bytes?)
@@ -64,9 +65,8 @@ extension JSONRequest {
             try accept(JSON.additionFields)
             return .add(try json.addition())
         case "get":
-            try accept(["key", "at"] + JSON.stalenessFields)
-            return .get(
-                try json.bytesNeeded("key"), at: try json.version("at"), try json.staleness())
+            try accept(["key", "at", "lifetime"] + JSON.stalenessFields)
+            return try read(json)
         case "getMany":
             try accept(["keys", "at"] + JSON.stalenessFields)
             return .getMany(try json.keys(), at: try json.version("at"), try json.staleness())
@@ -95,6 +95,13 @@ extension JSONRequest {
                 "\"\(name)\" is no op; there are put, add, get, getMany, delete, deleteRange, scan, "
                     + "txn")
         }
+    }
+
+    private static func read(_ json: JSON) throws(InputError) -> Work {
+        let (key, at) = (try json.bytesNeeded("key"), try json.version("at"))
+        guard try json.flag("lifetime") else { return .get(key, at: at, try json.staleness()) }
+        guard at == nil else { throw InputError("give \"lifetime\" or \"at\", not both") }
+        return .getWithLifetime(key, try json.staleness())
     }
 
     private static func token(_ text: String) throws(InputError) -> ScanToken {
@@ -147,7 +154,9 @@ extension JSONRequest {
 /// never becomes a default.
 extension JSON {
     fileprivate static let stalenessFields = ["staleWithinMs", "stale"]
-    fileprivate static let additionFields = ["key", "amount", "min", "max"]
+    fileprivate static let additionFields = [
+        "key", "amount", "min", "max", "expiresInMs", "keepLifetime",
+    ]
     fileprivate static let rangeFields = ["prefix", "from", "to"]
     fileprivate static let conditionFields = ["absent", "version", "value"]
     /// The fields with bytes. Each of them has a second form in base64, with the suffix `64`.
@@ -207,9 +216,11 @@ extension JSON {
         }
         let lowest = try count("min", .min ... .max) ?? .min
         let highest = try count("max", .min ... .max) ?? .max
-        return Addition(
+        var addition = Addition(
             key: try bytesNeeded("key"), amount: Int64(amount),
             lowest: Int64(lowest), highest: Int64(highest))
+        (addition.lifetime, addition.keepsLifetime) = (try lifetime(), try flag("keepLifetime"))
+        return addition
     }
 
     /// Reads the accepted age of the data: `staleWithinMs` in milliseconds, or `stale` for any age.

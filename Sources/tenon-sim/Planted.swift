@@ -256,7 +256,7 @@
             case .directoryUnpaged: "borders"
             case .refusedInMemory, .commitForgottenEarly, .sessionForgetsNo, .sharedLocksLeftOut,
                 .readPassesLock, .commitAtOwnVersion, .watchPassesOpen, .watchPassesSnapshot,
-                .expiryIgnoresVersion, .expiryIgnoresLocks:
+                .expiryIgnoresVersion, .expiryIgnoresLocks, .dueValuePasses:
                 "transactions"
             case .purgeDropsNeededTombstone, .purgePassesFloor, .garbageIgnored: "aging"
             case .splitWhileOpen: "participants"
@@ -287,6 +287,7 @@
             case .commitAtOwnVersion: [.bankTotal]
             case .watchPassesOpen, .watchPassesSnapshot: [.watchesComplete]
             case .expiryIgnoresVersion, .expiryIgnoresLocks: [.valuesStay]
+            case .dueValuePasses: [.valuesEnd]
             default: nil
             }
         }

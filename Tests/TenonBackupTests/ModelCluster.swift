@@ -141,11 +141,12 @@ actor ModelCluster: BackupSource {
         let entry = Entry(
             index: machine.appliedIndex.next, term: Term(1), kind: .commands,
             payload: batch.finish(base: now))
-        let blocks = PinnedBlocks()
-        while case .needs(let read) = machine.prepare(entry, blocks: blocks) {
-            blocks.add(try read.run())
+        let reads = ReadSet(KeyRead.all(of: entry))
+        while machine.appliedIndex < entry.index {
+            if case .needs(let read) = try machine.apply(entry, reads: reads) {
+                reads.add(try read.run())
+            }
         }
-        _ = try machine.apply(entry, blocks: blocks)
     }
 
     func content(of id: KeyspaceID, at version: Timestamp) -> [StateReader.Record] {

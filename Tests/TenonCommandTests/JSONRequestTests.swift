@@ -12,6 +12,17 @@ struct JSONRequestTests {
         try JSONRequest(JSONParser.parse(Array(text.utf8)[...]))
     }
 
+    @Test func `a get can ask for the lifetime, and an add can keep or set it`() throws {
+        let add = #"{"op":"add","key":"k","amount":1,"expiresInMs":5,"keepLifetime":true}"#
+        guard case .add(let addition) = try request(add).work,
+            case .getWithLifetime("k", .none) = try request(
+                #"{"op":"get","key":"k","lifetime":true}"#
+            ).work
+        else { throw InputError("another request") }
+        #expect(addition.keepsLifetime && addition.lifetime == .milliseconds(5))
+        #expect(problem(#"{"op":"get","key":"k","lifetime":true,"at":"7"}"#) != nil)
+    }
+
     /// What is wrong with a request; nil when nothing is.
     private func problem(_ text: String) -> String? {
         do {

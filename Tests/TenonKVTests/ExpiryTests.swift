@@ -42,12 +42,14 @@ import Testing
         #expect(tablet.state.nextExpiry == nil)
     }
 
-    @Test func `a newer value stays`() throws {
+    @Test(arguments: [(LogicVersion.backups, 2), (.aging, 1)])
+    func `a newer value stays`(logic: LogicVersion, dueCount: Int) throws {
         let tablet = try TabletHarness()
+        tablet.logic = logic
         try put(["a", "b"], forSeconds: 1, in: tablet)
         try tablet.apply(.put("a", "for good"))
         try put(["b"], forSeconds: 5, in: tablet)
-        #expect(try expire(afterSeconds: 1, tablet) == 2)
+        #expect(try expire(afterSeconds: 1, tablet) == dueCount)
         #expect(try tablet.value("a") == "for good" && tablet.value("b") == "v")
     }
 

@@ -95,21 +95,19 @@ struct FlushTests {
         let entry = Entry(
             index: tablet.state.appliedIndex.next, term: tablet.term, kind: .commands,
             payload: builder.finish(base: tablet.nextVersion))
-        let blocks = PinnedBlocks()
-        guard case .needs = tablet.state.prepare(entry, blocks: blocks) else {
+        guard case .needs = try tablet.state.apply(entry, reads: ReadSet(KeyRead.all(of: entry)))
+        else {
             Issue.record("a key of a table was read without its block")
             return
         }
         let checked = try StateMachine.validate(
             Bytes(command.encoded()), bounds: .everything, from: .leader)
-        try TabletHarness.load(blocks) {
-            tablet.state.prefetch(checked.keysRead, blocks: blocks)
-        }
-        guard case .ready = tablet.state.prepare(entry, blocks: blocks) else {
+        let reads = ReadSet(checked.keysRead)
+        while let missing = reads.lookUp(in: tablet.state) { reads.add(try missing.run()) }
+        guard case .done(let outcomes) = try tablet.state.apply(entry, reads: reads) else {
             Issue.record("a prefetched block was not used")
             return
         }
-        let outcomes = try tablet.state.apply(entry, blocks: blocks)
         #expect(outcomes == [.written(version: tablet.state.lastVersion)])
     }
 }

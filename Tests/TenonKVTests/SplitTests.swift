@@ -76,7 +76,7 @@ struct SplitTests {
         let entry = Entry(
             index: newTablet.appliedIndex.next, term: tablet.term, kind: .commands,
             payload: builder.finish(base: newTablet.lastVersion.next))
-        let outcomes = try newTablet.apply(entry, blocks: PinnedBlocks())
+        let outcomes = try TabletHarness.apply(entry, to: newTablet)
         #expect(outcomes[0] == first[0])
         #expect(outcomes[1] == .written(version: newTablet.lastVersion))
     }

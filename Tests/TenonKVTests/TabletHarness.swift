@@ -14,6 +14,7 @@ final class TabletHarness {
     /// Every entry applied, for replays after a restart and for other replicas.
     private(set) var log: [Entry] = []
     var term = Term(1)
+    var logic = LogicVersion.newest
     /// Milliseconds of the wall clock that versions come from.
     var wallMilliseconds: UInt64 = 1_000_000
 
@@ -52,7 +53,7 @@ final class TabletHarness {
     /// Proposes one entry of these commands and applies it.
     @discardableResult
     func apply(_ commands: [Command]) throws -> [Outcome] {
-        var builder = CommandBatchBuilder()
+        var builder = CommandBatchBuilder(logicVersion: logic)
         for command in commands { builder.append(Bytes(command.encoded())) }
         return try apply(payload: builder.finish(base: nextVersion))
     }
@@ -72,12 +73,17 @@ final class TabletHarness {
         return try TabletHarness.apply(entry, to: state)
     }
 
-    /// Applies as a node does: the blocks first, then the entry.
+    /// Applies an entry in all its steps, and loads the blocks that they lack.
     @discardableResult
     static func apply(_ entry: Entry, to state: StateMachine) throws -> [Outcome] {
-        let blocks = PinnedBlocks()
-        try load(blocks) { state.prepare(entry, blocks: blocks) }
-        return try state.apply(entry, blocks: blocks)
+        let reads = ReadSet(KeyRead.all(of: entry))
+        while true {
+            switch try state.apply(entry, reads: reads) {
+            case .done(let outcomes): return outcomes
+            case .needs(let missing): reads.add(try missing.run())
+            case .more: continue
+            }
+        }
     }
 
     @discardableResult

@@ -18,14 +18,17 @@ struct ValidationTests {
     func keysRead() throws {
         #expect(try check(.put("c", "1"), session: session).keysRead == [])
         #expect(try check(.put("c", "1"), session: session).session == session)
-        #expect(try check(.put("c", "1", if: .absent), session: session).keysRead == ["c"])
-        #expect(try check(.delete("d"), session: session).keysRead == ["d"])
+        #expect(
+            try check(.put("c", "1", if: .absent), session: session).keysRead.map(\.key) == ["c"])
+        #expect(try check(.delete("d"), session: session).keysRead.map(\.key) == ["d"])
         #expect(try check(.deleteRange(from: "b", to: "c"), session: session).keysRead == [])
         let transaction = Transaction(
             conditions: [KeyCondition(key: "c", condition: .absent)],
             then: [.put("d", "1"), .get(key: "e")], else: [.delete("f")])
         #expect(
-            try check(.transaction(transaction), session: session).keysRead == ["c", "e", "f"])
+            try check(.transaction(transaction), session: session).keysRead.map(\.key) == [
+                "c", "e", "f",
+            ])
     }
 
     @Test("Keys outside the tablet are refused, in transactions too")

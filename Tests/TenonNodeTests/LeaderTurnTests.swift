@@ -122,7 +122,8 @@ import Testing
         let command = Bytes(
             Command(operation: .put(key: "a", value: value, condition: .none)).encoded())
         var output = TabletOutput()
-        tablet.write(command, reading: keys, for: waiter(), into: &output)
+        tablet.write(
+            command, reading: keys.map { KeyRead($0, for: .version) }, for: waiter(), into: &output)
         #expect(output.jobs.count == 1)
         node.noteUncommitted(of: tablet)
         #expect(tablet.logShare.uncommittedBytes >= command.count)
@@ -162,7 +163,7 @@ import Testing
         let last = tablet.raft.lastPosition.index
         var output = TabletOutput()
         for _ in 0..<20 {
-            tablet.write(command, reading: ["big"], for: waiter(), into: &output)
+            tablet.write(command, reading: KeyRead.all(of: command), for: waiter(), into: &output)
         }
         #expect(tablet.raft.lastPosition.index == last.next.next)
     }

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonKV
 import TenonRecovery
 import TenonSimulator
 import TenonWire
@@ -186,6 +187,24 @@ import Testing
         #expect(write.outcome == nil && prepare(second, 0).vote == nil)
         prepare(first, 1)
         #expect(cluster.run(within: .milliseconds(200)) { write.outcome != nil })
+    }
+
+    @Test func `a due value goes before later transactions, which wait without new entries`() throws
+    {
+        let put = Operation.putExpiring(key: keys[0], value: "lease", lifetime: .milliseconds(100))
+        _ = cluster.write(
+            .transaction(Transaction(conditions: [], then: [put])), tablet: tablets[0])
+        let reads = keys.map(Operation.get(key:))
+        let (first, second) = (attempt(1, reads), attempt(2, reads))
+        #expect(prepare(first, 0).vote != nil)
+        cluster.run(for: .milliseconds(100))
+        let host = cluster.host(try #require(cluster.leader(of: tablets[0])))
+        let machine = try #require(host.node?.tablets.peek(tablets[0])).machine
+        let (before, late) = (machine.appliedIndex, prepare(second, 0))
+        #expect(late.result == nil && machine.appliedIndex == before.next)
+        prepare(first, 1)
+        guard case .voted(let vote) = late.outcome else { throw Refusal(.invalid, "no vote") }
+        #expect(vote.results.map(\.result) == [.value(nil)])
     }
 
     @Test func `a split waits for an open transaction`() {

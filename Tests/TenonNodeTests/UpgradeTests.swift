@@ -49,6 +49,36 @@ import Testing
         #expect(cluster.text(of: "a") == "new")
     }
 
+    @Test func `lifetimes can be read and kept only after the upgrade, also those from before`()
+        throws
+    {
+        let cluster = oldCluster(seed: 1)
+        let tablet = cluster.tablet(holding: "n")
+        func runs(_ step: Operation) -> Bool {
+            let result = cluster.write(
+                .transaction(Transaction(conditions: [], then: [step])), tablet: tablet)
+            return if case .answer(.outcome) = result { true } else { false }
+        }
+        func read() throws -> LifetimeAnswer? {
+            guard
+                case .answer(.document(let bytes)) = cluster.call(
+                    .lifetime(key: "n"), tablet: tablet)
+            else { return nil }
+            return try LifetimeAnswer(decoding: bytes)
+        }
+        var addition = Addition(key: "n", amount: 1)
+        addition.keepsLifetime = true
+        #expect(runs(.putExpiring(key: "n", value: "1", lifetime: .seconds(100))))
+        for node in 1...3 { install(new, on: node, cluster) }
+        #expect(try !runs(.add(addition)) && read() == nil)
+        #expect(finish(cluster) == "accepted")
+        cluster.run(for: .seconds(5))
+        #expect(runs(.add(addition)))
+        let answer = try #require(try read())
+        #expect(answer.value?.bytes == "2")
+        #expect((80_000...89_000).contains(answer.remainingMilliseconds ?? 0))
+    }
+
     @Test func `the order names the members that are old or silent`() {
         let cluster = oldCluster(seed: 2)
         for node in 1...2 { install(new, on: node, cluster) }

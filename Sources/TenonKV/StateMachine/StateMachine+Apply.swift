@@ -1,20 +1,24 @@
 package import TenonCore
-package import TenonStore
+internal import TenonStore
 
 extension StateMachine {
-    /// Applies the next entry, and returns one outcome for each command, in order. An entry of
-    /// another kind has no outcomes. This call makes nothing durable: durability comes from the log
-    /// (Rule L5).
+    /// Applies the next entry, or its next commands. This call makes nothing durable: durability
+    /// comes from the log (Rule L5).
     ///
-    /// `blocks` must hold all blocks that the entry reads. This is true if ``prefetch(_:blocks:)``
-    /// returned `.ready`, and ``Store/contentGeneration`` has not changed since. A missing block
-    /// stops the process.
+    /// An apply pauses between two commands if a step would take long, or if a command lacks a
+    /// block (Rule S9). Pauses change no outcome. During a pause, reads see the commands up to
+    /// ``lastVersion``, and no flush may begin.
     ///
+    /// - Parameters:
+    ///   - reads: the reads of this entry.
+    ///   - answerBytesMax: the apply pauses before values take its answers above this size.
     /// - Throws: `unknownLogicVersion`, before any effect, or `corruptEntry`. Both stop the tablet:
     ///   every later call throws the same error.
     /// - Complexity: O(log keys) for a plain put: one insertion into the memtable and one hash
     ///   lookup.
-    package func apply(_ entry: Entry, blocks: PinnedBlocks) throws(KVError) -> [Outcome] {
+    package func apply(_ entry: Entry, reads: ReadSet, answerBytesMax: Int = .max) throws(KVError)
+        -> ApplyProgress
+    {
         if let failure { throw failure }
         precondition(
             entry.index == appliedIndex.next,
@@ -24,38 +28,47 @@ extension StateMachine {
             "term \(entry.term) applied after \(appliedTerm) of tablet \(tablet)")
         if !events.isEmpty { events = [] }
         if !changes.isEmpty { changes = [] }
+        if !metExpiries.isEmpty { metExpiries = [] }
+        if let missing = reads.refresh(in: self) { return .needs(missing) }
         do throws(KVError) {
             if entry.kind == .split { try applySplit(entry) }
-            let outcomes = try runCommands(of: entry, blocks: blocks)
-            // Replicas must also agree on whether the split took effect.
-            if entry.kind == .split { logDigest.combine(generation.rawValue) }
-            appliedIndex = entry.index
-            appliedTerm = entry.term
-            checkInvariants()
-            return outcomes
+            guard entry.kind == .commands else { return finish(entry, EntryRun(reads: reads)) }
+            var place = if let paused = paused.take() { paused } else { try begin(entry, reads) }
+            place.run.beginStep(with: reads, answerBytesMax: answerBytesMax)
+            guard try applyCommands(of: entry, from: &place) else {
+                if !place.run.outcomes.isEmpty { lastVersion = place.version.previous }
+                paused = place
+                return reads.awaited.map { .needs($0) } ?? .more
+            }
+            lastVersion = place.last
+            return finish(entry, place.run)
         } catch {
             failure = error
             throw error
         }
     }
 
-    private func runCommands(
-        of entry: Entry, blocks: PinnedBlocks
-    ) throws(KVError) -> [Outcome] {
-        var run = EntryRun(blocks: blocks)
-        if entry.kind == .commands {
-            let batch = try checkedBatch(entry)
-            logic = batch.logicVersion
-            sessions.advance(to: batch.base)
-            do throws(DecodingError) {
-                try applyCommands(of: batch, &run)
-            } catch {
-                throw .corruptEntry(at: entry.index, error)
-            }
-            lastVersion = batch.last
-        }
+    /// Whether the apply of an entry has begun, and has not ended.
+    package var isInsideEntry: Bool { paused != nil }
+
+    private func begin(_ entry: Entry, _ reads: ReadSet) throws(KVError) -> PausedEntry {
+        let batch = try checkedBatch(entry)
+        logic = batch.logicVersion
+        sessions.advance(to: batch.base)
+        var run = EntryRun(reads: reads)
+        run.reserve(batch.count)
+        return PausedEntry(
+            run: run, rest: batch.commandReaders(), version: batch.base, last: batch.last)
+    }
+
+    private func finish(_ entry: Entry, _ run: EntryRun) -> ApplyProgress {
         chain(entry, run)
-        return run.outcomes
+        // Replicas must also agree on whether the split took effect.
+        if entry.kind == .split { logDigest.combine(generation.rawValue) }
+        appliedIndex = entry.index
+        appliedTerm = entry.term
+        checkInvariants()
+        return .done(run.outcomes)
     }
 
     /// Decodes an entry's batch, and checks logic version and versions before the first effect
@@ -77,32 +90,47 @@ extension StateMachine {
         return batch
     }
 
-    private func applyCommands(
-        of batch: CommandBatch, _ run: inout EntryRun
-    ) throws(DecodingError) {
-        run.reserve(batch.count)
-        var commands = batch.commandReaders()
-        var version = batch.base
-        while let command = try commands.next() {
-            try applyCommand(command, at: version, &run)
-            version = version.advanced(by: 1)
+    /// Applies commands until one of them pauses. Returns whether all commands are applied.
+    private func applyCommands(of entry: Entry, from place: inout PausedEntry) throws(KVError)
+        -> Bool
+    {
+        do throws(DecodingError) {
+            var next = place.command
+            if next == nil { next = try place.rest.next() }
+            while let command = next {
+                guard try applyCommand(command, at: place.version, &place.run) else {
+                    place.command = command
+                    return false
+                }
+                place.version = place.version.advanced(by: 1)
+                next = try place.rest.next()
+            }
+            return true
+        } catch {
+            throw .corruptEntry(at: entry.index, error)
         }
     }
 
     /// Applies a command. The session table decides whether the command runs, and keeps its
-    /// outcome.
+    /// outcome. Returns false if the command pauses.
     private func applyCommand(
         _ command: Bytes, at version: Timestamp, _ run: inout EntryRun
-    ) throws(DecodingError) {
+    ) throws(DecodingError) -> Bool {
         var reader = ByteReader(command)
         let header = try CommandHeader(from: &reader)
         guard let session = header.session else {
-            let outcome = try runBody(header, &reader, at: version, &run)
+            guard let outcome = try runBody(header, &reader, at: version, &run) else {
+                return false
+            }
             run.append(outcome)
-            return
+            return true
         }
-        switch sessions.admit(session, at: version) {
+        switch run.verdict.take() ?? sessions.admit(session, at: version) {
         case .answered(let outcome, let bytes):
+            guard run.hasRoom(forAnswerOf: bytes) else {
+                run.verdict = .answered(outcome, bytes: bytes)
+                return false
+            }
             run.append(repeated: outcome, bytes: bytes, atMost: configuration.entryAnswerBytesMax)
         case .duplicate:
             reached(.sessionDuplicateDropped)
@@ -114,21 +142,30 @@ extension StateMachine {
         // caught up. A client that took this outcome as final could write twice.
         case .ahead: run.append(.notRun(.firstIssuedAhead))
         case .run(let client):
-            let outcome = try runBody(header, &reader, at: version, &run)
+            guard let outcome = try runBody(header, &reader, at: version, &run) else {
+                run.verdict = .run(client: client)
+                return false
+            }
             let bytes = run.append(outcome)
-            if case .notRun = outcome { return sessions.forgo(session, client: client) }
-            sessions.record(
-                outcome.compacted(), for: session, client: client, at: version, bytes: bytes)
+            if case .notRun = outcome {
+                sessions.forgo(session, client: client)
+            } else {
+                sessions.record(
+                    outcome.compacted(), for: session, client: client, at: version, bytes: bytes)
+            }
         }
+        return true
     }
 
     /// Runs the body of a command, which is the rest of `reader`. Keys and values are slices of the
     /// entry, not copies.
+    ///
+    /// - Returns: nil if the command pauses. It has had no effect then, and runs again later.
     private func runBody(
         _ header: CommandHeader, _ reader: inout ByteReader, at version: Timestamp,
         _ run: inout EntryRun
-    ) throws(DecodingError) -> Outcome {
-        let outcome: Outcome
+    ) throws(DecodingError) -> Outcome? {
+        let outcome: Outcome?
         switch header.kind {
         case .put:
             let condition = try Condition(from: &reader)
@@ -141,7 +178,10 @@ extension StateMachine {
             let key = try reader.key()
             outcome = owns(key) ? delete(key, condition, at: version, run) : .notRun(.outsideTablet)
         default:
+            guard run.hasRoom() else { return nil }
             let operation = try Operation(kind: header.kind, from: &reader)
+            let before = store.memtableBytes
+            defer { run.workBytes += store.memtableBytes - before + locks.workBytes(of: operation) }
             outcome =
                 owns(operation)
                 ? try runRare(operation, of: header.session, at: version, run)
@@ -156,7 +196,7 @@ extension StateMachine {
     /// key.
     ///
     /// A tablet only loses keys, so a later copy of the write cannot run here either.
-    private func owns(_ key: Bytes) -> Bool {
+    func owns(_ key: Bytes) -> Bool {
         bounds.contains(key) || isPlanted(.writesBehindSplit)
     }
 
@@ -175,9 +215,15 @@ extension StateMachine {
     private func put(
         _ key: Bytes, _ value: Bytes, _ condition: Condition, at version: Timestamp,
         _ run: EntryRun
-    ) -> Outcome {
+    ) -> Outcome? {
         if isLocked(.put(key: key, value: value, condition: condition)) { return .notRun(.locked) }
-        if condition != .none, let refusal = check(condition, key, run) { return refusal }
+        if condition != .none {
+            if meetsDueValue(of: key, at: version, run) { return .notRun(.locked) }
+            let current = run.reads.value(of: key, withBytesIf: condition.comparedCount, in: store)
+            guard condition.holds(ofNewest: current) else {
+                return conditionFailed(key, current, run)
+            }
+        }
         write(key, value, at: version)
         return .written(version: version)
     }
@@ -186,35 +232,36 @@ extension StateMachine {
     /// not depend on the progress of compactions.
     private func delete(
         _ key: Bytes, _ condition: Condition, at version: Timestamp, _ run: EntryRun
-    ) -> Outcome {
+    ) -> Outcome? {
         if isLocked(.delete(key: key, condition: condition)) { return .notRun(.locked) }
-        let current = newest(key, run.blocks)
-        guard condition.holds(of: current) else { return conditionFailed(current, run) }
+        if condition != .none, meetsDueValue(of: key, at: version, run) { return .notRun(.locked) }
+        let current = run.reads.value(of: key, withBytesIf: condition.comparedCount, in: store)
+        guard condition.holds(ofNewest: current) else { return conditionFailed(key, current, run) }
         write(key, nil, at: version)
+        replaceExpiry(of: key, by: nil, at: version, run)
         return .deleted(version: version, found: current != nil)
-    }
-
-    /// Returns nil if the condition holds, otherwise the outcome for the client.
-    private func check(_ condition: Condition, _ key: Bytes, _ run: EntryRun) -> Outcome? {
-        let current = newest(key, run.blocks)
-        return condition.holds(of: current) ? nil : conditionFailed(current, run)
     }
 
     /// Returns the outcome for a condition that does not hold. Without space for the current value,
     /// the outcome is a refusal, and the client sends a new write.
-    private func conditionFailed(_ current: StoredValue?, _ run: EntryRun) -> Outcome {
-        let bytes = run.answerBytes + (current?.bytes.count ?? 0)
-        guard bytes <= configuration.entryAnswerBytesMax else {
+    private func conditionFailed(_ key: Bytes, _ current: NewestValue?, _ run: EntryRun) -> Outcome?
+    {
+        let bytes = current?.count ?? 0
+        guard run.answerBytes + bytes <= configuration.entryAnswerBytesMax else {
             return .refused(
                 reason: "condition failed; the entry's answers are too large to say how")
         }
-        return .conditionFailed(current: current)
+        var answers = PlannedAnswers()
+        answers.append(current, of: key, as: OperationResult.conditionFailed)
+        return answers.results(in: self, run).map { .conditionFailed(current: $0[0].storedValue) }
     }
 
     private func runRare(
         _ operation: Operation, of session: Session?, at version: Timestamp, _ run: EntryRun
-    ) throws(DecodingError) -> Outcome {
-        if isLocked(operation) { return .notRun(.locked) }
+    ) throws(DecodingError) -> Outcome? {
+        if isLocked(operation) || meetsDueValue(operation, at: version, run) {
+            return .notRun(.locked)
+        }
         switch operation {
         case .deleteRange(let from, let to):
             deleteRange(KeyInterval(lower: from, upper: to), at: version)
@@ -279,15 +326,6 @@ extension StateMachine {
         store.raiseHistoryFloor(to: floor)
     }
 
-    /// Returns the newest value of a key. `blocks` must hold the key's blocks.
-    func newest(_ key: Bytes, _ blocks: PinnedBlocks) -> StoredValue? {
-        switch store.get(.user(key), at: .newest, blocks: blocks) {
-        case .ready(let found): return found
-        case .needs:
-            preconditionFailure("tablet \(tablet) applies after \(appliedIndex) without its blocks")
-        }
-    }
-
     /// Adds an entry and its outcomes to the log digest (Rule S5).
     private func chain(_ entry: Entry, _ run: EntryRun) {
         logDigest.combine(entry.index.rawValue)
@@ -295,54 +333,6 @@ extension StateMachine {
         logDigest.combine(UInt64(entry.kind.rawValue))
         logDigest.combine(entry.payload)
         logDigest.combine(run.encodedOutcomes)
-    }
-}
-
-/// The blocks and outcomes of one entry while its commands run.
-struct EntryRun {
-    let blocks: PinnedBlocks
-    private(set) var outcomes: [Outcome] = []
-    /// All outcomes so far, encoded. The log digest covers these bytes, and bounds use their size.
-    /// Some repeated outcomes are without their values.
-    private var writer = ByteWriter()
-
-    init(blocks: PinnedBlocks) { self.blocks = blocks }
-
-    /// Appends an outcome and returns its encoded length.
-    @discardableResult
-    mutating func append(_ outcome: Outcome) -> Int {
-        let start = writer.count
-        outcome.encode(to: &writer)
-        outcomes.append(outcome)
-        return writer.count - start
-    }
-
-    /// Appends the known outcome of a repeated write, which has `bytes` when encoded.
-    ///
-    /// An entry can repeat a large outcome thousands of times. The copies in ``outcomes`` share
-    /// their values, but encoded copies do not. So above `bytesMax`, the values are not encoded.
-    mutating func append(repeated outcome: Outcome, bytes: Int, atMost bytesMax: Int) {
-        let isWhole = answerBytes + bytes <= bytesMax
-        (isWhole ? outcome : outcome.withoutValues).encode(to: &writer)
-        outcomes.append(outcome)
-    }
-
-    mutating func reserve(_ count: Int) { outcomes.reserveCapacity(count) }
-    var answerBytes: Int { writer.count }
-    var encodedOutcomes: [UInt8] { writer.bytes }
-}
-
-extension Outcome {
-    /// The outcome without the values that it returns to the client.
-    fileprivate var withoutValues: Outcome {
-        switch self {
-        case .conditionFailed: .conditionFailed(current: nil)
-        case .transaction(let version, let succeeded, _):
-            .transaction(version: version, succeeded: succeeded, results: [])
-        case .voted(let vote): .voted(vote.mapResults { _ in .written })
-        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun, .declined:
-            self
-        }
     }
 }
 

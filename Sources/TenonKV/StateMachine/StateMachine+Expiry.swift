@@ -6,14 +6,18 @@ package import TenonStore
 /// Each write with a lifetime records an expiry as a system key. The numbers in the key are
 /// big-endian, so the store sorts the rows by their due time:
 ///
-///     key  4 · due 8 · recorded at 8 · place 2      value  expiry
+///     key  4 · due 8 · recorded at 8 · place 2      value  expiry · (mark 1)
+///
+/// From logic version 4 on, each expiry also has a ``LifetimeRow``, which the mark shows.
 ///
 /// A value exists until a command of the leader deletes it. So all replicas lose the value at the
 /// same version, and reads need no clock.
 extension StateMachine {
-    private static let expiryTag: UInt8 = 4
+    static let expiryTag: UInt8 = 4
     /// The largest size of the rows that one search returns, in bytes.
     private static let expiryBytesMax = 512 << 10
+    /// The size of an encoded expiry without the bytes of its key.
+    private static let expiryFieldBytes = 30
 
     /// Returns the key range of the expiries that are due at `time` or later.
     static func expiryRange(from time: Timestamp, itemsMax: Int) -> StoreRange {
@@ -36,32 +40,82 @@ extension StateMachine {
         return .system(Bytes(writer.take()))
     }
 
-    func record(_ expiry: Expiry) {
-        var writer = ByteWriter(capacity: 30 + expiry.key.count)
+    /// A time before which no value expires; nil if no value expires.
+    package var nextExpiry: Timestamp? { expiries.next }
+
+    // MARK: Commands
+
+    /// Removes the expiry that a key has, and records `expiry` unless it is nil.
+    func replaceExpiry(of key: Bytes, by expiry: Expiry?, at version: Timestamp, _ run: EntryRun) {
+        guard expiries.mayExist || expiry != nil else { return }
+        var lifetime = run.reads.lifetimeRow(of: key, in: store)
+        let old = exchange(&lifetime.expiry, with: logic >= .aging ? expiry : nil)
+        if let old, old != expiry { store.delete(row(of: old), at: version) }
+        if old != lifetime.expiry { write(lifetime, of: key, at: version) }
+        guard let expiry else { return }
+        var writer = ByteWriter(capacity: StateMachine.expiryFieldBytes + 1 + key.count)
         expiry.encode(to: &writer)
-        store.put(row(of: expiry), Bytes(writer.take()), at: expiry.recordedAt)
-        nextExpiry = min(nextExpiry ?? .newest, expiry.due)
-        expirySearchStart = expirySearchStart.map { min($0, row(of: expiry)) }
+        expiries.noteRecorded(expiry, in: row(of: expiry))
+        if logic >= .aging { writer.flag(true) } else { expiries.restartReview() }
+        store.put(row(of: expiry), Bytes(writer.take()), at: version)
+    }
+
+    private func write(_ lifetime: LifetimeRow, of key: Bytes, at version: Timestamp) {
+        let row = LifetimeRow.key(of: key)
+        guard let value = lifetime.encoded() else { return store.delete(row, at: version) }
+        store.put(row, value, at: version)
+    }
+
+    /// Whether `operation` must wait for the deletion of due values. Adds them to ``metExpiries``.
+    func meetsDueValue(_ operation: Operation, at version: Timestamp, _ run: EntryRun) -> Bool {
+        guard expiries.mayExist, operation.steps != nil else { return false }
+        return KeyRead.all(of: operation)
+            .count { $0.waitsIfDue && meetsDueValue(of: $0.key, at: version, run) } > 0
+    }
+
+    /// Whether the expiry of `key` is due. If so, adds it to ``metExpiries``.
+    func meetsDueValue(of key: Bytes, at version: Timestamp, _ run: EntryRun) -> Bool {
+        guard expiries.mayExist, let expiry = run.reads.lifetimeRow(of: key, in: store).expiry,
+            expiry.due <= version, !isPlanted(.dueValuePasses)
+        else { return false }
+        metExpiries.append(expiry)
+        return true
     }
 
     /// Deletes the values that are due and unchanged, and the rows of their expiries.
     ///
-    /// A locked key keeps its row, and expires later. The open transaction relies on the value, and
-    /// may write the key below this version.
-    func expire(_ expiries: [Expiry], at version: Timestamp, _ run: EntryRun) {
-        for expiry in expiries where expiry.due <= version {
-            guard !locks.isLocked(expiry.key) || isPlanted(.expiryIgnoresLocks) else {
-                reached(.expiryMetLock)
+    /// A locked value expires later. The open transaction relies on the value, and may write the
+    /// key below this version.
+    ///
+    /// From logic version 4 on, the command also tidies the other expiries that it names. It
+    /// removes those without a value in this tablet, and gives the rest their ``LifetimeRow``.
+    func expire(_ named: [Expiry], at version: Timestamp, _ run: EntryRun) {
+        for expiry in named {
+            let key = expiry.key
+            let isLocked = locks.isLocked(key) && !isPlanted(.expiryIgnoresLocks)
+            if isLocked { reached(.expiryMetLock) }
+            let ends = expiry.due <= version && !isLocked
+            guard ends || logic >= .aging else { continue }
+            let current = bounds.contains(key) ? run.reads.value(of: key, in: store) : nil
+            let hasValue = current?.version == expiry.version
+            if hasValue, !ends {
+                replaceExpiry(of: key, by: expiry, at: version, run)
                 continue
             }
-            store.delete(row(of: expiry), at: version)
-            // After a split, both tablets have the rows of all keys.
-            guard bounds.contains(expiry.key), let current = newest(expiry.key, run.blocks),
-                current.version == expiry.version || isPlanted(.expiryIgnoresVersion)
-            else { continue }
-            write(expiry.key, nil, at: version)
+            remove(expiry, at: version, run)
+            if hasValue || ends && current != nil && isPlanted(.expiryIgnoresVersion) {
+                write(key, nil, at: version)
+            }
         }
     }
+
+    private func remove(_ expiry: Expiry, at version: Timestamp, _ run: EntryRun) {
+        store.delete(row(of: expiry), at: version)
+        var lifetime = run.reads.lifetimeRow(of: expiry.key, in: store)
+        if lifetime.expiry.take() == expiry { write(lifetime, of: expiry.key, at: version) }
+    }
+
+    // MARK: Reads
 
     /// Returns the first expiries that are due at `time`, and updates ``nextExpiry``. The result
     /// can be empty although expiries are due, so that no call takes long (Rule S9).
@@ -70,19 +124,20 @@ extension StateMachine {
     package func dueExpiries(at time: Timestamp, blocks: PinnedBlocks) throws(KVError)
         -> StoreRead<[Expiry]>
     {
-        guard let nextExpiry else { return .ready([]) }
-        var range = StateMachine.expiryRange(from: nextExpiry, itemsMax: Expiry.countMax)
-        if let start = expirySearchStart, start > range.lower { range.lower = start }
+        guard let next = expiries.next else { return .ready([]) }
+        var range = StateMachine.expiryRange(from: next, itemsMax: Expiry.countMax)
+        if let start = expiries.searchStart, start > range.lower { range.lower = start }
         switch store.scan(range, at: .newest, blocks: blocks) {
         case .needs(let read): return .needs(read)
         case .ready(let page):
-            let expiries = try page.items.map(\.stored.bytes).map(StateMachine.expiry).filter {
+            let found = try page.items.map(\.stored.bytes).map(StateMachine.expiry).filter {
                 !skip($0, at: time)
             }
             // If all rows of a page are deleted or skipped, the next search continues behind it.
-            expirySearchStart = expiries.isEmpty ? page.rest?.lower : nil
-            self.nextExpiry = expiries.first?.due ?? (page.rest == nil ? nil : nextExpiry)
-            return .ready(expiries.filter { $0.due <= time })
+            expiries.searchStart = found.first.map(row) ?? page.rest?.lower
+            expiries.next = found.first?.due ?? (page.rest == nil ? nil : next)
+            expiries.isSearchCut = page.rest != nil && found.allSatisfy { $0.due <= time }
+            return .ready(found.filter { $0.due <= time })
         }
     }
 
@@ -90,14 +145,30 @@ extension StateMachine {
     private func skip(_ expiry: Expiry, at time: Timestamp) -> Bool {
         guard expiry.due <= time, locks.isLocked(expiry.key), !isPlanted(.expiryIgnoresLocks)
         else { return false }
-        skippedExpiry = min(skippedExpiry ?? .newest, expiry.due)
+        expiries.noteSkipped(expiry)
         return true
     }
 
-    /// Lets the next search visit the skipped expiries again, because a transaction has ended.
-    func revisitSkippedExpiries() {
-        guard let due = skippedExpiry else { return }
-        (nextExpiry, expirySearchStart, skippedExpiry) = (min(nextExpiry ?? due, due), nil, nil)
+    /// Returns the next expiries that are older than logic version 4, or whose keys a split has
+    /// given to another tablet. Returns them again until a command `expire` has tidied them.
+    ///
+    /// - Throws: `damagedState` if a row is not valid.
+    package func strayExpiries(blocks: PinnedBlocks) throws(KVError) -> StoreRead<[Expiry]> {
+        guard let start = expiries.reviewStart else { return .ready([]) }
+        var range = StateMachine.expiryRange(from: .zero, itemsMax: Expiry.countMax)
+        range.lower = start
+        switch store.scan(range, at: .newest, blocks: blocks) {
+        case .needs(let read): return .needs(read)
+        case .ready(let page):
+            var strays: [Expiry] = []
+            for value in page.items.map(\.stored.bytes) {
+                let expiry = try StateMachine.expiry(in: value)
+                let isMarked = value.count > StateMachine.expiryFieldBytes + expiry.key.count
+                if !isMarked || !bounds.contains(expiry.key) { strays.append(expiry) }
+            }
+            expiries.reviewStart = strays.first.map(row) ?? page.rest?.lower
+            return .ready(strays)
+        }
     }
 
     /// Returns the newest value of `key`, and its due time if the value expires.

@@ -28,6 +28,7 @@ extension StateMachine {
     /// - Throws: the error that stopped the tablet, because half an entry must not become durable.
     package func prepareFlush(configuration: Bytes) throws(KVError) -> FlushRecord {
         if let failure { throw failure }
+        precondition(!isInsideEntry, "a flush inside entry \(appliedIndex.next)")
         sessions.writeChanges(to: store, at: lastVersion)
         transactions.writeChanges(to: store, at: lastVersion)
         flushedConfiguration = configuration

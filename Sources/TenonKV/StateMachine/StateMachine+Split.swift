@@ -59,6 +59,7 @@ extension StateMachine {
         lastSplit = CommittedSplit(split, at: entry.index, entry.term, upper: bounds.upper)
         bounds = KeyInterval(lower: bounds.lower, upper: split.at)
         generation = split.newGeneration
+        expiries.restartReview()
     }
 
     /// Returns the last split of the tablet in a snapshot; nil if that tablet was never split.

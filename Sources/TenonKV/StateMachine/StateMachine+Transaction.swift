@@ -10,13 +10,14 @@ extension StateMachine {
     /// without any effect.
     func runTransaction(
         _ transaction: Transaction, at version: Timestamp, _ run: EntryRun
-    ) -> Outcome {
+    ) -> Outcome? {
         let then = planIfSucceeding(transaction, at: version, run)
         let plan = then ?? plan(transaction.else, at: version, run)
-        if let refusal = refusal(ofAnswers: plan.answerBytes, run) { return refusal }
+        if let refusal = refusal(ofAnswers: plan.answers.bytes, run) { return refusal }
+        guard let results = plan.answers.results(in: self, run) else { return nil }
         for part in plan.deleted.parts { deleteRange(part.interval, at: version) }
-        write(plan.finalWrites, at: version, by: version)
-        return .transaction(version: version, succeeded: then != nil, results: plan.results)
+        write(plan.finalWrites, at: version, by: version, run)
+        return .transaction(version: version, succeeded: then != nil, results: results)
     }
 
     /// Decides the steps of `then`. Returns nil if a condition or an addition fails.
@@ -24,7 +25,9 @@ extension StateMachine {
         _ transaction: Transaction, at version: Timestamp, _ run: EntryRun
     ) -> TransactionPlan? {
         let holds = transaction.conditions.allSatisfy {
-            $0.condition.holds(of: newest($0.key, run.blocks))
+            let count = $0.condition.comparedCount
+            return $0.condition.holds(
+                ofNewest: run.reads.value(of: $0.key, withBytesIf: count, in: store))
         }
         guard holds else { return nil }
         let plan = plan(transaction.then, at: version, run)
@@ -33,8 +36,10 @@ extension StateMachine {
 
     /// Decides `steps`. The plan is incomplete if its answers are too large.
     func plan(_ steps: [Operation], at version: Timestamp, _ run: EntryRun) -> TransactionPlan {
-        var plan = TransactionPlan(state: self, blocks: run.blocks, version: version)
-        for step in steps where plan.answerBytes <= configuration.answerBytesMax { plan.add(step) }
+        var plan = TransactionPlan(state: self, reads: run.reads, version: version)
+        for step in steps where plan.answers.bytes <= configuration.answerBytesMax {
+            plan.add(step)
+        }
         return plan
     }
 
@@ -49,14 +54,18 @@ extension StateMachine {
     /// Carries out the writes of a transaction at `version`, and records their expiries.
     ///
     /// - Parameter command: the version of the running command, which is not below `version`.
-    func write(_ writes: [PlannedWrite], at version: Timestamp, by command: Timestamp) {
+    func write(
+        _ writes: [PlannedWrite], at version: Timestamp, by command: Timestamp, _ run: EntryRun
+    ) {
         for (place, planned) in writes.enumerated() {
             write(planned.key, planned.value, at: version, isLate: version < command)
-            guard let lifetime = planned.lifetime else { continue }
-            record(
+            guard planned.replacesExpiry else { continue }
+            let expiry = planned.lifetime.map {
                 Expiry(
-                    due: version.later(by: lifetime), recordedAt: command, place: UInt16(place),
-                    key: planned.key, version: version))
+                    due: $0.due(after: version), recordedAt: command, place: UInt16(place),
+                    key: planned.key, version: version)
+            }
+            replaceExpiry(of: planned.key, by: expiry, at: command, run)
         }
     }
 }
@@ -64,23 +73,21 @@ extension StateMachine {
 /// The writes and answers of a transaction, decided before the first write.
 struct TransactionPlan {
     private let state: StateMachine
-    private let blocks: PinnedBlocks
+    private let reads: ReadSet
     private let version: Timestamp
     /// The writes of single keys.
     private var writes: [PlannedWrite] = []
     /// The range deletes. The place of a deletion is the number of earlier writes.
     private(set) var deleted = DeletedRanges()
-    private(set) var results: [OperationResult] = []
-    /// The size of all values in the answers so far.
-    private(set) var answerBytes = 0
+    private(set) var answers = PlannedAnswers()
     /// Whether an addition has met a value that is no number, or has left its bounds.
     private(set) var hasFailedAddition = false
     /// The index in `writes` of each key's last write.
     private var lastWrites: [Bytes: Int] = [:]
 
-    init(state: StateMachine, blocks: PinnedBlocks, version: Timestamp) {
+    init(state: StateMachine, reads: ReadSet, version: Timestamp) {
         self.state = state
-        self.blocks = blocks
+        self.reads = reads
         self.version = version
     }
 
@@ -96,7 +103,7 @@ struct TransactionPlan {
             if condition != .none, fails(condition, key) { return }
             append(PlannedWrite(key: key, value: value), .written)
         case .putExpiring(let key, let value, let lifetime):
-            append(PlannedWrite(key: key, value: value, lifetime: lifetime), .written)
+            append(PlannedWrite(key: key, value: value, lifetime: .span(lifetime)), .written)
         case .add(let addition): add(addition)
         case .delete(let key, let condition):
             if fails(condition, key) { return }
@@ -104,11 +111,8 @@ struct TransactionPlan {
         case .deleteRange(let from, let to):
             let interval = KeyInterval(lower: from, upper: to)
             deleted.add(interval.clipped(to: state.bounds), at: writes.count)
-            results.append(.written)
-        case .get(let key):
-            let found = value(of: key)
-            answerBytes += found?.bytes.count ?? 0
-            results.append(.value(found))
+            answers.append(.written)
+        case .get(let key): answers.append(value(of: key), of: key, as: OperationResult.value)
         case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest,
             .expire, .step:
             // The decoder rejects these operations inside a transaction.
@@ -116,33 +120,40 @@ struct TransactionPlan {
         }
     }
 
-    private mutating func append(_ write: PlannedWrite, _ result: OperationResult) {
+    private mutating func append(_ write: PlannedWrite, _ result: OperationResult? = nil) {
         lastWrites[write.key] = writes.count
         writes.append(write)
-        results.append(result)
+        if let result { answers.append(result) }
     }
 
     private mutating func add(_ addition: Addition) {
-        let current = value(of: addition.key)
-        guard let sum = addition.sum(with: current) else {
+        let (key, current) = (addition.key, value(of: addition.key))
+        // A value without its bytes is too long for a number.
+        guard current == nil || current?.bytes != nil, let sum = addition.sum(with: current?.stored)
+        else {
             hasFailedAddition = true
-            answerBytes += current?.bytes.count ?? 0
-            return results.append(.conditionFailed(current: current))
+            return answers.append(current, of: key, as: OperationResult.conditionFailed)
         }
-        answerBytes += sum.count
+        let kept = addition.keepsLifetime ? current.flatMap { lifetime(of: key, $0) } : nil
         append(
-            PlannedWrite(key: addition.key, value: sum),
-            .value(StoredValue(bytes: sum, version: version)))
+            PlannedWrite(
+                key: key, value: sum, lifetime: kept ?? addition.lifetime.map { .span($0) }))
+        answers.append(value(of: key), of: key, as: OperationResult.value)
+    }
+
+    /// Returns the lifetime of the value that `key` has after the writes so far.
+    private func lifetime(of key: Bytes, _ value: NewestValue) -> PlannedWrite.Lifetime? {
+        if let lastWrite = lastWrites[key] { return writes[lastWrite].lifetime }
+        return reads.lifetimeRow(of: key, in: state.store).due(of: value.version).map { .until($0) }
     }
 
     /// Whether the condition does not hold. If so, adds the answer, and the caller skips this
     /// operation only.
     private mutating func fails(_ condition: Condition, _ key: Bytes) -> Bool {
         guard condition != .none else { return false }
-        let current = value(of: key)
-        if condition.holds(of: current) { return false }
-        answerBytes += current?.bytes.count ?? 0
-        results.append(.conditionFailed(current: current))
+        let current = value(of: key, withBytesIf: condition.comparedCount)
+        if condition.holds(ofNewest: current) { return false }
+        answers.append(current, of: key, as: OperationResult.conditionFailed)
         return true
     }
 
@@ -152,10 +163,12 @@ struct TransactionPlan {
     }
 
     /// Returns the value of `key` after the writes so far.
-    private func value(of key: Bytes) -> StoredValue? {
+    private func value(of key: Bytes, withBytesIf count: Int? = nil) -> NewestValue? {
         let lastWrite = lastWrites[key]
         if isDeleted(key, since: lastWrite ?? -1) { return nil }
-        guard let lastWrite else { return state.newest(key, blocks) }
-        return writes[lastWrite].value.map { StoredValue(bytes: $0, version: version) }
+        guard let lastWrite else {
+            return reads.value(of: key, withBytesIf: count, in: state.store)
+        }
+        return writes[lastWrite].value.map { NewestValue(StoredValue(bytes: $0, version: version)) }
     }
 }

@@ -92,24 +92,22 @@ package final class StateMachine {
     /// The Raft group's membership in the last flush record; empty before the first flush.
     package internal(set) var flushedConfiguration = Bytes()
 
-    /// The events of transactions over tablets in the last applied entry (Rule S10).
+    /// The events of transactions over tablets in the last step of an apply (Rule S10).
     package internal(set) var events: [TransactionEvent] = []
     /// Whether ``changes`` are collected. The setting has no influence on the state.
     package var collectsChanges = false
-    /// The changes of keys in the last applied entry (Rule S11).
+    /// The changes of keys in the last step of an apply (Rule S11).
     package internal(set) var changes: [VersionedChange] = []
-    /// A time before which no value expires; nil if no value expires. Replicas may differ in this
-    /// hint.
-    package internal(set) var nextExpiry: Timestamp?
+    /// The due values for which commands of the last step did not run (Rule S12).
+    package internal(set) var metExpiries: [Expiry] = []
+    package internal(set) var expiries = ExpiryHints()
 
     /// The logic version of the entry that is being applied (Rule S6).
     var logic = LogicVersion.first
     var sessions: SessionTable
     var transactions: TransactionTable
-    /// A row before which all expiries are deleted or skipped; nil if none is known.
-    var expirySearchStart: StoreKey?
-    /// The earliest due time of the locked values that a search has skipped; nil if there are none.
-    var skippedExpiry: Timestamp?
+    /// The entry whose apply has paused; nil between two entries.
+    var paused: PausedEntry?
     /// The key range in the newest flush record. The flush may still be running.
     var flushedBounds: KeyInterval?
     /// The error that stopped the tablet; nil while the tablet works.

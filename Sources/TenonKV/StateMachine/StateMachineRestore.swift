@@ -64,8 +64,8 @@ package struct StateMachineRestore {
         switch machine.store.scan(range, at: .newest, blocks: blocks) {
         case .needs(let read): return .needs(read)
         case .ready(let page) where StateMachine.isExpiryRow(range.lower.bytes):
-            // The expiries stay in the store. The leader's first search finds the earliest.
-            if !page.items.isEmpty || page.rest != nil { machine.nextExpiry = .zero }
+            // The expiries stay in the store.
+            if !page.items.isEmpty || page.rest != nil { machine.expiries.noteUnknownRows() }
             ranges.removeFirst()
             return .more
         case .ready(let page):

@@ -26,7 +26,7 @@ package struct LockRequest: Hashable, Sendable {
         mergeRanges()
     }
 
-    init(reads: [Bytes], writes: [Bytes]) {
+    package init(reads: [Bytes], writes: [Bytes]) {
         self.reads = reads
         self.writes = writes
     }
@@ -105,6 +105,14 @@ package struct LockTable {
         // Tidy: the result is a set.
         for (key, ids) in readers where request.deletes(key) { holders.formUnion(ids) }
         return holders
+    }
+
+    /// Returns the work of checking the ranges of `operation`, as bytes that take as long to write.
+    func workBytes(of operation: Operation) -> Int {
+        let count = writers.count + readers.count
+        guard count > 0 else { return 0 }
+        let steps = operation.steps.map { $0.then + $0.else } ?? [operation]
+        return steps.contains { if case .deleteRange = $0 { true } else { false } } ? 16 * count : 0
     }
 
     func isLocked(_ key: Bytes) -> Bool { writers[key] != nil || readers[key] != nil }

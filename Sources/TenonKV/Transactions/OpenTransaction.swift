@@ -2,24 +2,48 @@ internal import TenonCore
 
 /// The write of a single key that a transaction has decided.
 struct PlannedWrite: Hashable {
+    enum Lifetime: Hashable {
+        /// Counted from the version of the write.
+        case span(TimeSpan)
+        /// The due time of the value that an addition replaces.
+        case until(Timestamp)
+
+        func due(after version: Timestamp) -> Timestamp {
+            switch self {
+            case .span(let span): version.later(by: span)
+            case .until(let due): due
+            }
+        }
+    }
+
     var key: Bytes
     /// Nil for a delete.
     var value: Bytes?
     /// Nil for a value that never expires.
-    var lifetime: TimeSpan?
+    var lifetime: Lifetime?
+
+    /// Whether the write removes the key's old expiry. A plain put reads nothing, so it cannot.
+    var replacesExpiry: Bool { value == nil || lifetime != nil }
 
     /// A copy that does not keep its log entry in memory.
     var compacted: PlannedWrite {
         PlannedWrite(key: key.compacted(), value: value?.compacted(), lifetime: lifetime)
     }
 
-    /// Layout: key · (flag 1, value) · (flag 1, lifetime 8).
+    /// Layout: key · (flag 1, value) · kind 1 · (1: milliseconds 8 | 2: due time 8).
     fileprivate func encode(to writer: inout ByteWriter) {
         writer.lengthPrefixed(key)
         writer.flag(value != nil)
         if let value { writer.lengthPrefixed(value) }
-        writer.flag(lifetime != nil)
-        if let lifetime { writer.uint64(UInt64(lifetime.wholeMilliseconds)) }
+        switch lifetime {
+        case nil: writer.uint8(0)
+        case .span(let span):
+            writer.uint8(1)
+            writer.uint64(UInt64(span.wholeMilliseconds))
+        case .until(let due):
+            writer.uint8(2)
+            writer.identifier(due)
+        }
     }
 
     fileprivate static func read(from reader: inout ByteReader) throws(DecodingError) -> Self {
@@ -27,7 +51,12 @@ struct PlannedWrite: Hashable {
         if try reader.flag("value") {
             write.value = try reader.lengthPrefixedBytes("value", atMost: Limits.valueBytesMax)
         }
-        if try reader.flag("lifetime") { write.lifetime = try reader.lifetime() }
+        switch try reader.uint8() {
+        case 0: break
+        case 1: write.lifetime = .span(try reader.lifetime())
+        case 2: write.lifetime = .until(try reader.identifier(Timestamp.self))
+        case let kind: throw .unknownKind(field: "lifetime", value: UInt64(kind))
+        }
         return write
     }
 }

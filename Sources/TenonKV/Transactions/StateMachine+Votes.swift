@@ -13,17 +13,18 @@ package enum TransactionEvent: Hashable, Sendable {
 
 /// The commands of transactions over tablets (Rule S10).
 extension StateMachine {
-    /// Runs a step of the commit protocol. The session table has admitted `session`.
+    /// Runs a step of the commit protocol. The session table has admitted `session`. Returns nil if
+    /// the command pauses.
     func runStep(
         _ step: CommitStep, of session: Session?, at version: Timestamp, _ run: EntryRun
-    ) throws(DecodingError) -> Outcome {
+    ) throws(DecodingError) -> Outcome? {
         switch (step, session) {
         case (.prepare(let prepare), let session?):
             return vote(for: prepare, prepare.header(session), at: version, run)
-        case (.commit(let id, let decision), nil): return try commit(id, decision, at: version)
+        case (.commit(let id, let decision), nil): return try commit(id, decision, at: version, run)
         case (.abort(let id), nil):
             if let ended = transactions.end(id, with: nil) { events.append(.aborted(ended.header)) }
-            revisitSkippedExpiries()
+            expiries.revisitSkipped()
         case (.refuse(let header), nil): refuse(header, at: version)
         case (.forget(let id), nil): transactions.forget(id)
         default: throw .malformed("only a prepare has a session")
@@ -34,7 +35,7 @@ extension StateMachine {
     /// Votes for a transaction whose keys are not locked.
     private func vote(
         for prepare: Prepare, _ header: TransactionHeader, at version: Timestamp, _ run: EntryRun
-    ) -> Outcome {
+    ) -> Outcome? {
         guard prepare.participants.contains(Participant(tablet: tablet, generation: generation))
         else { return .notRun(.outsideTablet) }
         // A client can name the same write with a later first issue, after its session has expired.
@@ -44,10 +45,13 @@ extension StateMachine {
         let part = prepare.part
         let then = planIfSucceeding(part, at: version, run)
         let otherwise = plan(part.else, at: version, run)
-        if let refusal = refusal(ofAnswers: (then?.answerBytes ?? 0) + otherwise.answerBytes, run) {
+        var answers = then?.answers ?? PlannedAnswers()
+        answers.append(contentsOf: otherwise.answers)
+        if let refusal = refusal(ofAnswers: answers.bytes, run) {
             events.append(.declined(header))
             return refusal
         }
+        guard let found = answers.results(in: self, run) else { return nil }
         let decision = Decision(version: version, succeeded: then != nil)
         var locks = LockRequest(.transaction(part))
         if isPlanted(.sharedLocksLeftOut) { locks = LockRequest(reads: [], writes: locks.writes) }
@@ -57,8 +61,9 @@ extension StateMachine {
                 otherwise: otherwise.finalWrites))
         events.append(.voted(header, decision))
         let results =
-            zip(prepare.places, then?.results ?? []).map(Vote.Result.init)
-            + zip(prepare.places.dropFirst(part.then.count), otherwise.results).map(
+            zip(prepare.places, found.dropLast(otherwise.answers.count)).map(Vote.Result.init)
+            + zip(prepare.places.dropFirst(part.then.count), found.suffix(otherwise.answers.count))
+            .map(
                 Vote.Result.init)
         return .voted(Vote(tablet: tablet, among: header.participants, decision, results: results))
     }
@@ -66,20 +71,27 @@ extension StateMachine {
     /// Writes the values of an open transaction. The command's version is above the decision's, so
     /// all later writes get higher versions.
     private func commit(
-        _ id: TransactionID, _ decision: Decision, at version: Timestamp
-    ) throws(DecodingError) -> Outcome {
-        guard let vote = transactions.open[id]?.vote else { return .upkeep(version: version) }
+        _ id: TransactionID, _ decision: Decision, at version: Timestamp, _ run: EntryRun
+    ) throws(DecodingError) -> Outcome? {
+        guard let open = transactions.open[id] else { return .upkeep(version: version) }
+        let (vote, writes) = (open.vote, decision.succeeded ? open.then : open.otherwise)
         guard decision == decision.joined(with: vote), decision.version < version else {
             throw .malformed("a commit at \(decision.version) after a vote at \(vote.version)")
         }
+        // The entry does not name the keys, so their rows were not looked up before.
+        let rows = expiries.mayExist ? writes.filter(\.replacesExpiry) : []
+        guard run.reads.demand(rows.map { LifetimeRow.key(of: $0.key) }, in: self) else {
+            return nil
+        }
+        defer { run.reads.endCommand() }
         guard let ended = transactions.end(id, with: decision) else {
             preconditionFailure("tablet \(tablet) has lost an open transaction")
         }
         write(
-            decision.succeeded ? ended.then : ended.otherwise,
-            at: isPlanted(.commitAtOwnVersion) ? vote.version : decision.version, by: version)
+            writes,
+            at: isPlanted(.commitAtOwnVersion) ? vote.version : decision.version, by: version, run)
         events.append(.committed(ended.header, decision))
-        revisitSkippedExpiries()
+        expiries.revisitSkipped()
         return .written(version: decision.version)
     }
 

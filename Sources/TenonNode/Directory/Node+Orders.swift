@@ -46,7 +46,8 @@ extension Node {
                 }
             }
             tablet.write(
-                try command(of: change), reading: change.conditions.map(\.key), for: waiter,
+                try command(of: change), reading: KeyRead.all(of: .transaction(change.transaction)),
+                for: waiter,
                 into: &output)
         } catch {
             tablet.answer(waiter, .refusal(error), into: &output)

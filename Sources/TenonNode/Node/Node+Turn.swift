@@ -26,6 +26,10 @@ extension Node {
         runUpkeep(now: now)
         updateSnapshots(now: now)
         continueReclaiming()
+        if let holder = tablets.largeEntries.grant() {
+            tablets.touch(holder)
+            wantTurn()
+        }
         effects.logWork = log.takeWork(now: now)
         if isFormed {
             continueHeartbeats(now: now)
@@ -74,6 +78,7 @@ extension Node {
         noteRest(tablet, now: now)
         askWhetherMember(tablet, now: now)
         observe(tablet)
+        tablets.largeEntries.note(tablet)
         tablets.setTimer(of: tablet)
     }
 

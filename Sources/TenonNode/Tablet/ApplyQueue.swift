@@ -9,8 +9,9 @@ import TenonStore
 /// into a memtable that is about to be dropped.
 struct ApplyQueue {
     private var entries = FIFO<Entry>()
-    /// The keys that later entries will read, and the blocks that are loaded for these keys.
+    /// The keys that later entries will read, and the facts about these keys.
     var fetched = FetchedAhead()
+    var permit = ApplyPermit.unneeded
     private(set) var isPaused = false
     /// The number of waits for blocks that were requested only when their entry was next to apply.
     private(set) var delayedCount: UInt64 = 0
@@ -31,6 +32,7 @@ struct ApplyQueue {
         precondition(
             entry.index > lastWrite, "entry \(entry.index) applied after the write \(lastWrite)")
         fetched.remove(entry.index)
+        permit = .unneeded
         if changedKeys { lastWrite = entry.index }
     }
 
@@ -38,7 +40,7 @@ struct ApplyQueue {
 
     // MARK: Snapshots
 
-    mutating func pause() { isPaused = true }
+    mutating func pause() { (isPaused, permit) = (true, .unneeded) }
 
     /// Continues with the next entry, because the snapshot could not be installed.
     mutating func resume() { isPaused = false }
@@ -67,6 +69,7 @@ struct ApplyQueue {
     mutating func removeAll() {
         _ = entries.removeAll()
         fetched.removeAll()
+        permit = .unneeded
     }
 }
 

@@ -1,9 +1,8 @@
 import TenonCore
 import TenonKV
 import TenonRaft
-import TenonStore
 
-/// The writes that a leader combines into its next log entry (Rule S6), and the blocks that these
+/// The writes that a leader combines into its next log entry (Rule S6), and the keys that these
 /// writes read.
 ///
 /// - Invariant: the draft has one waiter for each command.
@@ -13,17 +12,16 @@ struct EntryDraft {
         var commands: CommandBatchBuilder
         /// The waiting clients, in the order of the commands.
         var waiters: [RequestWaiter]
-        /// The keys that the commands read, and their blocks.
+        /// The keys that the commands read.
         var reads: FetchedAhead.Element
     }
 
     /// The bound for the keys that the commands read. At this bound, the draft closes before the
     /// next command that reads keys. Applying an entry must not take long (Rule S9).
     private static let keysReadMax = 1_024
-    /// The bound for the bytes of the blocks with these keys, with the same effect. The blocks stay
-    /// in memory until the entry is applied.
-    private static let pinnedBytesMax = 8 << 20
-    /// The bound for the bytes of the values of these keys, with the same effect.
+    /// The bound for the memory of the facts about these keys, with the same effect.
+    private static let factBytesMax = 1 << 20
+    /// The bound for the bytes of the values that the commands may return, with the same effect.
     ///
     /// The answers of an entry share a bound, ``StateMachine/Configuration/entryAnswerBytesMax``,
     /// above which transactions are refused. This bound is much lower, because values can grow
@@ -32,14 +30,7 @@ struct EntryDraft {
 
     private var commands = CommandBatchBuilder()
     private var waiters: [RequestWaiter] = []
-    private var keys: [Bytes] = []
-    private var blocks = PinnedBlocks()
-    /// Bytes of the values of ``keys`` when the commands were added. A key that several commands
-    /// read counts several times, because each of them can return its value.
-    private var valueBytes = 0
-    /// The ``Store/contentGeneration`` at which the first blocks were found. If the content of the
-    /// store changes later, the replica looks for all blocks again before it applies the entry.
-    private var contentGeneration: UInt64 = 0
+    private var reads = ReadSet()
     /// The generation of the tablet's key range for which the commands were checked.
     private(set) var rangeGeneration = Generation.first
     /// The oldest version of the access rules that admitted one of the commands.
@@ -56,9 +47,9 @@ struct EntryDraft {
     func isFull(for bytes: Int, readsKeys: Bool) -> Bool {
         !commands.accepts(bytes: bytes)
             || readsKeys
-                && (keys.count >= EntryDraft.keysReadMax
-                    || blocks.bytes >= EntryDraft.pinnedBytesMax
-                    || valueBytes >= EntryDraft.valueBytesMax)
+                && (reads.count >= EntryDraft.keysReadMax
+                    || reads.bytes >= EntryDraft.factBytesMax
+                    || reads.answerBytes >= EntryDraft.valueBytesMax)
     }
 
     /// Adds a command that was checked against the key range of `generation`.
@@ -73,20 +64,10 @@ struct EntryDraft {
         waiters.append(waiter)
     }
 
-    /// Adds the keys that the last command reads, the size of their values, and their blocks. All
-    /// of these blocks are in memory at the store's `contentGeneration`.
-    mutating func append(
-        keysRead: [Bytes], valueBytes: Int, _ found: PinnedBlocks, at contentGeneration: UInt64
-    ) {
-        guard !keysRead.isEmpty else { return }
-        precondition(!commands.isEmpty, "\(keysRead.count) keys that no command reads")
-        precondition(
-            contentGeneration >= self.contentGeneration,
-            "blocks of the store's content \(contentGeneration) after \(self.contentGeneration)")
-        if keys.isEmpty { self.contentGeneration = contentGeneration }
-        keys += keysRead
-        self.valueBytes += valueBytes
-        blocks.formUnion(found)
+    /// Adds the reads of the last command, which lack no block.
+    func append(_ found: ReadSet) {
+        precondition(!commands.isEmpty, "\(found.count) keys that no command reads")
+        reads.formUnion(found)
     }
 
     /// Returns the content, and starts the next draft.
@@ -95,14 +76,7 @@ struct EntryDraft {
         precondition(
             waiters.count == commands.count,
             "\(waiters.count) waiters for \(commands.count) commands")
-        var reads = FetchedAhead.Element(term: term, keys: keys)
-        if !keys.isEmpty {
-            reads.blocks = blocks
-            reads.generation = contentGeneration
-            keys = []
-            valueBytes = 0
-            blocks = PinnedBlocks()
-        }
+        let reads = FetchedAhead.Element(term: term, reads: exchange(&reads, with: ReadSet()))
         defer {
             commands = CommandBatchBuilder()
             waiters = []

@@ -1,35 +1,32 @@
 import TenonCore
+import TenonKV
 import TenonStore
 
-/// The keys that entries will read when they are applied, and the blocks with these keys.
+/// The keys that entries will read when they are applied, and the facts about these keys.
 ///
 /// The replica loads the blocks while Raft still replicates the entries. So a committed entry
 /// rarely waits for the disk (Rule S9).
 struct FetchedAhead {
-    /// The keys and blocks of an entry.
+    /// The reads of an entry.
     struct Element {
         let term: Term
-        /// The keys that the entry reads; empty for plain puts.
-        let keys: [Bytes]
-        /// The loaded blocks, which stay in memory until the entry is applied.
-        var blocks = PinnedBlocks()
-        /// The last ``Store/contentGeneration`` at which no block was missing; nil until all blocks
-        /// were loaded once.
-        var generation: UInt64?
+        let reads: ReadSet
         /// Whether a job is loading missing blocks.
         var isLoading = false
-        /// The bytes of ``blocks`` that count towards the sum of all entries.
+        /// The bytes of ``reads`` that count towards the sum of all entries.
         fileprivate var bytes = 0
 
-        init(term: Term, keys: [Bytes]) {
+        init(term: Term, reads: ReadSet) {
             self.term = term
-            self.keys = keys
+            self.reads = reads
         }
+
+        init(_ entry: Entry) { self.init(term: entry.term, reads: ReadSet(KeyRead.all(of: entry))) }
     }
 
-    /// Bytes of blocks that are kept for later entries. Above this bound, the replica looks for the
+    /// Bytes of facts that are kept for later entries. Above this bound, the replica looks for the
     /// blocks of an entry only when the entry is next to apply.
-    private static let bytesMax = 32 << 20
+    private static let bytesMax = 4 << 20
     /// The largest number of entries for which blocks are loaded early.
     private static let entriesMax = 8_192
 
@@ -52,7 +49,7 @@ struct FetchedAhead {
     mutating func set(_ element: Element, at index: LogIndex) {
         remove(index)
         var element = element
-        element.bytes = element.blocks.bytes
+        element.bytes = element.reads.bytes
         bytes += element.bytes
         elements[index] = element
     }
@@ -62,7 +59,7 @@ struct FetchedAhead {
         bytes -= elements.removeValue(forKey: index)?.bytes ?? 0
         precondition(
             bytes == 0 || bytes > 0 && !elements.isEmpty,
-            "\(bytes) B of blocks are counted for \(elements.count) entries")
+            "\(bytes) B of facts are counted for \(elements.count) entries")
     }
 
     mutating func removeAll() { self = FetchedAhead() }
@@ -72,15 +69,14 @@ struct FetchedAhead {
 struct FetchingWrites {
     struct Write {
         var command: Bytes
-        var keys: [Bytes]
+        var reads: ReadSet
         var waiter: RequestWaiter
-        var blocks = PinnedBlocks()
     }
 
     /// The largest number of waiting writes. Further writes are refused as `overloaded`, because
     /// the disk is too slow for them.
     private static let writesMax = 4_096
-    /// The largest sum of command bytes and block bytes, loaded or missing. A single write may
+    /// The largest sum of the bytes of commands, facts and missing blocks. A single write may
     /// exceed this bound.
     private static let bytesMax = 64 << 20
 
@@ -94,7 +90,7 @@ struct FetchingWrites {
     ///
     /// - Returns: the number of the write; nil if too many writes wait already.
     mutating func add(_ write: Write, for read: BlockRead) -> UInt64? {
-        let size = write.command.count + read.bytes + write.blocks.bytes
+        let size = write.command.count + read.bytes + write.reads.bytes
         guard writes.isEmpty || bytes + size <= FetchingWrites.bytesMax,
             writes.count < FetchingWrites.writesMax
         else { return nil }

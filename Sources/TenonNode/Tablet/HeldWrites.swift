@@ -1,4 +1,5 @@
 import TenonCore
+import TenonKV
 import TenonRaft
 import TenonStore
 import TenonWire
@@ -7,7 +8,7 @@ import TenonWire
 struct ArrivingWrite {
     var command: Bytes
     /// The keys that the command reads when it is applied.
-    var keys: [Bytes]
+    var keys: [KeyRead]
     var waiter: RequestWaiter
     var deadline: Instant
 }

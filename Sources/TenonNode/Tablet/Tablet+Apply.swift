@@ -14,35 +14,70 @@ extension Tablet {
         let floor = machine.rulesFloor
         defer { if machine.rulesFloor != floor { output.isReportDue = true } }
         var commands = 0
-        while let entry = applying.first, !applying.isPaused, problem == nil,
-            !store.isMemtableExhausted
-        {
+        while let entry = applying.first, !applying.isPaused, problem == nil {
+            // No flush begins inside an entry. So such an entry waits for none, and ends the turn.
+            let isResumed = machine.isInsideEntry
+            guard isResumed || !store.isMemtableExhausted else { return }
             if commands >= Tablet.commandsAppliedPerTurn / (storeWork.isStaging ? 4 : 1) {
                 output.wantsTurn = true
                 return
             }
-            guard !waitsForOwnLog(entry), isWitness || fetchIfNeeded(entry, into: &output) else {
-                return
-            }
+            guard isResumed || !waitsForOwnLog(entry) else { return }
             let split = effectiveSplit(entry)
             if let split, !ensureNewTabletExists(for: split, into: &output) { return }
-            let reads = applying.fetched.element(entry.index, entry.term)
             do {
-                let outcomes: [Outcome]
-                if isWitness {
-                    outcomes = []
-                    try skip(entry)
-                } else {
-                    machine.collectsChanges = self.reads.watches.recent != nil
-                    outcomes = try machine.apply(entry, blocks: reads?.blocks ?? noBlocks)
-                }
-                commands += max(1, outcomes.count) + (reads?.keys.count ?? 0)
+                guard let (outcomes, work) = try step(entry, into: &output) else { return }
+                commands += isResumed ? Tablet.commandsAppliedPerTurn : work
                 finishApply(entry, outcomes, into: &output)
                 if let split { splitApplied(split, into: &output) }
             } catch {
                 quarantine("entry \(entry.index): \(error)", into: &output)
             }
         }
+    }
+
+    /// The bytes of copied values that count like one command.
+    private static let copiedBytesPerCommand = 256
+
+    /// Continues the apply of an entry.
+    ///
+    /// - Returns: the outcomes, and the work in commands; nil if the entry is not finished.
+    private func step(_ entry: Entry, into output: inout TabletOutput) throws(KVError)
+        -> (outcomes: [Outcome], work: Int)?
+    {
+        if isWitness {
+            try skip(entry)
+            return ([], 1)
+        }
+        let element = applying.fetched.element(entry.index, entry.term) ?? .init(entry)
+        if element.isLoading { reached(.applyNeedsBlocks) }
+        guard !element.isLoading, applying.permit.allowsStep else { return nil }
+        machine.collectsChanges = reads.watches.recent != nil
+        let bytesMax = applying.permit.answerBytesMax(in: store.configuration)
+        switch try machine.apply(entry, reads: element.reads, answerBytesMax: bytesMax) {
+        case .done(let outcomes):
+            let copies = element.reads.copiedBytes / Tablet.copiedBytesPerCommand
+            return (outcomes, max(1, outcomes.count) + element.reads.count + copies)
+        case .needs(let read):
+            applying.countDelay()
+            load(read, for: element, at: entry.index, into: &output)
+        case .more:
+            applying.fetched.set(element, at: entry.index)
+            if applying.permit == .granted {
+                output.wantsTurn = true
+            } else {
+                applying.permit = .wanted
+            }
+        }
+        noteStep(into: &output)
+        return nil
+    }
+
+    /// Takes the changes and events of the commands that were just applied.
+    private func noteStep(into output: inout TabletOutput) {
+        noteChanges()
+        noteDueValues()
+        noteTransactionEvents(into: &output)
     }
 
     /// Whether a committed entry must wait until this node's own log has the entry on disk.
@@ -89,8 +124,7 @@ extension Tablet {
         if let proposal = proposals.takeFirst(through: entry.index) {
             answer(proposal, outcomes, of: entry, into: &output)
         }
-        noteChanges()
-        noteTransactionEvents(into: &output)
+        noteStep(into: &output)
         if upkeep != nil { beginContentDigest(askedBy: entry) }
     }
 

@@ -9,55 +9,79 @@ struct ExpirySearch {
     static let interval = TimeSpan.milliseconds(100)
     /// The longest time between two looks at the clock. The agreed clock can step.
     static let sleepMax = TimeSpan.seconds(5)
+    /// The time between two pages of the review for stray expiries, which is never urgent.
+    static let reviewInterval = TimeSpan.milliseconds(10)
 
     var blocks: PinnedBlocks?
     var isLoading = false
     /// The last command that this replica has proposed. The next search waits until it is applied.
     var proposed = LogPosition.zero
     var notBefore = Instant.zero
+    var reviewNotBefore = Instant.zero
+    /// Whether logic version 4 was in force at the last turn.
+    var mayReview = false
 }
 
 extension Tablet {
     /// The time of the next search for expired values; nil if no search is needed, or if an event
     /// will start it.
     var expiryDeadline: Instant? {
-        guard let next = machine.nextExpiry, servesAsLeader, !applying.isPaused else { return nil }
+        guard machine.nextExpiry != nil || machine.expiries.needsReview, servesAsLeader,
+            !applying.isPaused, let time = times.agreed
+        else { return nil }
         let search = pending.expiry
-        guard !search.isLoading, let time = times.agreed,
+        guard !search.isLoading,
             search.proposed.term != raft.term || search.proposed.index <= machine.appliedIndex
         else { return nil }
-        guard next > Timestamp(time) else { return search.notBefore }
-        let left = next.wallTime.milliseconds - time.milliseconds + 1
-        let span = min(left, UInt64(ExpirySearch.sleepMax.wholeMilliseconds))
-        return max(search.notBefore, times.lastTurn + .milliseconds(Int(span)))
+        let due = searchDeadline(at: time)
+        guard machine.expiries.needsReview, search.mayReview else { return due }
+        return min(due ?? search.reviewNotBefore, search.reviewNotBefore)
     }
 
-    /// Proposes the deletion of the values that are due.
+    private func searchDeadline(at time: WallTime) -> Instant? {
+        guard let next = machine.nextExpiry else { return nil }
+        guard next > Timestamp(time) else { return pending.expiry.notBefore }
+        let left = next.wallTime.milliseconds - time.milliseconds + 1
+        let span = min(left, UInt64(ExpirySearch.sleepMax.wholeMilliseconds))
+        return max(pending.expiry.notBefore, times.lastTurn + .milliseconds(Int(span)))
+    }
+
+    /// Proposes the deletion of the values that are due. If none is due, tidies stray expiries.
     func expireValues(now: Instant, into output: inout TabletOutput) {
+        pending.expiry.mayReview = settings.logicVersion >= .aging
         guard let deadline = expiryDeadline, deadline <= now, let time = times.agreed else {
             return
         }
+        let isReview = searchDeadline(at: time).map { $0 > now } ?? true
         do throws(KVError) {
             let blocks = pending.expiry.blocks ?? PinnedBlocks()
-            switch try machine.dueExpiries(at: Timestamp(time), blocks: blocks) {
+            let found =
+                try isReview
+                ? machine.strayExpiries(blocks: blocks)
+                : machine.dueExpiries(at: Timestamp(time), blocks: blocks)
+            switch found {
             case .needs(let read):
                 (pending.expiry.blocks, pending.expiry.isLoading) = (blocks, true)
                 output.jobs.append((.expiryBlocks, .read, BackgroundJob.loading(read)))
-            case .ready(let due):
+            case .ready(let expiries):
                 pending.expiry.blocks = nil
-                if !due.isEmpty { propose(due, now: now) }
+                let isProposed = !expiries.isEmpty && propose(expiries)
+                if isReview {
+                    pending.expiry.reviewNotBefore = now + ExpirySearch.reviewInterval
+                } else if !expiries.isEmpty, !isProposed || !machine.expiries.isSearchCut {
+                    pending.expiry.notBefore = now + ExpirySearch.interval
+                }
             }
         } catch {
             rebuild(because: "\(error)", into: &output)
         }
     }
 
-    private func propose(_ due: [Expiry], now: Instant) {
-        pending.expiry.notBefore = now + ExpirySearch.interval
-        guard let index = proposeUpkeep(.expire(due)) else { return }
+    private func propose(_ expiries: [Expiry]) -> Bool {
+        guard let index = proposeUpkeep(.expire(expiries)) else { return false }
         pending.expiry.proposed = LogPosition(index: index, term: raft.term)
         history.noteWrite(clock.last)
-        if due.count == Expiry.countMax { pending.expiry.notBefore = now }
+        return true
     }
 
     /// Continues the search after a job has loaded its missing blocks.

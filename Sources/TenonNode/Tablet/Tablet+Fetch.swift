@@ -15,34 +15,30 @@ extension Tablet {
     /// Accepts a write that reads keys. If all blocks of these keys are in memory, the write joins
     /// the next entry. Otherwise, a job loads the missing blocks first.
     func fetch(_ write: FetchingWrites.Write, into output: inout TabletOutput) {
-        switch machine.prefetch(write.keys, blocks: write.blocks) {
-        case .ready(let valueBytes):
-            gather(
-                write.command, reading: write.keys, valueBytes: valueBytes, write.blocks,
-                write.waiter, into: &output)
-        case .needs(let read):
-            guard write.blocks.bytes <= Tablet.writePinnedBytesMax else {
-                return answer(write.waiter, .refusal(Tablet.readsTooMuch), into: &output)
-            }
-            var write = write
-            write.waiter.beginFetch()
-            guard let number = pending.fetching.add(write, for: read) else {
-                return answer(write.waiter, .refusal(Tablet.overloaded), into: &output)
-            }
-            output.jobs.append((.blocksForWrite(number), .read, BackgroundJob.loading(read)))
+        guard let read = write.reads.lookUp(in: machine) else {
+            return gather(write.command, reading: write.reads, write.waiter, into: &output)
         }
+        guard write.reads.tableBytes <= Tablet.writeTableBytesMax else {
+            return answer(write.waiter, .refusal(Tablet.readsTooMuch), into: &output)
+        }
+        var write = write
+        write.waiter.beginFetch()
+        guard let number = pending.fetching.add(write, for: read) else {
+            return answer(write.waiter, .refusal(Tablet.overloaded), into: &output)
+        }
+        output.jobs.append((.blocksForWrite(number), .read, BackgroundJob.loading(read)))
     }
 
-    /// The largest size of the blocks that a write may have loaded while further blocks are
-    /// missing, in bytes. A larger write is refused.
+    /// The largest size of the values that a write may have found in tables while further blocks
+    /// are missing, in bytes. A larger write is refused.
     ///
-    /// A transaction can read thousands of values of 4 MiB, and each replica needs all of them in
-    /// memory at once.
-    private static let writePinnedBytesMax = 128 << 20
+    /// A transaction can name thousands of values of 4 MiB. The later entries of each follower
+    /// would wait until its disk has delivered them.
+    private static let writeTableBytesMax = 128 << 20
 
     private static let readsTooMuch = Refusal(
         .tooLarge,
-        "the transaction reads blocks of more than \(writePinnedBytesMax >> 20) MiB: split it")
+        "the transaction reads values of more than \(writeTableBytesMax >> 20) MiB: split it")
 
     /// Continues a write after a job has loaded its missing blocks.
     func resumeWrite(
@@ -50,7 +46,7 @@ extension Tablet {
     ) {
         guard let write = pending.fetching.take(number) else { return }
         write.waiter.endFetch()
-        write.blocks.add(loaded)
+        write.reads.add(loaded)
         guard problem == nil, raft.role == .leader else {
             return answer(write.waiter, .refusal(notServing), into: &output)
         }
@@ -64,51 +60,22 @@ extension Tablet {
         guard problem == nil, !applying.isPaused, !isWitness else { return }
         for entry in entries
         where applying.fetched.hasRoom && applying.fetched.element(entry.index, entry.term) == nil {
-            let keys = StateMachine.keysRead(by: entry)
-            _ = fetchAhead(
-                FetchedAhead.Element(term: entry.term, keys: keys), at: entry.index, into: &output)
+            let element = FetchedAhead.Element(entry)
+            load(element.reads.lookUp(in: machine), for: element, at: entry.index, into: &output)
         }
     }
 
-    /// Requests the missing blocks that `entry` reads. This entry is next to apply.
-    ///
-    /// - Returns: whether all its blocks are in memory.
-    func fetchIfNeeded(_ entry: Entry, into output: inout TabletOutput) -> Bool {
-        guard let element = applying.fetched.element(entry.index, entry.term) else {
-            let keys = StateMachine.keysRead(by: entry)
-            let isThere = fetchAhead(
-                FetchedAhead.Element(term: entry.term, keys: keys), at: entry.index, into: &output)
-            if !isThere { applying.countDelay() }
-            return isThere
-        }
-        if element.isLoading {
-            reached(.applyNeedsBlocks)
-            return false
-        }
-        if element.keys.isEmpty || element.generation == store.contentGeneration { return true }
-        // A flush or a compaction has changed the tables since the last look-up of the blocks.
-        let isThere = fetchAhead(element, at: entry.index, into: &output)
-        if !isThere { applying.countDelay() }
-        return isThere
-    }
-
-    private func fetchAhead(
-        _ element: FetchedAhead.Element, at index: LogIndex, into output: inout TabletOutput
-    ) -> Bool {
+    /// Keeps the reads of an entry, and starts a job if blocks are `missing`.
+    func load(
+        _ missing: BlockRead?, for element: FetchedAhead.Element, at index: LogIndex,
+        into output: inout TabletOutput
+    ) {
         var element = element
-        var isThere = true
-        if !element.keys.isEmpty, element.generation != store.contentGeneration {
-            switch machine.prefetch(element.keys, blocks: element.blocks) {
-            case .ready: element.generation = store.contentGeneration
-            case .needs(let read):
-                isThere = false
-                element.isLoading = true
-                output.jobs.append(
-                    (.blocksForEntry(index, element.term), .read, BackgroundJob.loading(read)))
-            }
-        }
+        element.isLoading = missing != nil
         applying.fetched.set(element, at: index)
-        return isThere
+        guard let missing else { return }
+        output.jobs.append(
+            (.blocksForEntry(index, element.term), .read, BackgroundJob.loading(missing)))
     }
 
     /// Continues after a job has loaded blocks that an entry will read.
@@ -116,9 +83,12 @@ extension Tablet {
         _ index: LogIndex, _ term: Term, with loaded: LoadedBlocks,
         into output: inout TabletOutput
     ) {
-        guard var element = applying.fetched.element(index, term) else { return }
-        element.isLoading = false
-        element.blocks.add(loaded)
-        _ = fetchAhead(element, at: index, into: &output)
+        guard let element = applying.fetched.element(index, term) else { return }
+        // Many entries may have begun to load while there was room.
+        guard applying.fetched.hasRoom || index == machine.appliedIndex.next else {
+            return load(nil, for: element, at: index, into: &output)
+        }
+        element.reads.add(loaded)
+        load(element.reads.lookUp(in: machine), for: element, at: index, into: &output)
     }
 }

@@ -35,7 +35,7 @@ extension Tablet {
     /// The flush never covers entries that this node's own log could still lose (Rule L5). Other
     /// nodes may have committed such entries.
     private func freezeIfDue(into output: inout TabletOutput) {
-        guard isFlushDue else { return }
+        guard isFlushDue, !machine.isInsideEntry else { return }
         let isDurable = machine.appliedIndex <= raft.durableIndex
         guard isDurable || isPlanted(.flushAheadOfLog) else { return }
         // A split that waits needs a flush in any case, as proof that the disk has space.

@@ -10,17 +10,18 @@ extension Tablet {
     ///
     /// - Parameter keys: the keys that the command reads when it is applied; empty for a plain put.
     func write(
-        _ command: Bytes, reading keys: [Bytes], for waiter: RequestWaiter,
+        _ command: Bytes, reading keys: [KeyRead], for waiter: RequestWaiter,
         into output: inout TabletOutput
     ) {
         guard problem == nil, raft.role == .leader, !isWitness else {
             return answer(waiter, .refusal(notServing), into: &output)
         }
         if keys.isEmpty {
-            gather(command, reading: [], valueBytes: 0, noBlocks, waiter, into: &output)
+            gather(command, reading: nil, waiter, into: &output)
         } else {
             fetch(
-                FetchingWrites.Write(command: command, keys: keys, waiter: waiter), into: &output)
+                FetchingWrites.Write(command: command, reads: ReadSet(keys), waiter: waiter),
+                into: &output)
         }
     }
 
@@ -29,12 +30,12 @@ extension Tablet {
     /// A new leader accepts writes before it has applied its no-op, up to one entry. The wait is
     /// short, and a refusal would only make clients repeat their requests.
     ///
-    /// - Parameter valueBytes: the size of the current values of `keys`.
+    /// - Parameter reads: the reads of the command; nil for a plain put.
     func gather(
-        _ command: Bytes, reading keys: [Bytes], valueBytes: Int, _ blocks: PinnedBlocks,
+        _ command: Bytes, reading reads: ReadSet?,
         _ waiter: RequestWaiter, into output: inout TabletOutput
     ) {
-        if pending.draft.isFull(for: command.count, readsKeys: !keys.isEmpty) {
+        if pending.draft.isFull(for: command.count, readsKeys: reads != nil) {
             closeEntry(at: times.agreed, into: &output)
         }
         guard pending.draft.accepts(bytes: command.count) else {
@@ -42,8 +43,7 @@ extension Tablet {
         }
         pending.draft.append(command, for: waiter, checkedFor: generation)
         transactions.splitPause.drafted(command)
-        pending.draft.append(
-            keysRead: keys, valueBytes: valueBytes, blocks, at: store.contentGeneration)
+        if let reads { pending.draft.append(reads) }
     }
 
     static let overloaded = Refusal(

@@ -23,6 +23,7 @@ struct TabletTable {
     /// The tablets that the next turn visits, in the order in which they were touched.
     private var touched: [Tablet] = []
     private var timers = TabletTimers()
+    var largeEntries = LargeEntries()
     /// The largest number of tablets that one turn visits because their deadline has passed. After
     /// the loss of a node, thousands of tablets can be due at once. The bound lets other work
     /// continue (rules S9 and C9).
@@ -59,6 +60,7 @@ struct TabletTable {
         all.removeAll { $0 === tablet }
         touched.removeAll { $0 === tablet }
         timers.remove(tablet)
+        largeEntries.remove(tablet)
         tablet.agenda = TabletAgenda()
         precondition(
             all.count == byID.count,

@@ -27,11 +27,11 @@ extension Tablet {
         wait(locked, into: &output)
     }
 
-    /// Keeps a write that has met a lock when its entry was applied.
+    /// Keeps a write that has met a lock or a due value when its entry was applied.
     func retry(_ command: Bytes, for waiter: RequestWaiter, into output: inout TabletOutput) {
         let command = command.compacted()
         let write = ArrivingWrite(
-            command: command, keys: StateMachine.keysRead(by: command), waiter: waiter,
+            command: command, keys: KeyRead.all(of: command), waiter: waiter,
             deadline: waiter.arrivedAt + LockQueue.waitMax)
         wait(LockedWrite(write), into: &output)
     }
@@ -61,13 +61,33 @@ extension Tablet {
     /// repeated prepare needs no lock, because it only fetches its vote.
     private func holders(against locked: LockedWrite) -> [TransactionID] {
         if let header = locked.header, machine.isPastVoting(for: header) { return [] }
-        return machine.locks.holders(against: locked.request)
-            .filter { !transactions.ending.contains($0) }
+        let deletions = transactions.due.deletions(before: locked.request)
+        return holders(against: locked.request) + (deletions.map(holders) ?? [])
+    }
+
+    private func holders(against request: LockRequest) -> [TransactionID] {
+        machine.locks.holders(against: request).filter { !transactions.ending.contains($0) }
+    }
+
+    /// Queues the deletion of the due values that commands have just met (Rule S12).
+    func noteDueValues() {
+        guard !machine.metExpiries.isEmpty, transactions.lead != nil else { return }
+        transactions.due.add(machine.metExpiries)
+    }
+
+    /// Proposes the deletions whose keys are free now. If the proposal fails, the writes meet the
+    /// values again.
+    private func releaseDueValues() {
+        var due = exchange(&transactions.due, with: DueValues())
+        let free = due.take { holders(against: $0).isEmpty }
+        transactions.due = due
+        if !free.isEmpty, proposeUpkeep(.expire(free)) != nil { history.noteWrite(clock.last) }
     }
 
     /// Lets the waiting writes continue whose keys are free now.
     func releaseLockedWrites(into output: inout TabletOutput) {
         guard transactions.queue.needsCheck else { return }
+        releaseDueValues()
         var younger: Set<TransactionID> = []
         var queue = exchange(&transactions.queue, with: LockQueue())
         let released = queue.release { locked in

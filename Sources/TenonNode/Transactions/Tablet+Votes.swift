@@ -23,6 +23,7 @@ extension Tablet {
         let term = servesAsLeader ? raft.term : nil
         guard transactions.lead?.term != term else { return }
         transactions.ending = []
+        transactions.due = DueValues()
         transactions.splitPause.end()
         transactions.queue.locksChanged()
         transactions.lead = term.map { term in

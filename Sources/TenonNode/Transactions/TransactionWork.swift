@@ -6,6 +6,7 @@ struct TransactionWork {
     /// The exchange with other leaders, and the term in which this replica leads; nil otherwise.
     var lead: (term: Term, votes: VoteExchange)?
     var queue = LockQueue()
+    var due = DueValues()
     /// The open transactions whose commit or abort is in the log, but not applied yet. A write that
     /// is proposed now finds their keys free.
     var ending: Set<TransactionID> = []

@@ -161,6 +161,7 @@ extension Stretch {
         case .get(let key): .get(key: self.key(key))
         case .putExpiring(let key, let value, let lifetime):
             .putExpiring(key: self.key(key), value: self.value(value), lifetime: lifetime)
+        case .add(let addition): .add(self.addition(addition))
         case .transaction(let transaction): .transaction(self.transaction(transaction))
         case .step(.prepare(let prepare)):
             .step(
@@ -169,9 +170,15 @@ extension Stretch {
                         age: prepare.age, participants: prepare.participants,
                         part: transaction(prepare.part), places: prepare.places)))
         case .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest, .expire,
-            .step, .add:
+            .step:
             short
         }
+    }
+
+    private func addition(_ short: Addition) -> Addition {
+        var addition = short
+        addition.key = key(short.key)
+        return addition
     }
 
     private func transaction(_ short: Transaction) -> Transaction {

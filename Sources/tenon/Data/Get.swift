@@ -17,6 +17,7 @@ struct Get: AsyncParsableCommand {
             EXAMPLES
               tenon get alice
               tenon get alice --json
+              tenon get session/4711 --lifetime
               tenon get alice --stale-within 2s --locality city=shanghai,dc=sh1
               tenon get alice --stale
             """)
@@ -28,22 +29,45 @@ struct Get: AsyncParsableCommand {
         help: ArgumentHelp("Read the value that was current at this version.", valueName: "version")
     )
     var at: UInt64?
+    @Flag(help: "Also print the remaining lifetime: to standard error, or as \"expiresInMs\".")
+    var lifetime = false
     @Flag(help: "Print JSON.")
     var json = false
     @Argument(help: "The key.")
     var key: String
+
+    func validate() throws {
+        guard !lifetime || at == nil else {
+            throw ValidationError("Use only one of --lifetime and --at.")
+        }
+    }
+
+    /// Reads the key, and prints the notes that belong to the value.
+    private func read(_ key: Bytes, in keyspace: Keyspace) async throws -> (JSON, StoredValue?) {
+        guard lifetime else {
+            let read = try await keyspace.read(
+                key, at: at.map { Version($0) }, staleness: age.staleness)
+            if !json { StaleOptions.note(read.age, at: read.at) }
+            return (AnswerJSON.got(read), read.value)
+        }
+        let read = try await keyspace.readWithLifetime(key, staleness: age.staleness)
+        if !json { StaleOptions.note(read.age, at: read.at) }
+        if !json, let value = read.value {
+            Console.note(
+                value.expiresIn.map { "the value expires in \($0)" } ?? "the value does not expire")
+        }
+        return (AnswerJSON.gotWithLifetime(read), read.value?.stored)
+    }
 
     func run() async throws {
         let key = try form.bytes(of: key, "key")
         try await options.withKeyspace(locality: age.place.text) { keyspace in
             var isFound = false
             try await printing(json: json) {
-                let read = try await keyspace.read(
-                    key, at: at.map { Version($0) }, staleness: age.staleness)
-                isFound = read.value != nil
-                if !json { StaleOptions.note(read.age, at: read.at) }
-                let text = try json ? nil : read.value.map { try form.text(of: $0.bytes, "value") }
-                return (AnswerJSON.got(read), text)
+                let (answer, value) = try await read(key, in: keyspace)
+                isFound = value != nil
+                let text = try json ? nil : value.map { try form.text(of: $0.bytes, "value") }
+                return (answer, text)
             }
             guard isFound else {
                 if !json { Console.note("the key has no value") }

@@ -48,6 +48,8 @@ package final class LedgerWorkload: Workload {
     private var watchers: [LedgerWatcher]
     /// The porter's last write of each key, if it was acknowledged, and the end of its lifetime.
     private var passes: [Bytes: (value: Bytes, due: Timestamp)] = [:]
+    /// The lifetime of each value of the porter that must end on time.
+    private var lifetimes: [Bytes: TimeSpan] = [:]
     /// The number of accounts that were read after the load, and the clients that still work.
     private var closedAccounts = 0
     private var working: Set<Int>
@@ -159,12 +161,21 @@ package final class LedgerWorkload: Workload {
     private func pass() -> Transaction {
         let (key, value) = (passKey(), Bytes("pass \(count)"))
         passes[key] = nil
-        let lifetime = TimeSpan.milliseconds(50 + Int(generator.below(600)))
+        // A brief lifetime ends between two searches of the leader.
+        let longest: UInt64 = generator.happens(percent: 30) ? 30 : 650
+        let lifetime = TimeSpan.milliseconds(1 + Int(generator.below(longest)))
         let write: Operation =
             generator.happens(percent: 60)
             ? .putExpiring(key: key, value: value, lifetime: lifetime)
             : .put(key: key, value: value, condition: .none)
-        return Transaction(conditions: [], then: [write, .get(key: passKey())])
+        var pass = Transaction(conditions: [], then: [write, .get(key: passKey())])
+        if case .putExpiring = write, generator.happens(percent: 70) {
+            // Only values of logic version 4 end on time. Below it, a leader refuses this addition.
+            var addition = Addition(key: key, amount: 1)
+            addition.keepsLifetime = true
+            (pass.else, lifetimes[value]) = ([.add(addition)], lifetime)
+        }
+        return pass
     }
 
     // MARK: Results
@@ -175,6 +186,7 @@ package final class LedgerWorkload: Workload {
     ) {
         switch (call.body, result) {
         case (.write, _):
+            if case .answer(.outcome(let outcome, _)) = result { checkEnds(in: outcome) }
             guard running[place]?.ended(result, now: moment.now, &generator) == true,
                 let operation = running.removeValue(forKey: place)?.operation
             else { return }
@@ -238,6 +250,23 @@ package final class LedgerWorkload: Workload {
         case .putExpiring(let key, let value, let lifetime):
             passes[key] = (value, Timestamp(version.wallTime.later(by: lifetime)))
         default: break
+        }
+    }
+
+    /// Checks that a tablet has read no value that was due at the version of its command.
+    private func checkEnds(in outcome: Outcome) {
+        let (version, results): (Timestamp, [OperationResult]) =
+            switch outcome {
+            case .transaction(let version, _, let results): (version, results)
+            case .voted(let vote): (vote.decision.version, vote.results.map(\.result))
+            default: (.zero, [])
+            }
+        for value in results.compactMap(\.storedValue) {
+            guard let lifetime = lifetimes[value.bytes],
+                value.version <= version.earlier(by: lifetime)
+            else { continue }
+            found.append(
+                CheckFailure(.valuesEnd, "at \(version), a command reads the due \(value)"))
         }
     }
 

@@ -1,0 +1,107 @@
+package import TenonCore
+
+/// A key that a command reads when it is applied, and the facts that the command needs (Rule S9).
+package struct KeyRead: Hashable, Sendable {
+    /// The purposes of a read. Each purpose includes the facts of the purposes before it.
+    package enum Purpose: Comparable, Sendable {
+        /// The command needs the key's expiry.
+        case lifetime
+        /// The command also needs the version and the size of the value.
+        case version
+        /// The command may return the value to its client.
+        case answer
+    }
+
+    package let key: Bytes
+    let purpose: Purpose
+    /// The size of the value in a condition. A value of another size differs without a comparison.
+    let comparedCount: Int?
+    /// Whether the command must not run while the key's value is due (Rule S12).
+    var waitsIfDue: Bool
+
+    package init(_ key: Bytes, for purpose: Purpose, if condition: Condition = .none) {
+        self.key = key
+        self.purpose = purpose
+        comparedCount = condition.comparedCount
+        waitsIfDue = purpose == .answer || condition != .none
+    }
+
+    /// Returns the reads of an entry; none for plain puts. The keys are slices of the payload.
+    package static func all(of entry: Entry) -> [KeyRead] {
+        guard entry.kind == .commands else { return [] }
+        var reads: [KeyRead] = []
+        do throws(DecodingError) {
+            var commands = try CommandBatch(payload: entry.payload).commandReaders()
+            while let command = try commands.next() {
+                if try mayRead(command) { reads += all(of: command) }
+            }
+        } catch {
+            // The commands before the damage run first.
+            return reads
+        }
+        return reads
+    }
+
+    /// Returns the reads of an encoded command. A malformed command reads nothing.
+    package static func all(of command: Bytes) -> [KeyRead] {
+        var reader = ByteReader(command)
+        return (try? Command(from: &reader)).map { all(of: $0.operation) } ?? []
+    }
+
+    /// Returns the reads of an operation, possibly with repetitions. Both lists of a transaction
+    /// count, because only the apply decides which list runs.
+    package static func all(of operation: Operation) -> [KeyRead] {
+        switch operation {
+        case .put(_, _, .none): []
+        case .expire(let expiries): expiries.map { KeyRead($0.key, for: .version) }
+        case .transaction(let transaction): all(of: transaction, KeyRead.init(step:))
+        case .step(.prepare(let prepare)): all(of: prepare.part, KeyRead.init(lockingStep:))
+        default: KeyRead(step: operation).map { [$0] } ?? []
+        }
+    }
+
+    private static func all(of transaction: Transaction, _ read: (Operation) -> KeyRead?)
+        -> [KeyRead]
+    {
+        transaction.conditions.map { KeyRead($0.key, for: .version, if: $0.condition) }
+            + transaction.then.compactMap(read) + transaction.else.compactMap(read)
+    }
+
+    private init?(step: Operation) {
+        switch step {
+        case .put(_, _, .none): return nil
+        case .putExpiring(let key, _, _): self.init(key, for: .lifetime)
+        case .delete(let key, .none): self.init(key, for: .version)
+        case .put(let key, _, let condition), .delete(let key, let condition):
+            self.init(key, for: .answer, if: condition)
+        default:
+            guard let key = step.key else { return nil }
+            self.init(key, for: .answer)
+        }
+    }
+
+    /// Every lock delays an expiry, so a prepare also waits for the keys that it only writes.
+    private init?(lockingStep step: Operation) {
+        guard let key = step.key else { return nil }
+        self = KeyRead(step: step) ?? KeyRead(key, for: .lifetime)
+        waitsIfDue = true
+    }
+
+    /// Whether the command can read keys. A put reads its key only if it has a condition, which is
+    /// the first byte after the header.
+    private static func mayRead(_ command: Bytes) throws(DecodingError) -> Bool {
+        var reader = ByteReader(command)
+        switch try CommandHeader(from: &reader).kind {
+        case .put: return try reader.uint8() != 0
+        case .delete, .transaction, .prepare, .expire: return true
+        case .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
+            .contentDigest, .add, .addExpiring, .putExpiring, .commit, .abort, .refuse, .forget:
+            return false
+        }
+    }
+}
+
+extension Condition {
+    /// The size of the value that the condition names; nil if it names none.
+    var comparedCount: Int? { if case .value(let bytes) = self { bytes.count } else { nil } }
+}
