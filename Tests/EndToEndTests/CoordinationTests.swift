@@ -40,6 +40,22 @@ struct CoordinationTests {
         }
     }
 
+    @Test func `a counter keeps its first lifetime, and begins again after it`() async throws {
+        try await withKeys(nodes: 1) { cluster, keys in
+            let hour = Duration.seconds(3_600)
+            try await keys.add(1, to: "!n", lifetime: .keep(orSet: hour))
+            try await keys.transaction(
+                then: ["!n", "~n"].map { .add(1, to: $0, lifetime: .keep(orSet: hour * 9)) })
+            let kept = try #require(try await keys.getWithLifetime("!n"))
+            #expect(kept.stored.text == "2" && (hour / 2...hour).contains(kept.expiresIn ?? .zero))
+            #expect(try await keys.getWithLifetime("~n")?.expiresIn ?? .zero > hour)
+            try await cluster.succeed("get", "!n", "--lifetime")
+            try await keys.add(1, to: "!n", lifetime: .set(.milliseconds(1)))
+            while try await keys.add(1, to: "!n", lifetime: .keep) > 1 { continue }
+            #expect(try await keys.getWithLifetime("!n")?.expiresIn == nil)
+        }
+    }
+
     private struct Poor: Error {}
 
     @Test func `closures that read and write two tablets lose no update`() async throws {
