@@ -81,14 +81,14 @@ import Testing
     }
 
     /// Returns all batches of a watch that reads the store.
-    private func watch() throws -> [[Change]] {
+    private func watch(_ keys: KeyInterval = .everything) throws -> [[Change]] {
         var (after, batches) = (Timestamp.zero, [[Change]]())
         let state = tablet.state
         while after < state.lastVersion {
             var scan = try bounded { _ in
                 .ready(
                     ChangeScan(
-                        of: state, interval: .everything, after: after, through: state.lastVersion))
+                        of: state, interval: keys, after: after, through: state.lastVersion))
             }
             var step = ChangeScan.Step.more
             while case .more = step {
@@ -195,6 +195,12 @@ import Testing
         recent.append(tablet.state.changes, bytesMax: 1 << 20)
         let batch = recent.batch(in: .everything, after: .zero, through: .newest)
         #expect(batch?.changes.map(\.change) == [.deleteRange(from: key(0), to: key(99))])
+    }
+
+    @Test func `the history of a key has no deletion beside a write of the same version`() throws {
+        try commit([.deleteRange(from: "a", to: "z"), .put("k", "new")])
+        let changes = try watch(KeyInterval(lower: "k", upper: "k\0"))
+        #expect(changes == [[.put(key: "k", value: "new")]])
     }
 
     @Test(arguments: UInt64(1)...4)

@@ -13,7 +13,7 @@ extension ChangeBatch {
         while let version = rest.first?.version {
             let same = rest.prefix { $0.version == version }
             rest = rest.dropFirst(same.count)
-            guard same.count(where: \.isRangeDeletion) > 1 else {
+            guard same.count > 1, same.contains(where: \.isRangeDeletion) else {
                 changes += same
                 continue
             }
@@ -36,7 +36,8 @@ extension ChangeBatch {
             let lower = end == from ? ranges.removeLast().lower : from
             ranges.append(KeyInterval(lower: lower, upper: to))
         }
-        return ranges
+        // In the history of a single key, a write replaces the deletion of its own version.
+        return ranges.filter { !written.contains($0.lower) || $0.upper != $0.lower.successor }
     }
 }
 
