@@ -50,7 +50,7 @@ class Cluster:
         options = [word for setting in settings for word in ("--serve-option", setting)]
         for line in self.control("start", "--base-port", 0, *options).splitlines():
             if line.startswith("export "):
-                self.environment.update(word.split("=", 1) for word in shlex.split(line)[1:])
+                self.environment.update(word.partition("=")[::2] for word in shlex.split(line)[1:])
 
     def lines(self, *words: object, feed: Iterable[str] = ()) -> Iterator[str]:
         """Runs a command to its end, and yields the lines of its output."""
