@@ -193,6 +193,16 @@ import Testing
         }
     }
 
+    @Test func `a connection with endless requests ahead lets a health check in`() async throws {
+        try await withServer { server, port in
+            try await server.loop.submit {
+                func turn() { if server.figures.answers.isEmpty { server.turns.enqueue(turn) } }
+                turn()
+            }.get()
+            #expect(codes(in: try await exchange(Self.lastRequest, at: port)) == ["200"])
+        }
+    }
+
     @Test func `while 64 observations run, only further observations are refused`() async throws {
         try await withServer { server, port in
             try await server.loop.submit {

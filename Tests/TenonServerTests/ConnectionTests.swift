@@ -55,6 +55,19 @@ import Testing
         return Int(status.counters.answerBytes)
     }
 
+    @Test func `a client of another cluster gets the words by which its watches end`() async throws
+    {
+        try await withNode { port in
+            try put("formed", "1", LoopbackClient(port: port))
+            let hello = ClientHello(cluster: ClusterID(high: 6, low: 6), epoch: .first)
+            let client = try LoopbackClient(port: port, preface: Preface.client) {
+                $0.frame(.clientHello) { hello.encode(to: &$0) }
+            }
+            let goodbye = try Goodbye(from: client.nextFrame().body)
+            #expect(goodbye.reason.contains("not \(hello.cluster)"))
+        }
+    }
+
     @Test func `a peer is let in when there is no place for another client`() async throws {
         try await withNode(clientsMax: 1) { port in
             let first = try LoopbackClient(port: port)

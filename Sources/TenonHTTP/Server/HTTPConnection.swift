@@ -230,7 +230,7 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer {
             server.bounds.release(bytes)
             done()
             // A direct call would recurse through all requests that the client has sent ahead.
-            server.loop.assumeIsolated().execute(sent)
+            server.turns.enqueue(sent)
         }
     }
 

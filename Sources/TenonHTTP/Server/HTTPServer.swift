@@ -35,6 +35,7 @@ package final class HTTPServer: @unchecked Sendable {
     let site: Site
     let deadlines: Deadlines
     var bounds: HTTPBounds
+    let turns: TurnQueue
     private var channels: [Int: any Channel] = [:]
     private var lastNumber = 0
     private var lastDate = (second: UInt64.max, text: "")
@@ -54,6 +55,7 @@ package final class HTTPServer: @unchecked Sendable {
             node.endpoint, node.configuration, atMost: max(1, connectionsMax / 4), on: clientLoop)
         site = Site(observer: observer, gatekeeper: gatekeeper, gateway: Gateway(clients: clients))
         bounds = HTTPBounds(connectionsMax: connectionsMax)
+        turns = TurnQueue(on: loop)
         self.deadlines = deadlines
     }
 
