@@ -39,7 +39,9 @@ extension TenonError {
         case .unavailable: "see `tenon status`, or raise --timeout"
         case .overloaded, .conflict: "try again later"
         case .diskFull: "free disk space; reads and deletes still work"
-        case .historyGone: "read a newer version, or raise the --retention of the keyspace"
+        // A longer retention does not help against a replaced history.
+        case .historyGone where !message.contains("read the keys again"):
+            "read a newer version, or raise the --retention of the keyspace"
         default: nil
         }
     }
