@@ -47,6 +47,23 @@ import Testing
         }
     }
 
+    @Test func `rules that fill the reserve for revocations are restored`() throws {
+        var wanted = AccessRules.founding
+        let rule = AccessRule(
+            keyspaceName: "*", prefix: Bytes(String(repeating: "k", count: 1_000)), verbs: [.read])
+        while wanted.encoded().count < 222 << 10 {
+            if wanted.roles.last?.rules.count ?? 50 == 50 {
+                wanted.roles.append(AccessRole(name: "r\(wanted.roles.count)", rules: []))
+            }
+            wanted.roles[wanted.roles.count - 1].rules.append(rule)
+        }
+        wanted.revocations = (0..<30).map {
+            Revocation(.client(String(repeating: "c", count: 60) + "\($0)"), issuedThrough: now)
+        }
+        try #require(wanted.encoded().count > 224 << 10)
+        #expect(try restore(wanted, in: cluster()).last?.revocations == wanted.revocations)
+    }
+
     @Test func `the sender gives up its rights last`() throws {
         var (present, wanted) = (AccessRules.founding, AccessRules.founding)
         present.grants.append(Grant(principal: "installer", role: "security", until: .never))

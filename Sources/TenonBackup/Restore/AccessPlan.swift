@@ -3,10 +3,13 @@ import TenonWire
 
 /// The orders that give a cluster the access rules of a backup. Each order can be repeated.
 ///
-/// After every prefix of the orders, no revoked certificate has a right from the backup.
+/// After every prefix of the orders, no grant applies to a revoked certificate.
 struct AccessPlan {
     /// The shortest remaining time of a grant that is restored.
     private static let grantTimeMin = TimeSpan.seconds(60)
+    /// The size of rules above which names without a grant are revoked after the grants, in bytes.
+    /// Only revocations may fill the end of ``AccessRules/bytesMax``.
+    private static let largeBytes = AccessRules.bytesMax / 4 * 3
 
     /// The revocations of certificates, which come before all data and all rights.
     private(set) var revocations: [AccessOrder] = []
@@ -17,7 +20,14 @@ struct AccessPlan {
 
     /// - Parameter keyspaces: the restored keyspaces, with their numbers in the backup.
     init(_ wanted: AccessRules, of keyspaces: [Directory.Keyspace], in cluster: ClusterModel) {
-        for revocation in wanted.revocations { add(revocation, in: cluster) }
+        let isLarge = wanted.encoded().count > AccessPlan.largeBytes
+        let entitled = Set(
+            (wanted.grants + cluster.rules.grants).map { Holder.client($0.principal) })
+        let all = wanted.revocations.compactMap { adapt($0, to: cluster) }
+        func waits(_ revocation: Revocation) -> Bool {
+            isLarge && !entitled.contains(revocation.holder)
+        }
+        revocations = all.filter { !waits($0) }.map(AccessOrder.revokeCertificates)
         let names = Dictionary(keyspaces.map { ($0.id, $0.name) }) { first, _ in first }
         let soon = cluster.time.later(by: AccessPlan.grantTimeMin)
         let grants = wanted.grants.filter { $0.until > soon }.sorted { $0.until > $1.until }
@@ -41,17 +51,20 @@ struct AccessPlan {
             return .defineRole(AccessRole(name: role.name, rules: kept), isReplacing: exists)
         }
         rights += grants.map(AccessOrder.grant) + wanted.tokens.map(AccessOrder.addToken)
+        rights += all.filter(waits).map(AccessOrder.revokeCertificates)
         // Some principal must have the role security at all times.
         rights += revoke(ofSender: false, security: true)
         rights += revoke(ofSender: true, security: false) + revoke(ofSender: true, security: true)
     }
 
-    private mutating func add(_ revocation: Revocation, in cluster: ClusterModel) {
+    /// Returns the revocation for the new cluster; nil if it would lock out a node.
+    private mutating func adapt(_ revocation: Revocation, to cluster: ClusterModel) -> Revocation? {
         var revocation = revocation
         if case .node(let id) = revocation.holder {
             if let node = cluster.directory.node(id) {
-                return notes.append(
+                notes.append(
                     "old certificates of \(node.name) are valid: run `tenon cert renew`")
+                return nil
             }
             if let invited = cluster.rules.invitations.first(where: { $0.node == id }) {
                 notes.append("if \(invited.name) cannot join, repeat `tenon node invite`")
@@ -60,6 +73,6 @@ struct AccessPlan {
             // exists already, and this cluster will give the same number to a new node.
             revocation.issuedThrough = min(revocation.issuedThrough, cluster.time)
         }
-        revocations.append(.revokeCertificates(revocation))
+        return revocation
     }
 }

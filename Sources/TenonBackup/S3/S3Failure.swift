@@ -43,8 +43,9 @@ struct S3Failure: Sendable, CustomStringConvertible {
     }
 
     var description: String {
+        let message = fields?["Message"].first { !$0.isEmpty }.map { "\"\($0)\"" }
         let facts = [
-            "HTTP \(answer.status) \(code)", fields?["Message"].first,
+            "HTTP \(answer.status) \(code)", message,
             region.map { "the bucket is in the region \($0)" },
             (location ?? fields?["Endpoint"].first).map {
                 "check AWS_ENDPOINT_URL: the store names \($0)"
