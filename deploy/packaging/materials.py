@@ -15,6 +15,7 @@ TOOLS = {"swift-docc-plugin", "swift-docc-symbolkit"}
 # The shared libraries, by their Debian packages.
 LIBRARIES = {
     "libc6": "LGPL-2.1-or-later", "libssl3": "Apache-2.0", "liblz4-1": "BSD-2-Clause",
+    "libexpat1": "MIT",
     "libstdc++6": "GPL-3.0-or-later WITH GCC-exception-3.1",
     "libgcc-s1": "GPL-3.0-or-later WITH GCC-exception-3.1",
 }
