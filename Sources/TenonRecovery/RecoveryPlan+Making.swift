@@ -50,6 +50,7 @@ extension RecoveryPlan {
             throw .nothingToDo(lost: survey.lost.map(\.name))
         }
         plan.torn = TornTransaction.all(in: plan, from: reports, standing: standing)
+        plan.unchecked = survey.uncheckedTablets(of: plan)
         return plan
     }
 
@@ -142,6 +143,25 @@ private struct SurvivorSurvey {
         let named = directory.tablets.filter { !$0.voters.isEmpty }.map(\.id)
         let held = reports.flatMap { $0.tablets.map(\.tablet) }
         return Set(named + held + unappliedSplits.map(\.split.newTablet)).sorted()
+    }
+
+    /// Returns the tablets that may have forgotten a transaction that another tablet of their
+    /// keyspace loses.
+    func uncheckedTablets(of plan: RecoveryPlan) -> [TabletID] {
+        var keyspaces: [TabletID: KeyspaceID] = [:]
+        for copy in reports.flatMap(\.tablets) where copy.verdict.isWhole {
+            keyspaces[copy.tablet] = copy.keyspace
+        }
+        for tablet in directory.tablets { keyspaces[tablet.id] = tablet.keyspace }
+        let losing = plan.tablets.map(\.tablet) + plan.abandoned
+        return tablets.filter { id in
+            guard !plan.abandoned.contains(id),
+                losing.contains(where: { $0 != id && keyspaces[$0] == keyspaces[id] })
+            else { return false }
+            // A node without a report can have newer commits of a tablet that keeps its majority.
+            guard missing.isEmpty || losing.contains(id) else { return true }
+            return copies(of: id).newest?.copy.listsAllCommits != true
+        }
     }
 
     /// Returns the survivors' copies of a tablet.
@@ -324,6 +344,12 @@ extension SurvivorReport.Tablet {
 
     /// Whether a tablet can continue from this copy. A witness votes, but has no data (Rule C7).
     fileprivate var hasData: Bool { verdict.isWhole && !isWitness && !awaitsData }
+
+    /// Whether the report has every transaction that the replica has ever committed.
+    fileprivate var listsAllCommits: Bool {
+        hasData && terms.first?.index == .zero
+            && transactions.commits.count < SurvivorTransactions.commitsMax
+    }
 
     /// Whether the replica is empty until a snapshot arrives. The empty copy of a voter can be
     /// complete, because a tablet begins without entries.

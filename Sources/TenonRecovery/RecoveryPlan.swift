@@ -33,6 +33,9 @@ package struct RecoveryPlan: Hashable, Sendable {
     /// The transactions that may be left in only some of their tablets, as far as the survivors
     /// remember them.
     package var torn: [TornTransaction] = []
+    /// The tablets that may keep parts of further torn transactions, which no survivor remembers.
+    /// If there are none, ``torn`` is complete.
+    package var unchecked: [TabletID] = []
 
     package init(
         cluster: ClusterID, epoch: Epoch, newEpoch: Epoch, lost: [Node], survivors: [Node],
@@ -148,7 +151,8 @@ package struct RecoveryPlan: Hashable, Sendable {
 ///
 ///     magic 4 · version 2 · cluster 16 · epoch 8 · new epoch 8 · loss end 8 · lost · survivors ·
 ///     missing · tablet count 4 · tablets · abandoned count 4 · tablet 8… ·
-///     new tablet count 4 · tablet 8… · torn count 4 · torn transactions · CRC-32C 4
+///     new tablet count 4 · tablet 8… · torn count 4 · torn transactions ·
+///     (unchecked count 4 · tablet 8…, if there are any) · CRC-32C 4
 extension RecoveryPlan {
     private static let magic: UInt32 = 0x5052_4E54  // "TNRP"
     private static let formatVersion: UInt16 = 4
@@ -171,6 +175,7 @@ extension RecoveryPlan {
         writer.tablets(newTablets)
         writer.uint32(UInt32(torn.count))
         for transaction in torn { transaction.encode(to: &writer) }
+        if !unchecked.isEmpty { writer.tablets(unchecked) }
         writer.uint32(CRC32C(writer.bytes).rawValue)
         return writer.take()
     }
@@ -194,6 +199,7 @@ extension RecoveryPlan {
         for _ in 0..<(try reader.count("torn transactions", itemBytes: 16)) {
             torn.append(try TornTransaction(from: &reader))
         }
+        if !reader.isAtEnd { unchecked = try reader.tablets("unchecked") }
         try reader.finish()
         guard newEpoch > epoch else { throw .malformed("an epoch that does not rise") }
     }

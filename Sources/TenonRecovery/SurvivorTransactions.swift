@@ -12,7 +12,7 @@ package struct SurvivorTransactions: Hashable, Sendable {
     }
 
     /// The largest number of commits that a report keeps for a replica.
-    private static let commitsMax = 100_000
+    static let commitsMax = 100_000
 
     /// The lowest vote of the transactions that may be open; nil if there is none.
     package private(set) var lowestVote: Timestamp?

@@ -131,6 +131,20 @@ import Testing
         #expect(plan.tablets.map(\.tablet) == [.directory])
     }
 
+    @Test func `a tablet whose log may have forgotten a torn transaction is named`() throws {
+        var reports = try twoOfFive
+        for (place, node) in [2, 5].enumerated() {
+            reports[place].tablets.append(try copy(3, on: node, terms: [1, 1], voters: [1, 2, 5]))
+        }
+        #expect(try plan(reports, lost: ["n1", "n3", "n4"]).unchecked == [])
+        for place in reports.indices {
+            for tablet in 0...2 { reports[place].tablets[tablet].terms.removeFirst() }
+        }
+        let trimmed = try plan(reports, lost: ["n1", "n3", "n4"])
+        #expect(trimmed.unchecked == [TabletID(3)])
+        #expect(try RecoveryPlan(decoding: trimmed.encoded()) == trimmed)
+    }
+
     @Test func `nothing is done when every tablet has a majority`() throws {
         let reports = try (2...5).map { node in
             try report(node, [copy(1, on: node, terms: [1]), copy(2, on: node, terms: [1])])

@@ -61,7 +61,9 @@ extension RecoveryPlan {
                     + "inspect its folder, and plan again.")
         }
         if !abandoned.isEmpty {
-            lines.append("GIVEN UP, because no copy is left: tablet \(numbers(abandoned))")
+            lines.append(
+                "GIVEN UP, because no copy is left: tablet \(numbers(abandoned)). After the "
+                    + "recovery, `tenon tablet abandon` makes the keys usable again.")
         }
         if !newTablets.isEmpty {
             lines.append(
@@ -71,6 +73,12 @@ extension RecoveryPlan {
                     + "more.")
         }
         lines += tornLines
+        if !unchecked.isEmpty {
+            lines.append(
+                "POSSIBLY TORN: tablet \(numbers(unchecked)) may keep parts of transactions that "
+                    + "other tablets lose, and that no log names any more. After the recovery, "
+                    + "check the rules that span tablets.")
+        }
         if let lossStart {
             lines.append(
                 "Acknowledged writes from \(lossStart.windowStart) until \(lossEnd.text) may be "
@@ -141,6 +149,7 @@ extension RecoveryPlan {
             "tablets": .array(tablets.map { json(of: $0) }),
             "abandoned": .array(abandoned.map { JSON.integer($0.rawValue) }),
             "newTablets": .array(newTablets.map { JSON.integer($0.rawValue) }),
+            "possiblyTorn": .array(unchecked.map { JSON.integer($0.rawValue) }),
             "torn": .array(torn.map(\.json)), "confirmation": .string(confirmation),
             "record": .string(Base64.encode(Bytes(encoded()))),
         ]
