@@ -28,7 +28,15 @@ package struct CertificateOffice: Sendable {
     // MARK: Nodes
 
     /// Reserves a node number for a day.
-    package func reserveNumber(for name: String) async throws -> NodeID {
+    ///
+    /// - Parameter isReplacing: whether the new node may replace a stopped member of this name.
+    package func reserveNumber(for name: String, isReplacing: Bool = false) async throws -> NodeID {
+        if !isReplacing, try await client.describe().node(named: name) != nil {
+            throw TenonError(
+                .invalid, .notApplied,
+                "the name \"\(name)\" is taken: choose another, or add --replace if its disk is lost"
+            )
+        }
         let report = try await client.changeAccess(.invite(node: name), patience: Self.patience)
         guard let invitation = report?.rules.invitations.first(where: { $0.name == name }) else {
             throw SecurityError("the invitation of \(name) has ended already: repeat the command")
@@ -37,11 +45,13 @@ package struct CertificateOffice: Sendable {
     }
 
     /// Reserves a node number, and returns the token with which the node joins.
-    package func invite(_ name: String, hosts: [String] = []) async throws -> JoinToken {
+    package func invite(_ name: String, hosts: [String] = [], isReplacing: Bool = false)
+        async throws -> JoinToken
+    {
         _ = try authority.trusted()
-        let node = try await reserveNumber(for: name)
+        let node = try await reserveNumber(for: name, isReplacing: isReplacing)
         return JoinToken(
-            endpoints: try await client.describe().nodes.map(\.address),
+            endpoints: try await client.describe().nodes.map(\.address).filter { !$0.isEmpty },
             credentials: try authority.newCredentials(for: .node(node), hosts: hosts))
     }
 

@@ -43,7 +43,9 @@ extension DirectoryController {
     func reportedChange() -> DirectoryChange {
         var change = DirectoryChange(state)
         for tablet in state.directory.tablets {
-            guard !change.isFull, let report = reports[tablet.id], report.isNewer(than: tablet)
+            guard !change.isFull, let report = reports[tablet.id],
+                report.isNewer(than: tablet)
+                    || report.hasLostSplit(of: tablet) && report.upper == tablet.upper
             else { continue }
             var newer = report
             newer.target = tablet.target
@@ -64,13 +66,14 @@ extension DirectoryController {
         return change
     }
 
-    /// Returns a change that records the localities with which nodes were started.
-    func localityChange() -> DirectoryChange {
+    /// Returns a change that records the localities and addresses with which nodes were started.
+    func placeChange() -> DirectoryChange {
         var change = DirectoryChange(state)
-        for var node in state.directory.nodes where !change.isFull {
-            guard let locality = newLocality(of: node) else { continue }
-            node.locality = locality
-            change.put(node)
+        for recorded in state.directory.nodes where !change.isFull {
+            var node = recorded
+            node.locality = newLocality(of: node) ?? node.locality
+            node.address = addresses[node.id] ?? node.address
+            if node != recorded { change.put(node) }
         }
         return change
     }

@@ -100,7 +100,9 @@ extension DirectoryController {
     /// Whether the planner must not change a tablet's members now, because the tablet is part of a
     /// split. The planner may still complete a change of members that began before the split.
     func isHeld(_ tablet: TabletDescriptor) -> Bool {
-        tablet.isSettled && state.isBeingSplit(tablet.id)
+        tablet.isSettled
+            && (state.isBeingSplit(tablet.id)
+                || reports[tablet.id]?.hasLostSplit(of: tablet) == true)
     }
 
     // MARK: Size

@@ -41,7 +41,7 @@ extension DirectoryController {
             hasNews = true
             return [.write(change)]
         }
-        let orders = splitOrders
+        let orders = splitOrders + losses(of: lost).cuts(in: state)
         var steps = orders.map { Step.split($0.order, nodes: $0.nodes) }
         steps += creations + removals
         guard beginPlan(areElectionsWaiting: areElectionsWaiting, now: now) else { return steps }
@@ -57,7 +57,7 @@ extension DirectoryController {
     ) -> DirectoryChange? {
         guard state.numbers != nil else { return foundingChange(founding) }
         let changes = [
-            lostChange(lost), reportedChange(), unfinishedSplitChange(), localityChange(),
+            lostChange(lost), reportedChange(), unfinishedSplitChange(), placeChange(),
             clearedChange(), homeSplitChange(), state.logicChange(folders: folders),
         ]
         if let change = changes.first(where: { !$0.isEmpty }) { return change }

@@ -58,6 +58,8 @@ package struct DirectoryController {
     private var reportedKnowing: [TabletID: Timestamp] = [:]
     /// The localities that nodes reported.
     private var localities: [NodeID: String] = [:]
+    /// The addresses with which the answering nodes were started.
+    private(set) var addresses: [NodeID: String] = [:]
     /// The logic versions that nodes reported as saved in their data folders (Rule U1).
     private(set) var folders: [NodeID: LogicVersion] = [:]
     /// Replicas that their nodes reported as removed.
@@ -83,6 +85,7 @@ package struct DirectoryController {
         reports = [:]
         reportedKnowing = [:]
         localities = [:]
+        addresses = [:]
         folders = [:]
         removed = []
         proposedIndex = .zero
@@ -123,6 +126,13 @@ package struct DirectoryController {
     package mutating func take(locality: String, of node: NodeID) {
         guard localities[node] != locality else { return }
         localities[node] = locality
+        hasNews = true
+    }
+
+    /// Takes the address that a node was started with; nil if the address is unknown now.
+    package mutating func take(address: String?, of node: NodeID) {
+        guard addresses[node] != address else { return }
+        addresses[node] = address
         hasNews = true
     }
 

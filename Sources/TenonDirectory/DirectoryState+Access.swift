@@ -16,7 +16,7 @@ extension DirectoryState {
     /// Adds the rules after `order` to the change.
     func changeAccess(
         _ order: AccessOrder, at time: WallTime, _ numbers: DirectoryNumbers,
-        _ change: inout DirectoryChange
+        isAlive: (NodeID) -> Bool, _ change: inout DirectoryChange
     ) throws(Refusal) {
         var next = rules
         next.tokens.removeAll { $0.until <= time }
@@ -38,7 +38,9 @@ extension DirectoryState {
             next.tokens = next.tokens.filter { $0.digest != token.digest } + [token]
         case .revokeTokens(let principal): next.tokens.removeAll { $0.principal == principal }
         case .revokeCertificates(let revocation): try add(revocation, at: time, &next)
-        case .invite(let name): try invite(name, at: time, numbers, &next, &change)
+        case .invite(let name):
+            if let old = directory.node(named: name) { try requireReplaceable(old, isAlive) }
+            try invite(name, at: time, numbers, &next, &change)
         case .setAudit(let name, let mode):
             let id = try keyspace(named: name).id
             next.audited.removeAll { $0.keyspace == id }
@@ -133,10 +135,7 @@ extension DirectoryState {
         _ name: String, at time: WallTime, _ numbers: DirectoryNumbers, _ next: inout AccessRules,
         _ change: inout DirectoryChange
     ) throws(Refusal) {
-        guard !name.isEmpty, directory.node(named: name) == nil else {
-            throw invalid(
-                "the name \"\(name)\" is taken: choose another, or remove that node first")
-        }
+        guard !name.isEmpty else { throw invalid("a node needs a name") }
         endInvitations(in: &next) { $0.name == name }
         next.invitations.append(
             Invitation(

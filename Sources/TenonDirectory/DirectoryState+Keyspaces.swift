@@ -43,16 +43,7 @@ extension DirectoryState {
         var next = numbers
         var loads = FirstMembers(directory, isAlive: isAlive)
         for (lower, upper) in zip([Bytes()] + borders, borders.map(Optional.some) + [nil]) {
-            let (members, acknowledgement) = try loads.members(
-                of: keyspace, from: lower, to: upper)
-            // The tablet has no voters yet. The controller creates the first replicas on the nodes
-            // of the target.
-            change.put(
-                TabletDescriptor(
-                    id: next.tablet, keyspace: keyspace.id, generation: .first, lower: lower,
-                    upper: upper, configuration: Generation(0), target: members,
-                    targetAcknowledgement: acknowledgement,
-                    nextReplica: ReplicaID(UInt64(members.count) + 1)))
+            change.put(try loads.newTablet(next.tablet, of: keyspace, from: lower, to: upper))
             next.tablet = next.tablet.next
         }
         change.put(next)
@@ -87,8 +78,10 @@ extension DirectoryState {
 
     /// Checks that the cluster can keep the policies of all keyspaces without the node `leaving`.
     /// Policies that are impossible even with this node are ignored.
-    func requirePolicies(without leaving: Directory.Node) throws(Refusal) {
-        let all = directory.nodes.map { Placement.Node($0, isAlive: true) }
+    func requirePolicies(without leaving: Directory.Node, adding new: [Directory.Node] = [])
+        throws(Refusal)
+    {
+        let all = (directory.nodes + new).map { Placement.Node($0, isAlive: true) }
         for keyspace in directory.keyspaces where !keyspace.isDropped && !keyspace.id.isSystem {
             guard let problem = problem(of: keyspace, on: all.filter { $0.id != leaving.id }),
                 self.problem(of: keyspace, on: all) == nil
@@ -163,7 +156,7 @@ extension DirectoryState {
 }
 
 /// Chooses the nodes for the first replicas of new tablets.
-private struct FirstMembers {
+struct FirstMembers {
     private let layout: VoterLayout
     /// The number of replicas on each node, by index in ``layout``. This includes the replicas
     /// chosen so far.
@@ -177,11 +170,23 @@ private struct FirstMembers {
         loads = layout.nodes.map { node in directory.tablets.count { $0.isOn(node.id) } }
     }
 
+    /// Returns the record of an empty tablet, which has no voters yet. The controller creates the
+    /// first replicas on the nodes of the target.
+    mutating func newTablet(
+        _ id: TabletID, of keyspace: Directory.Keyspace, from lower: Bytes, to upper: Bytes?
+    ) throws(Refusal) -> TabletDescriptor {
+        let (members, acknowledgement) = try members(of: keyspace, from: lower, to: upper)
+        return TabletDescriptor(
+            id: id, keyspace: keyspace.id, generation: .first, lower: lower, upper: upper,
+            configuration: Generation(0), target: members, targetAcknowledgement: acknowledgement,
+            nextReplica: ReplicaID(UInt64(members.count) + 1))
+    }
+
     /// Returns the first members of a tablet.
     ///
     /// A node that does not answer may never return, and the planner does not move a tablet without
     /// voters. So such a node gets a replica only if the other nodes are too few.
-    mutating func members(
+    private mutating func members(
         of keyspace: Directory.Keyspace, from lower: Bytes, to upper: Bytes?
     ) throws(Refusal) -> ([Member], Acknowledgement) {
         let view = layout.under(keyspace.policy.tablet(from: lower, to: upper))

@@ -15,12 +15,13 @@ extension DirectoryState {
     ///   - isAlive: whether a node answers. The first replicas of a keyspace are on these nodes, if
     ///     there are enough of them.
     ///   - programs: the newest logic version of each node that answers.
+    ///   - losses: the effects of recoveries on the tablets.
     /// - Throws: ``Refusal`` with the reason and the remedy. The kind is `.invalid`, or
     ///   `.unavailable` if the same order can succeed later.
     package func change(
         for order: DirectoryOrder, by holder: Holder = Credential.insecure.holder,
         at time: WallTime = WallTime(milliseconds: 0), isAlive: (NodeID) -> Bool = { _ in true },
-        programs: (NodeID) -> LogicVersion? = { _ in nil }
+        programs: (NodeID) -> LogicVersion? = { _ in nil }, losses: TabletLosses = TabletLosses()
     ) throws(Refusal) -> DirectoryChange {
         guard let numbers else {
             throw Refusal(
@@ -33,7 +34,7 @@ extension DirectoryState {
             let node = Directory.Node(
                 id: numbers.node, name: name, address: address, locality: locality, folder: folder,
                 isWitness: isWitness)
-            try join(node, as: holder, at: time, numbers, &change)
+            try join(node, as: holder, at: time, numbers, isAlive: isAlive, &change)
         case .drain(let name):
             let node = try node(named: name)
             // A leaving node also gives up its leaderships, so its removal continues.
@@ -53,7 +54,10 @@ extension DirectoryState {
         case .dropKeyspace(let name): try dropKeyspace(name, &change)
         case .moveReplica(let tablet, let from, let to): try move(tablet, from, to, &change)
         case .splitTablet(let tablet, let key): try split(tablet, at: key, numbers, &change)
-        case .access(let order): try changeAccess(order, at: time, numbers, &change)
+        case .access(let order):
+            try changeAccess(order, at: time, numbers, isAlive: isAlive, &change)
+        case .abandonTablet(let tablet):
+            try abandon(tablet, losses, at: time, numbers, isAlive: isAlive, &change)
         case .recordDrill(let record): change.put(try drills(with: record, at: time))
         case .raiseLogic(let version): try require(version, of: programs, &change)
         case .backup(let order): change.put(try backups(after: order, at: time))
@@ -88,13 +92,14 @@ extension DirectoryState {
 
     private func join(
         _ joining: Directory.Node, as holder: Holder, at time: WallTime,
-        _ numbers: DirectoryNumbers, _ change: inout DirectoryChange
+        _ numbers: DirectoryNumbers, isAlive: (NodeID) -> Bool, _ change: inout DirectoryChange
     ) throws(Refusal) {
         let (name, address) = (joining.name, joining.address)
         guard !name.isEmpty, !address.isEmpty else {
             throw invalid("a node that joins needs a name and an address")
         }
-        if let node = directory.node(named: name) {
+        let namesake = directory.node(named: name)
+        if let node = namesake {
             if node.folder == joining.folder {
                 guard node.isWitness == joining.isWitness else {
                     throw invalid(
@@ -104,11 +109,14 @@ extension DirectoryState {
                 }
                 return
             }
-            throw invalid(
-                "the name \(name) is taken by node \(node.id) at \(node.address): join under "
-                    + "another name, or remove that node first")
+            guard rules.invitations.contains(where: { $0.name == name && $0.node > node.id }) else {
+                throw invalid(
+                    "the name \(name) is taken by node \(node.id) at \(node.address): join under "
+                        + "another name, or see `tenon node invite \(name) --replace`")
+            }
+            try requireReplaceable(node, isAlive)
         }
-        if let node = directory.nodes.first(where: { $0.address == address }) {
+        if let node = directory.nodes.first(where: { $0.address == address && $0 != namesake }) {
             throw invalid("\(address) is the address of \(node.name): give another --listen")
         }
         guard directory.nodes.count < Directory.nodesMax else {
@@ -121,8 +129,40 @@ extension DirectoryState {
         } else {
             next.node = numbers.node.next
         }
+        if let namesake { change.put(try retired(namesake, for: node)) }
         change.put(node)
         change.put(next)
+    }
+
+    /// Checks that a new node may take the name of `old`.
+    func requireReplaceable(_ old: Directory.Node, _ isAlive: (NodeID) -> Bool) throws(Refusal) {
+        guard directory.logic.inForce >= .aging else {
+            throw invalid(
+                "the name \(old.name) is taken: choose another, or run `tenon upgrade finish`")
+        }
+        guard !isAlive(old.id) else {
+            throw invalid(
+                "the name \(old.name) is taken by a running node: choose another, or stop that node"
+            )
+        }
+    }
+
+    /// Returns the record of a node that gives its name and address to `successor`, and leaves.
+    ///
+    /// The successor inherits no vote: it has its own number, and gets new replicas (Rule I2).
+    private func retired(_ old: Directory.Node, for successor: Directory.Node) throws(Refusal)
+        -> Directory.Node
+    {
+        guard old.isWitness == successor.isWitness else {
+            throw invalid("the old and the new \(old.name) must agree in --witness")
+        }
+        try requirePolicies(without: old, adding: [successor])
+        var node = old
+        node.name = "replaced-\(old.id)"
+        node.address = ""
+        node.state = .leaving
+        node.replacement = successor.id
+        return node
     }
 
     private func set(

@@ -26,6 +26,8 @@ package enum DirectoryOrder: Hashable, Sendable {
     case moveReplica(TabletID, from: String, to: String)
     /// Splits a tablet. The new tablet begins at the key.
     case splitTablet(TabletID, at: Bytes)
+    /// Gives up a tablet that a recovery could not continue, so that its keys can be used again.
+    case abandonTablet(TabletID)
     /// Changes the access rules.
     case access(AccessOrder)
     /// Replaces the last result of a drill.
@@ -75,6 +77,9 @@ package enum DirectoryOrder: Hashable, Sendable {
             writer.uint8(40)
             writer.identifier(tablet)
             writer.lengthPrefixed(key)
+        case .abandonTablet(let tablet):
+            writer.uint8(41)
+            writer.identifier(tablet)
         case .access(let order):
             writer.uint8(50)
             order.encode(to: &writer)
@@ -120,6 +125,7 @@ package enum DirectoryOrder: Hashable, Sendable {
         case 40:
             let tablet = try reader.identifier(TabletID.self)
             self = .splitTablet(tablet, at: try reader.key())
+        case 41: self = .abandonTablet(try reader.identifier(TabletID.self))
         case 50: self = .access(try AccessOrder(from: &reader))
         case 60: self = .recordDrill(try DrillRecord(from: &reader))
         case 70: self = .raiseLogic(to: try reader.identifier(LogicVersion.self))

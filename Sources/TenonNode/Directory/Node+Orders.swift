@@ -35,7 +35,8 @@ extension Node {
             }
             var change = try controller.state.change(
                 for: order, by: waiter.connection.caller.credential.holder, at: time,
-                isAlive: isAnswering, programs: program)
+                isAlive: isAnswering, programs: program,
+                losses: controller.losses(of: identity.lost))
             guard !change.isEmpty else { return tablet.answer(waiter, .done, into: &output) }
             var waiter = waiter
             if !order.isRoutine { noteCommand(.direct(order), by: waiter.connection.caller) }

@@ -33,6 +33,8 @@ package struct CertificateFolder: Sendable {
     package var formerAuthoritiesFile: PrivateFile { PrivateFile("former-ca.pem", in: path) }
     /// The serial number of the certificate that came with a join token.
     package var invitedSerialFile: PrivateFile { PrivateFile("invited", in: path) }
+    /// The addresses at which an invited node joins, as for `tenon serve --join`.
+    package var joinFile: PrivateFile { PrivateFile("join", in: path) }
     private var chainFile: PrivateFile { PrivateFile(kind.rawValue + ".pem", in: path) }
     private var keyFile: PrivateFile { PrivateFile(kind.rawValue + ".key", in: path) }
     private var nextKeyFile: PrivateFile { PrivateFile(kind.rawValue + ".key.next", in: path) }

@@ -17,7 +17,7 @@ struct TabletCommand: AsyncParsableCommand {
               tenon tablet move 2 --from n1 --to n4
               tenon tablet transfer 2 --to n3
             """,
-        subcommands: [List.self, Split.self, Move.self, Transfer.self])
+        subcommands: [List.self, Split.self, Move.self, Transfer.self, Abandon.self])
 }
 
 extension TabletCommand {

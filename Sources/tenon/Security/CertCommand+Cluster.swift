@@ -146,8 +146,13 @@ extension NodeCommand {
                 The token is valid for 24 hours and one data folder. It contains a private key, so \
                 run `tenon cert renew` when the node has joined.
 
-                EXAMPLE
+                With --replace, the new node takes the name of a member whose disk is lost, and may \
+                take its address. The old member leaves as soon as the new node joins.
+
+                EXAMPLES
                   tenon node invite n4 > n4.token
+                  tenon node invite n3 --replace > n3.token
+                  tenon node invite tenon-3 --out tenon-ca/tenon-3
                 """)
 
         @OptionGroup var options: OfficeOptions
@@ -157,20 +162,33 @@ extension NodeCommand {
             name: .customLong("host"),
             help: "A host name or address for browsers. The option may be repeated.")
         var hosts: [String] = []
+        @Flag(help: "Replace the stopped member of this name.") var replace = false
+        @Option(help: "Write a folder for `tenon serve --node-certs` instead of a token.")
+        var out: String?
+
+        func validate() throws {
+            guard out == nil || !nameOnly else {
+                throw ValidationError("Give --out or --name-only.")
+            }
+        }
 
         func run() async throws {
             guard nameOnly else {
                 return try await options.withOffice { office, _ in
-                    try PrivateFile.protectStandardOutput()
-
-                    print(try await office.invite(node, hosts: hosts).line().revealed.text ?? "")
+                    if out == nil { try PrivateFile.protectStandardOutput() }
+                    let token = try await office.invite(node, hosts: hosts, isReplacing: replace)
+                    guard let out else { return print(try token.line().revealed.text ?? "") }
+                    let folder = CertificateFolder(out, of: .node)
+                    try folder.joinFile.write(Bytes(token.endpoints.joined(separator: ",")))
+                    try folder.save(token.credentials)
+                    print("\(node) joins with --node-certs \(out)")
                 }
             }
             try await options.connection.withClient { client in
                 print(
                     Holder.node(
                         try await CertificateOffice(options.authority.existing, client)
-                            .reserveNumber(for: node)))
+                            .reserveNumber(for: node, isReplacing: replace)))
             }
         }
     }

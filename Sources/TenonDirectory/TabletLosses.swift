@@ -1,0 +1,123 @@
+package import TenonCore
+import TenonWire
+
+/// The tablets that a recovery has left without a copy, or has set back before a split (Rule C10).
+///
+/// A tablet that was set back has more keys than its record, and serves no client until both agree.
+/// If the tablets of the split serve, it drops its old copies of their keys. If an operator abandons
+/// these tablets instead, its record grows, and the old copies count again.
+package struct TabletLosses {
+    /// The members of a split for which no node creates a replica, because no node has the number 0.
+    private static let nowhere = [Member(replica: ReplicaID(1), node: NodeID(0))]
+
+    private var lost: [NodeID] = []
+    /// The newest report of each tablet's leader.
+    fileprivate var reports: [TabletID: TabletDescriptor] = [:]
+
+    /// Creates the losses of a cluster without a recovery.
+    package init() {}
+
+    fileprivate init(lost: [NodeID], reports: [TabletID: TabletDescriptor]) {
+        self.lost = lost
+        self.reports = reports
+    }
+
+    /// Whether a tablet has no leader, and can never elect one without the lost nodes.
+    fileprivate func isLost(_ tablet: TabletDescriptor) -> Bool {
+        let left = tablet.voters.filter { !lost.contains($0.node) }
+        return reports[tablet.id] == nil && left.count < tablet.voters.count
+            && (left.count * 2 <= tablet.voters.count || left.withData.isEmpty)
+    }
+
+    /// Returns the orders with which tablets drop the keys that other tablets serve.
+    func cuts(in state: DirectoryState) -> [(order: TabletSplit, nodes: [NodeID])] {
+        let directory = state.directory
+        guard directory.logic.inForce >= .aging else { return [] }
+        return directory.tablets.compactMap { tablet in
+            guard let report = reports[tablet.id], report.hasLostSplit(of: tablet),
+                let border = tablet.upper
+            else { return nil }
+            let heirs = directory.tablets.filter {
+                $0.keyspace == tablet.keyspace && $0.lower >= border
+                    && report.keys.contains($0.lower)
+            }
+            // While an heir has no leader, this tablet may have the last copy of its keys.
+            guard let heir = heirs.first, heirs.allSatisfy({ reports[$0.id] != nil }) else {
+                return nil
+            }
+            let order = TabletSplit(
+                tablet: tablet.id, generation: report.generation,
+                configuration: report.configuration, at: border, newTablet: heir.id,
+                members: TabletLosses.nowhere)
+            return (order, report.voters.map(\.node))
+        }
+    }
+}
+
+extension DirectoryController {
+    /// Returns the state of the tablets after recoveries that have declared these nodes lost.
+    package func losses(of lost: [NodeID]) -> TabletLosses {
+        TabletLosses(lost: lost, reports: reports)
+    }
+}
+
+extension TabletDescriptor {
+    /// Whether this report is newer than `record`, but lacks one of its splits. Both numbers rise
+    /// along a log, so only a recovery causes this.
+    func hasLostSplit(of record: TabletDescriptor) -> Bool {
+        generation < record.generation && configuration > record.configuration
+    }
+}
+
+extension DirectoryState {
+    /// Deletes a lost tablet. Its keys go back to the tablet below, if that tablet was set back
+    /// before their split. Otherwise, they get an empty tablet.
+    func abandon(
+        _ id: TabletID, _ losses: TabletLosses, at time: WallTime, _ numbers: DirectoryNumbers,
+        isAlive: (NodeID) -> Bool, _ change: inout DirectoryChange
+    ) throws(Refusal) {
+        guard directory.logic.inForce >= .aging else {
+            throw invalid("the order needs logic version 4: see `tenon upgrade status`")
+        }
+        guard let tablet = tablet(id), let keyspace = directory.keyspace(tablet.keyspace),
+            id != .directory, losses.isLost(tablet)
+        else {
+            throw invalid(
+                "the directory's leader knows no recovery that left tablet \(id) without a majority: "
+                    + "check the number, or let a survivor lead with `tenon tablet transfer 1`")
+        }
+        change.delete(.tablet(id))
+        for split in splits where split.newTablet == id { change.delete(.split(split.tablet)) }
+        if var origin = try origin(of: tablet, losses) {
+            origin.upper = tablet.upper
+            return change.put(origin)
+        }
+        var members = FirstMembers(directory, isAlive: isAlive)
+        change.put(
+            try members.newTablet(
+                numbers.tablet, of: keyspace, from: tablet.lower, to: tablet.upper))
+        var next = numbers
+        next.tablet = numbers.tablet.next
+        change.put(next)
+        guard keyspace.id == .audit else { return }
+        var restarted = rules
+        restarted.auditStart = 1
+        change.put(restarted, at: time)
+    }
+
+    /// Returns the record of the tablet directly below `tablet`, if it still has the keys of both.
+    private func origin(of tablet: TabletDescriptor, _ losses: TabletLosses) throws(Refusal)
+        -> TabletDescriptor?
+    {
+        let below = directory.tablets.first {
+            $0.keyspace == tablet.keyspace && $0.upper == tablet.lower
+        }
+        guard let below else { return nil }
+        guard let report = losses.reports[below.id] else {
+            throw invalid(
+                "tablet \(below.id) may have older values of these keys, but has no leader: wait "
+                    + "for it, or abandon it first")
+        }
+        return report.hasLostSplit(of: below) && report.keys.contains(tablet.lower) ? below : nil
+    }
+}

@@ -1,0 +1,52 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonText
+import TenonWire
+
+extension TabletCommand {
+    /// `tenon tablet abandon`: makes the keys of a lost tablet usable again.
+    struct Abandon: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Replace a tablet of which `tenon recover` has found no copy.",
+            discussion: """
+                The keys get an empty tablet. If the recovery has continued the tablet below from a \
+                copy before their split, the keys get their values in that copy instead. A lost \
+                audit log begins again. Abandon neighbours in the order of their keys.
+
+                EXAMPLE
+                  tenon tablet abandon 7 --yes
+                """)
+
+        @OptionGroup var connection: ConnectionOptions
+        @OptionGroup var wait: WaitOptions
+        @Flag(help: "Confirm that the data of the tablet is given up.") var yes = false
+        @Flag(help: "Print JSON.") var json = false
+        @Argument(help: "The number of the tablet.") var tablet: UInt64
+
+        func validate() throws {
+            guard yes else {
+                throw ValidationError("This gives up tablet \(tablet). Add --yes to confirm.")
+            }
+        }
+
+        func run() async throws {
+            let id = TabletID(tablet)
+            let result: JSON = ["abandoned": .integer(tablet)]
+            try await connection.withClient { client in
+                guard let old = try await client.describe().tablets.first(where: { $0.id == id })
+                else { throw InputError("there is no tablet \(id): see `tenon tablet list`") }
+                try await client.direct(.abandonTablet(id))
+                try await wait.wait(
+                    "tablet \(id) is not replaced",
+                    success: json ? result.text : "tablet \(id) is replaced", client
+                ) { directory in
+                    let isReplaced = directory.tablets.contains {
+                        $0.id != id && $0.keyspace == old.keyspace && $0.keys.contains(old.lower)
+                    }
+                    return isReplaced ? nil : "its keys have no other tablet yet"
+                }
+            }
+        }
+    }
+}
