@@ -26,7 +26,7 @@ package struct PeerIdentity: Hashable, Sendable {
     /// The number of the last batch in the node's log. Peers remember this number. A lower number
     /// after a restart shows that the folder was replaced by an older copy.
     package var logPosition: UInt64
-    /// A digest of the settings that must be equal on all nodes: the `--cluster` list and
+    /// A digest of the settings with which the cluster was formed: the `--cluster` list and
     /// the number of tablets.
     package var memberListDigest: UInt64
 
@@ -76,8 +76,8 @@ package struct PeerIdentity: Hashable, Sendable {
 
 /// The first frame in each direction of a connection between nodes.
 ///
-/// Layout: versions 4 · logic version 2 · stream 1 · receiver 4 · identity · fields of later
-/// versions, which this version ignores.
+/// Layout: versions 4 · logic version 2 · stream 1 · receiver 4 · identity · (tag 1, address ·
+/// unlisted in 8) · fields of later versions, which this version ignores.
 package struct PeerHello: Hashable, Sendable {
     package var versions: ProtocolRange
     /// The newest logic version that this node applies (Rule S6).
@@ -86,6 +86,13 @@ package struct PeerHello: Hashable, Sendable {
     /// The node that the sender expects at the other end.
     package var receiver: NodeID
     package var identity: PeerIdentity
+    /// The address at which the sender wants to be reached; empty if it names none.
+    package var address = ""
+    /// The version of the sender's directory, if that directory lacks the receiver; zero otherwise.
+    package var unlistedIn = Timestamp.zero
+
+    /// The byte before the fields that came with logic version 4.
+    private static let placeTag: UInt8 = 4
 
     package init(
         versions: ProtocolRange = .current, logicVersion: LogicVersion = .newest,
@@ -104,6 +111,10 @@ package struct PeerHello: Hashable, Sendable {
         writer.uint8(stream.rawValue)
         writer.identifier(receiver)
         identity.encode(to: &writer)
+        guard !address.isEmpty || unlistedIn > .zero else { return }
+        writer.uint8(PeerHello.placeTag)
+        writer.lengthPrefixed(address)
+        writer.identifier(unlistedIn)
     }
 
     package init(from body: Bytes) throws(DecodingError) {
@@ -117,5 +128,8 @@ package struct PeerHello: Hashable, Sendable {
         self.stream = stream
         receiver = try reader.identifier(NodeID.self)
         identity = try PeerIdentity(from: &reader)
+        guard !reader.isAtEnd, try reader.uint8() == PeerHello.placeTag else { return }
+        address = try reader.lengthPrefixedText("address", atMost: Limits.addressBytesMax)
+        unlistedIn = try reader.identifier(Timestamp.self)
     }
 }

@@ -33,7 +33,7 @@ struct Serve: AsyncParsableCommand {
     @Option(help: "The data folder; the node creates it.") var data: String?
     @Option(help: "The address for clients and other nodes: HOST:PORT or [IPV6]:PORT.")
     var listen: String?
-    @Option(help: "All nodes: NAME=HOST:PORT,… The same list on every node.")
+    @Option(help: "All founders: NAME=HOST:PORT,… Equal at first; later, addresses may change.")
     var cluster: String?
     @Option(help: "Join with this file from `tenon node invite` (instead of --cluster).")
     var joinToken: String?

@@ -22,6 +22,16 @@ import Testing
         #expect(throws: Never.self) { try #require(stage.ended[id]).get() }
     }
 
+    @Test func `A node that has moved is reached at its new address`() throws {
+        var stage = try Stage()
+        try stage.settle()
+        var directory = Stage.directory()
+        directory.nodes[1].address = "10.9.0.2:1"
+        stage.dispatch.install(directory, at: stage.now)
+        stage.put("zebra")
+        #expect(stage.opened.map { "\(stage.dispatch.links[$0].endpoint)" } == ["10.9.0.2:1"])
+    }
+
     @Test func `A redirection is followed at once and remembered`() throws {
         var stage = try Stage()
         try stage.settle(leaders: [1, 2])

@@ -163,6 +163,7 @@ extension Dispatch {
 
     /// Routes by `directory` from now on, even if it is older than the known directory.
     package mutating func adopt(_ directory: Directory) {
+        forgetOldAddresses(before: directory)
         let highestKnown = routes.directory == nil ? nil : routes.highestNode
         routes.install(directory, near: settings.locality)
         effects.hasNewDirectory = true
@@ -178,6 +179,18 @@ extension Dispatch {
             links[link].node = node.id
             links[link].isMember = true
             if let highestKnown, node.id > highestKnown { links[link].isNew = !node.isWitness }
+        }
+    }
+
+    /// Separates each node that has moved from its old links, so that it gets a link to its new
+    /// address.
+    private mutating func forgetOldAddresses(before directory: Directory) {
+        for link in links.indices {
+            guard let id = links[link].node, let old = routes.directory?.node(id),
+                let new = directory.node(id), old.address != new.address,
+                links[link].endpoint != HostAndPort(new.address)
+            else { continue }
+            links[link].node = nil
         }
     }
 

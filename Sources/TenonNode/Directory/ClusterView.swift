@@ -18,6 +18,8 @@ package struct ClusterView {
     /// The node that last announced itself as the directory's leader; 0 while unknown.
     package var leader = NodeID(0)
     var places = TabletPlaces()
+    /// The addresses of the nodes, which can be newer than those in ``directory``.
+    package internal(set) var addresses: AddressBook
     /// A newer copy that this node is fetching from another node.
     var assembly = DirectoryAssembly()
     /// The scan of tablet 1 that is under way on this node.
@@ -38,7 +40,7 @@ package struct ClusterView {
             directory = saved
         } else {
             directory = InitialDirectory.content(
-                configuration.members.map { member in
+                (start.founders ?? []).map { member in
                     Directory.Node(
                         id: member.id, name: member.name, address: member.address,
                         locality: member.name == configuration.name ? configuration.locality : "")
@@ -51,6 +53,7 @@ package struct ClusterView {
                     id: start.identity.node, name: configuration.name,
                     address: configuration.address, locality: configuration.locality))
         }
+        addresses = AddressBook(of: start.identity.node, configuration, nodes: directory.nodes)
         homes = HomeView(directory)
         sites = SiteView(directory)
     }

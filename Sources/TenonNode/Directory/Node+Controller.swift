@@ -24,6 +24,12 @@ extension Node {
         {
             write(change, to: tablet)
         }
+        if controller.isRoundDue(now: now), logicInForce >= .aging {
+            for node in cluster.directory.nodes {
+                controller.take(
+                    address: cluster.addresses.confirmedAddress(of: node.id), of: node.id)
+            }
+        }
         // Founders refuse peers with an older program, so all of them know this version.
         var founding = cluster.directory
         founding.logic = ClusterLogic(identity.logicVersion)

@@ -152,7 +152,8 @@ extension Node {
         peers.setOthers(others.map(\.id))
         inquiries.setOthers(others.map(\.id))
         for id in heartbeats.setOthers(others.map(\.id)) { rests.append(id) }
-        effects.peersWanted = others.map { ($0.id, $0.address) }
+        cluster.addresses.setNodes(nodes)
+        effects.peersWanted = cluster.addresses.wanted
     }
 
     func endAsRemoved() {

@@ -114,7 +114,8 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
             "\(directory) belongs to node \(owner), not to \(wanted): give \(wanted)'s own --data"
         case .otherMembers(let directory):
             "\(directory) was made with another --cluster list or --tablets: "
-                + "start it with the same ones"
+                + "start it with the same ones. A list with new addresses must name all founders, "
+                + "and needs a formed cluster after `tenon upgrade finish`"
         case .otherFormat(let directory, let version):
             "\(directory) is from another build of tenon, with format \(version): export the data "
                 + "with that build, and import it into a new cluster"
@@ -190,7 +191,7 @@ package struct NodeFolder: Sendable {
         var identity: FolderIdentity
         if let found = try readIdentity(in: directory, fileSystem) {
             identity = found
-            try check(identity, belongsTo: configuration, directory: directory)
+            try check(identity, belongsTo: configuration, directory: directory, fileSystem)
             try require(configuration.logicVersions, identity, directory)
             try requireNoRecovery(identity, directory, fileSystem)
             identity.boot = identity.boot.next
@@ -289,21 +290,40 @@ package struct NodeFolder: Sendable {
     }
 
     private static func check(
-        _ identity: FolderIdentity, belongsTo configuration: NodeConfiguration, directory: String
-    ) throws(FolderError) {
+        _ identity: FolderIdentity, belongsTo configuration: NodeConfiguration, directory: String,
+        _ fileSystem: any FileSystem
+    ) throws {
         guard identity.name == configuration.name else {
-            throw .otherNode(
+            throw FolderError.otherNode(
                 directory: directory, owner: identity.name, wanted: configuration.name)
         }
         // A joined node has its number and the common settings from the cluster, not from its
         // options.
         if configuration.isStartedWithJoin { return }
         // If the node's name has another number, the `--cluster` lists differ.
-        guard identity.node == configuration.me.id,
-            identity.memberListDigest == configuration.memberListDigest
-        else {
-            throw .otherMembers(directory: directory)
+        let isOriginal = identity.memberListDigest == configuration.memberListDigest
+        if isOriginal, identity.node == configuration.me.id { return }
+        // If the list is the first one, then `--tablets` or the node's number is wrong.
+        let isSameList = (1...NodeConfiguration.tabletCountMax).contains {
+            ClusterMember.digest(of: configuration.members, tabletCount: $0)
+                == identity.memberListDigest
         }
+        // Only a formed cluster has a directory, so a changed list never takes part in a formation.
+        guard !isSameList, identity.cluster != .none, identity.logicVersion >= .aging,
+            let saved = try DirectoryFile.read(from: directory, fileSystem: fileSystem),
+            namesFounders(configuration.members, of: saved, identity)
+        else { throw FolderError.otherMembers(directory: directory) }
+    }
+
+    /// Whether the folder is a founder's, and `list` names all founders that stay in the cluster.
+    private static func namesFounders(
+        _ list: [ClusterMember], of saved: Directory, _ identity: FolderIdentity
+    ) -> Bool {
+        let founders = identity.withoutLost(saved.nodes).filter {
+            $0.folder == FolderID(high: 0, low: 0)
+        }
+        return founders.contains { $0.id == identity.node }
+            && founders.allSatisfy { $0.state == .leaving || list.map(\.name).contains($0.name) }
     }
 
     /// Replaces the identity. The new identity is durable when this method returns: the method

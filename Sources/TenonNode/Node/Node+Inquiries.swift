@@ -87,7 +87,7 @@ extension Node {
                 effects.peersToClose.append((peer.node, reason))
                 continue
             }
-            welcome(peer, now: now)
+            welcome(inquiry.hello, now: now)
             for held in inquiry.held {
                 received(held.frame, from: peer.node, held.stream, now: now)
             }

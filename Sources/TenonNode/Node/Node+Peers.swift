@@ -6,7 +6,7 @@ package import TenonWire
 extension Node {
     /// Returns the hello that this node sends to `receiver` on a new link.
     package func hello(to receiver: NodeID, stream: PeerStream) -> PeerHello {
-        PeerHello(
+        var hello = PeerHello(
             logicVersion: configuration.logicVersions.upperBound, stream: stream,
             receiver: receiver,
             identity: PeerIdentity(
@@ -14,6 +14,10 @@ extension Node {
                 boot: identity.boot, nonce: identity.nonce, epoch: identity.epoch,
                 hasEntries: log.hasRecords, logPosition: log.status.lastBatch,
                 memberListDigest: identity.memberListDigest))
+        guard isFormed, identity.logicVersion >= .aging else { return hello }
+        hello.address = cluster.addresses.own
+        if cluster.directory.node(receiver) == nil { hello.unlistedIn = cluster.directory.version }
+        return hello
     }
 
     /// Checks the identity of a peer, from the peer's hello or from its answer to this node's hello
@@ -42,13 +46,30 @@ extension Node {
             peers.noteProblem(reason, of: hello.identity.node)
             return log.hasRecords ? reason : nil
         }
+        // A node starts with a directory that lists it, so only a removal explains a later
+        // directory without it.
+        if isFormed, hello.unlistedIn > .zero, hello.unlistedIn >= cluster.directory.version {
+            endAsRemoved()
+            return effects.halt
+        }
         registry.noteProgram(of: hello)
-        if !beginInquiryIfNeeded(hello, now: now) { welcome(hello.identity, now: now) }
+        cluster.addresses.greeted(by: hello)
+        if !beginInquiryIfNeeded(hello, now: now) { welcome(hello, now: now) }
         perform(formation.heard(hello.identity), now: now)
         return nil
     }
 
-    func welcome(_ peer: PeerIdentity, now: Instant) {
+    /// Changes the address book, and tells the server if it must connect to `node` elsewhere.
+    private func updateAddress(of node: NodeID, _ change: (inout AddressBook) -> Void) {
+        let before = cluster.addresses.address(of: node)
+        change(&cluster.addresses)
+        guard cluster.addresses.address(of: node) != before else { return }
+        effects.peersWanted = cluster.addresses.wanted
+    }
+
+    func welcome(_ hello: PeerHello, now: Instant) {
+        let peer = hello.identity
+        updateAddress(of: peer.node) { $0.accepted(hello) }
         // The peer's first messages can arrive before this node's own link to the peer is up.
         keepHistoryHolds(of: peer.node, now: now)
         guard let memory = registry.remember(peer, now: now) else { return }
@@ -59,6 +80,7 @@ extension Node {
     package func linkUp(_ node: NodeID, _ stream: PeerStream, now: Instant) {
         peers.up(node, stream)
         if stream == .consensus {
+            cluster.addresses.linkUp(node)
             tellDirectoryVersion(to: node)
             access.copy.announceSoon()
             tellHistoryHolds(to: node, now: now)
@@ -76,6 +98,9 @@ extension Node {
     package func linkDown(
         _ node: NodeID, _ stream: PeerStream, problem: String, isReset: Bool, now: Instant
     ) {
+        // A refusal at one of two addresses does not show that the peer has ended.
+        let isReset = isReset && !cluster.addresses.isInDoubt(node)
+        if stream == .consensus { updateAddress(of: node) { $0.linkDown(node) } }
         peers.down(node, stream, problem: problem, isReset: isReset)
         if peers[node]?.isGone == true, !inquiries.isEmpty {
             inquiries.gone(node)

@@ -104,10 +104,10 @@ package final class Node {
         let others = members.filter { $0 != me }
         peers = PeerLinks(others: others)
         heartbeats = NodeHeartbeats(others: others)
-        let isJoined = start.configuration.isStartedWithJoin
+        let founders = start.founders
         formation = Formation(
-            me: me, members: isJoined ? [me] : start.configuration.members.map(\.id),
-            cluster: start.identity.cluster, hasEntries: start.hasEntries || isJoined)
+            me: me, members: founders?.map(\.id) ?? [me],
+            cluster: start.identity.cluster, hasEntries: start.hasEntries || founders == nil)
         log.append(
             start.newRecords.map {
                 .metadata(key: ReplicaRecord.metadataKey(of: $0.tablet), value: $0.encoded())

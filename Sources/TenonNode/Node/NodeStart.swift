@@ -142,6 +142,13 @@ package struct NodeStart {
         }
     }
 
+    /// The nodes with which this node forms the cluster, or has formed it. Nil if the node has
+    /// joined, or if its `--cluster` list has changed: such a list only gives addresses (Rule I1).
+    var founders: [ClusterMember]? {
+        let isOriginal = identity.memberListDigest == configuration.memberListDigest
+        return isOriginal && !configuration.isStartedWithJoin ? configuration.members : nil
+    }
+
     /// The damaged and the removed replicas of this node.
     var replicas: ReplicaInventory {
         ReplicaInventory(
@@ -169,9 +176,9 @@ package struct NodeStart {
         // If all replicas of a founder were removed, tombstones remain. The founder must not create
         // its first replicas again.
         let isNew = records.isEmpty && recovery.tablets.isEmpty && recovery.tombstones.isEmpty
-        if isNew, !configuration.isStartedWithJoin {
+        if isNew, let founders {
             newRecords = InitialDirectory.records(
-                of: identity.node, members: configuration.members.map(\.id),
+                of: identity.node, members: founders.map(\.id),
                 count: configuration.tabletCount)
             return newRecords
         }

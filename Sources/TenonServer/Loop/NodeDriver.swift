@@ -244,6 +244,7 @@ final class NodeDriver: @unchecked Sendable {
         for (key, dialer) in gone {
             dialer.stop()
             peerLinks.removeValue(forKey: key)
+            linkDown(key, problem: "the node has no address", isReset: false)
         }
         for (node, text) in nodes {
             do throws(SettingError) {
@@ -258,7 +259,10 @@ final class NodeDriver: @unchecked Sendable {
         for stream in [PeerStream.consensus, .bulk] {
             let key = PeerLinkKey(node: node, stream: stream)
             if peerLinks[key]?.address == address { continue }
-            peerLinks[key]?.stop()
+            if let old = peerLinks[key] {
+                old.stop()
+                linkDown(key, problem: "not at \(old.address); trying \(address)", isReset: false)
+            }
             let dialer = PeerDialer(key: key, address: address, driver: self)
             peerLinks[key] = dialer
             if let faults { dialer.setFault(faults.fault(ofLinkTo: node)) }
@@ -267,9 +271,7 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     /// The other nodes in this node's copy of the directory.
-    var otherNodes: [(node: NodeID, address: String)] {
-        node.cluster.directory.nodes.filter { $0.id != node.id }.map { ($0.id, $0.address) }
-    }
+    var otherNodes: [(node: NodeID, address: String)] { node.cluster.addresses.wanted }
 
     func prepareToStop() {
         loop.preconditionInEventLoop()

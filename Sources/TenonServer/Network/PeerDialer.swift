@@ -118,6 +118,7 @@ final class PeerDialer: @unchecked Sendable {
         try channel.pipeline.syncOperations.addHandler(handler)
     }
 
+    /// Ends the link. The node gets no further events, because another dialer may replace this one.
     func stop() {
         isStopped = true
         channel?.close(promise: nil)
@@ -191,6 +192,7 @@ final class PeerDialer: @unchecked Sendable {
     }
 
     func received(_ frame: Frame) throws {
+        guard !isStopped else { return }
         switch frame.kind {
         case .peerWelcome:
             let hello = try PeerHello(from: frame.body)
@@ -243,15 +245,16 @@ final class PeerDialer: @unchecked Sendable {
 
     /// Handles a closed connection: the peer's process ended, or one end refused the other.
     func disconnected() {
-        // A failed handshake, a renewal, ``stop()`` and a failed network say nothing about the
+        // A failed handshake, a renewal and a failed network say nothing about the
         // peer's process. If they counted as a reset, followers would forget a healthy leader
         // (Rule C1).
-        let isReset = isUp && !isRenewing && !isStopped && !isCutOff
+        let isReset = isUp && !isRenewing && !isCutOff
         let isUrgent = isRenewing
         channel = nil
         (isUp, isRenewing, isCutOff, owesHello) = (false, false, false, false)
         shaper?.reset()
         driver.security?.forget(self)
+        guard !isStopped else { return }
         driver.linkDown(
             key, problem: lastProblem.isEmpty ? "the connection was closed" : lastProblem,
             isReset: isReset)
@@ -259,6 +262,7 @@ final class PeerDialer: @unchecked Sendable {
     }
 
     private func failed(_ error: any Error) {
+        guard !isStopped else { return }
         // Only a refused connection proves that the peer's process is gone. A peer that does not
         // answer may still run (Rule C1).
         let isRefused = PeerDialer.isRefusal(error)

@@ -14,7 +14,7 @@ package struct ServeSettings: Sendable {
     package var name: String
     package var data: String
     package var listen: NetworkAddress
-    /// The nodes that form a new cluster; empty for a node that joins.
+    /// The nodes that form a new cluster. For a member or a joining node, only their addresses count.
     package var members: [(name: String, address: NetworkAddress)]
     /// Addresses of nodes in the cluster to join, `HOST:PORT,…`; nil for a node that forms a
     /// cluster.
@@ -136,15 +136,21 @@ package struct ServeSettings: Sendable {
         return settings
     }
 
-    /// Reads the members of a new cluster. A node that joins has no `--cluster`.
+    /// Reads the members of `--cluster`, which a node that joins does not need.
     private mutating func takeMembers(_ reader: SettingReader) async throws(SettingError) {
+        let joinFile = CertificateFolder(certificateFolder, of: .node).joinFile
+        if !isJoining, joinFile.exists {
+            do throws(SecurityError) {
+                join = (try joinFile.read().text ?? "").filter { !$0.isWhitespace }
+            } catch {
+                throw SettingError(setting: "node-certs", problem: "\(error)")
+            }
+        }
         if !isJoining {
             return members = try ServeSettings.memberList(await reader.required("cluster"))
         }
-        guard try await reader.text("cluster") == nil else {
-            throw SettingError(
-                setting: "join",
-                problem: "--cluster is for the nodes that found a cluster: give one of the two")
+        if let list = try await reader.text("cluster") {
+            members = try ServeSettings.memberList(list)
         }
     }
 
@@ -298,7 +304,8 @@ package struct ServeSettings: Sendable {
         if !isInsecure {
             configuration.auditSecret = Secret(.random(count: AccessRules.digestBytes))
         }
-        configuration.address = "\(advertised ?? listen)"
+        let listed = members.first { $0.name == name }?.address
+        configuration.address = "\(listed ?? advertised ?? listen)"
         configuration.locality = locality
         configuration.slowBound = .milliseconds(slowMilliseconds)
         configuration.tabletCount = tablets

@@ -67,10 +67,10 @@ extension SimulatedCluster {
     }
 
     /// Empties a machine whose node was removed, so that another node can join from the machine.
-    package func reuse(_ node: Int) {
+    package func reuse(_ node: Int, keepingName: Bool = false) {
         let host = host(node)
         if host.isRunning { crash(node) }
-        host.lives += 1
+        if !keepingName { host.lives += 1 }
         host.isJoining = true
         host.nodeID = NodeID(0)
         host.disk = SimulatedDisk(seed: generator.next())

@@ -58,7 +58,10 @@ extension SimulatedCluster {
         if cuts.contains(link.way) || cuts.contains(link.wayBack) || link.to.isDark {
             return fail(link, generation, after: SimulatedCluster.connectTimeout, isReset: false)
         }
-        guard let target = link.to.process, link.to.nodeID != NodeID(0) else {
+        let dialled = process.node.cluster.addresses.address(of: link.to.nodeID)
+        guard let target = link.to.process, link.to.nodeID != NodeID(0),
+            link.to.address == nil || link.to.address == dialled
+        else {
             return fail(link, generation, after: draw(options.networkDelay), isReset: true)
         }
         let hello = frame(.peerHello, process.node.hello(to: link.to.nodeID, stream: link.stream))
