@@ -45,7 +45,8 @@ package struct DrillPlan: Sendable {
 
     package static let all = [
         leaderKill, leaderPause, leaderDrain, diskFull, diskStall, bitFlip, partition, oneWay,
-        partialPartition, slowLink, clockJump, nodeReplace, drain, splitBrain, certificates,
+        partialPartition, slowLink, clockJump, nodeReplace, siteMove, drain, splitBrain,
+        certificates,
         clientKill, slowResolver, logStall, dcLoss, cityLoss, homeReturn, twoCityLoss, majorityLoss,
         cityDestroyed,
         upgrade, restore,
@@ -121,6 +122,11 @@ package struct DrillPlan: Sendable {
         name: "node-replace",
         summary: "replace all three nodes, then destroy one and replace it",
         injections: [.renew, .destroy], others: [.follower], control: "wipedNodeVotes")
+
+    static let siteMove = DrillPlan(
+        name: "site-move",
+        summary: "kill all nodes, then start them with their disks at other addresses",
+        injections: [.move], target: .all, control: "acknowledgedInMemory")
 
     static let drain = DrillPlan(
         name: "drain",

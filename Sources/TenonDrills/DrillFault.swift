@@ -88,6 +88,7 @@ struct DrillFault: Sendable {
         case .revoke:
             seen = try await revokeCertificate(of: nodes[0])
         case .upgrade: seen = try await upgrade()
+        case .move: seen = try await moveAllNodes()
         case .abandon: seen = try await killClients()
         case .slowNames: seen = try await silenceNames(killing: nodes[0])
         case .stalledLog: seen = try await stallLogReaders()

@@ -74,6 +74,8 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     case drainStop = "drain-stop"
     /// The node is drained, and the drain is cancelled at once.
     case drainCancel = "drain-cancel"
+    /// All nodes are killed, and start with their files at other addresses.
+    case move
 
     // Nodes with a false identity
 
@@ -129,7 +131,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         switch self {
         case .kill, .silence, .pause, .drain, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
-            .abandon, .slowNames, .stalledLog, .upgrade, .badDelete, .loseMajority:
+            .abandon, .slowNames, .stalledLog, .move, .upgrade, .badDelete, .loseMajority:
             false
         default: true
         }
@@ -137,7 +139,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
 
     /// Whether the fault affects all nodes for every target. Such a fault needs no rounds against
     /// other targets.
-    var meetsAll: Bool { self == .renew || self == .rotate }
+    var meetsAll: Bool { self == .renew || self == .rotate || self == .move }
 
     /// Whether the fault can strike the same cluster again. A finished upgrade cannot be undone.
     var isRepeatable: Bool { self != .upgrade }
@@ -151,7 +153,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         case .single, .chain, .hub, .constrained, .upgrade: 30
         case .kill, .silence, .drain, .fill, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
-            .badDelete, .loseMajority:
+            .move, .badDelete, .loseMajority:
             3
         }
     }

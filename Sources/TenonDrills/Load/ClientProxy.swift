@@ -104,6 +104,17 @@ final class ClientProxy: Sendable {
         state.withLock { $0.configuration.replacements = replacements }
     }
 
+    /// Takes the new addresses of nodes, by their old addresses.
+    func follow(_ moves: [String: String]) {
+        state.withLock { state in
+            let old = state.configuration
+            state.configuration.target = moves[old.target] ?? old.target
+            for (from, to) in moves {
+                state.configuration.replacements[to] = old.replacements[from]
+            }
+        }
+    }
+
     /// Accepts connections from now on.
     func start() {
         BackgroundThread.run { self.acceptConnections() }
