@@ -10,7 +10,7 @@ package struct TabletLosses {
     /// The members of a split for which no node creates a replica, because no node has the number 0.
     private static let nowhere = [Member(replica: ReplicaID(1), node: NodeID(0))]
 
-    private var lost: [NodeID] = []
+    fileprivate var lost: [NodeID] = []
     /// The newest report of each tablet's leader.
     fileprivate var reports: [TabletID: TabletDescriptor] = [:]
 
@@ -85,6 +85,12 @@ extension DirectoryState {
             throw invalid(
                 "the directory's leader knows no recovery that left tablet \(id) without a majority: "
                     + "check the number, or let a survivor lead with `tenon tablet transfer 1`")
+        }
+        // A lost node that still counts as serving would get a replica of the new tablet.
+        guard losses.lost.compactMap(directory.node).allSatisfy({ $0.state == .leaving }) else {
+            throw Refusal(
+                .unavailable, "the directory is recording the recovery: try again",
+                retryAfterMilliseconds: 100)
         }
         change.delete(.tablet(id))
         for split in splits where split.newTablet == id { change.delete(.split(split.tablet)) }
