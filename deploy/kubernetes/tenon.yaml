@@ -27,7 +27,7 @@ metadata:
   name: tenon
 spec:
   serviceName: tenon
-  # These are the founders. A further node needs a join token, so do not raise this number.
+  # The first three pods are the founders. Create the secrets of further pods before you raise this.
   replicas: 3
   # The cluster forms only when all founders run (Rule I1).
   podManagementPolicy: Parallel
@@ -46,10 +46,17 @@ spec:
         fsGroup: 65532
         fsGroupChangePolicy: OnRootMismatch
         seccompProfile: {type: RuntimeDefault}
+      topologySpreadConstraints:
+        - topologyKey: topology.kubernetes.io/zone
+          maxSkew: 1
+          minDomains: 3
+          whenUnsatisfiable: DoNotSchedule
+          labelSelector:
+            matchLabels: {app.kubernetes.io/name: tenon}
       affinity:
         podAntiAffinity:
           requiredDuringSchedulingIgnoredDuringExecution:
-            - topologyKey: topology.kubernetes.io/zone
+            - topologyKey: kubernetes.io/hostname
               labelSelector:
                 matchLabels: {app.kubernetes.io/name: tenon}
       containers:
@@ -98,25 +105,48 @@ spec:
         - name: certs
           projected:
             defaultMode: 288  # 0440
+            # Only the secret of an invited node has the file `join`, which makes the node join.
             sources:
               - secret:
                   name: tenon-0
+                  optional: true
                   items:
                     - {key: ca.pem, path: tenon-0/ca.pem}
                     - {key: node.pem, path: tenon-0/node.pem}
                     - {key: node.key, path: tenon-0/node.key}
+                    - {key: join, path: tenon-0/join}
               - secret:
                   name: tenon-1
+                  optional: true
                   items:
                     - {key: ca.pem, path: tenon-1/ca.pem}
                     - {key: node.pem, path: tenon-1/node.pem}
                     - {key: node.key, path: tenon-1/node.key}
+                    - {key: join, path: tenon-1/join}
               - secret:
                   name: tenon-2
+                  optional: true
                   items:
                     - {key: ca.pem, path: tenon-2/ca.pem}
                     - {key: node.pem, path: tenon-2/node.pem}
                     - {key: node.key, path: tenon-2/node.key}
+                    - {key: join, path: tenon-2/join}
+              - secret:
+                  name: tenon-3
+                  optional: true
+                  items:
+                    - {key: ca.pem, path: tenon-3/ca.pem}
+                    - {key: node.pem, path: tenon-3/node.pem}
+                    - {key: node.key, path: tenon-3/node.key}
+                    - {key: join, path: tenon-3/join}
+              - secret:
+                  name: tenon-4
+                  optional: true
+                  items:
+                    - {key: ca.pem, path: tenon-4/ca.pem}
+                    - {key: node.pem, path: tenon-4/node.pem}
+                    - {key: node.key, path: tenon-4/node.key}
+                    - {key: join, path: tenon-4/join}
   volumeClaimTemplates:
     - metadata:
         name: data
