@@ -84,6 +84,13 @@ struct LayoutTests {
         }
     }
 
+    @Test("No connection uses the resolver of SwiftNIO, in which a slow name delays all others")
+    func resolver() {
+        for file in sources where !file.path.hasSuffix("/ClientBootstrap+Names.swift") {
+            for place in [file].places(of: #"\.connect\(\s*host:"#) { Issue.record("\(place)") }
+        }
+    }
+
     @Test("No target is compiled without its checks")
     func unsafeFlags() throws {
         let manifest = try #require(tree.text(of: "Package.swift"))
