@@ -50,6 +50,8 @@ package final class LedgerWorkload: Workload {
     private var passes: [Bytes: (value: Bytes, due: Timestamp)] = [:]
     /// The lifetime of each value of the porter that must end on time.
     private var lifetimes: [Bytes: TimeSpan] = [:]
+    /// The key of a brief value, which the porter's next transaction reads.
+    private var briefKey: Bytes?
     /// The number of accounts that were read after the load, and the clients that still work.
     private var closedAccounts = 0
     private var working: Set<Int>
@@ -96,7 +98,7 @@ package final class LedgerWorkload: Workload {
                 .getMany(keys: keys, at: audit?.version, staleness: staleness), tablet: room.tablet,
                 timeout: .seconds(1), rank: staleness == .any ? Int(generator.below(8)) : nil)
         case LedgerWorkload.porter:
-            return generator.happens(percent: 60) ? get(passKey()) : nil
+            return briefKey == nil && generator.happens(percent: 60) ? get(passKey()) : nil
         default: return generator.happens(percent: 30) ? get(generator.pick(accounts)) : nil
         }
     }
@@ -159,21 +161,26 @@ package final class LedgerWorkload: Workload {
 
     /// Returns a write of the porter. Its get often makes it a transaction over two tablets.
     private func pass() -> Transaction {
-        let (key, value) = (passKey(), Bytes("pass \(count)"))
+        let room = generator.pick(rooms)
+        let (key, value) = (room.key(20), Bytes("pass \(count)"))
         passes[key] = nil
-        // A brief lifetime ends between two searches of the leader.
-        let longest: UInt64 = generator.happens(percent: 30) ? 30 : 650
-        let lifetime = TimeSpan.milliseconds(1 + Int(generator.below(longest)))
+        let isBrief = generator.happens(percent: 50)
+        let lifetime = TimeSpan.milliseconds(20 + Int(generator.below(isBrief ? 20 : 630)))
         let write: Operation =
             generator.happens(percent: 60)
             ? .putExpiring(key: key, value: value, lifetime: lifetime)
             : .put(key: key, value: value, condition: .none)
-        var pass = Transaction(conditions: [], then: [write, .get(key: passKey())])
+        var pass = Transaction(
+            conditions: [], then: [.get(key: briefKey.take() ?? passKey()), write])
         if case .putExpiring = write, generator.happens(percent: 70) {
             // Only values of logic version 4 end on time. Below it, a leader refuses this addition.
             var addition = Addition(key: key, amount: 1)
             addition.keepsLifetime = true
             (pass.else, lifetimes[value]) = ([.add(addition)], lifetime)
+            // The leader rests after this other value has expired, so a brief value stays due.
+            pass.then.insert(
+                .putExpiring(key: room.key(21), value: "", lifetime: .milliseconds(1)), at: 0)
+            if isBrief { briefKey = key }
         }
         return pass
     }
@@ -245,7 +252,7 @@ package final class LedgerWorkload: Workload {
     private func notePass(_ operation: HistoryOperation) {
         guard case .transaction(let transaction) = operation.action, let version = operation.version
         else { return }
-        switch transaction.then.first {
+        switch transaction.then.last {
         case .put(let key, let value, _): passes[key] = (value, .newest)
         case .putExpiring(let key, let value, let lifetime):
             passes[key] = (value, Timestamp(version.wallTime.later(by: lifetime)))
