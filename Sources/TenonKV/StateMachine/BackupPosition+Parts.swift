@@ -18,7 +18,9 @@ extension BackupPage.Position {
     /// Returns the number of `parts` that earlier pages have covered.
     func partsSent(of parts: [BackupItem]) -> Int {
         var reader = ByteReader(row)
-        guard let count = try? Int(reader.uint32()), count > 0, count <= parts.count else { return 0 }
+        guard let count = try? Int(reader.uint32()), count > 0, count <= parts.count else {
+            return 0
+        }
         return self == BackupPage.Position(after: parts[..<count]) ? count : 0
     }
 }

@@ -67,7 +67,9 @@ extension StateMachine {
         for key in keys {
             switch store.get(.user(key), at: point.time, blocks: blocks) {
             case .needs(let read):
-                if isOverPinned, missing == nil, !answer.values.isEmpty { return .ready(.success(answer)) }
+                if isOverPinned, missing == nil, !answer.values.isEmpty {
+                    return .ready(.success(answer))
+                }
                 bytes += read.bytes
                 if missing == nil { missing = read } else { missing?.merge(read) }
             case .ready(let found):

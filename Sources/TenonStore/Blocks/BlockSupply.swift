@@ -68,7 +68,9 @@ final class MemorySupply: BlockSupply {
             return block
         }
         missing.add(
-            BlockRead.Part(store: store, table: table, blocks: wanted(index, of: table), isBackward: readahead == .backward))
+            BlockRead.Part(
+                store: store, table: table, blocks: wanted(index, of: table),
+                isBackward: readahead == .backward))
         return nil
     }
 

@@ -113,14 +113,17 @@ extension Store {
 
 extension RangeTombstones {
     fileprivate func deletions(in versions: ClosedRange<Timestamp>) -> ArraySlice<RangeDeletion> {
-        deletions[count(through: versions.lowerBound.previous)..<count(through: versions.upperBound)]
+        deletions[
+            count(through: versions.lowerBound.previous)..<count(through: versions.upperBound)]
     }
 }
 
 extension [RangeTombstones] {
     /// Returns the lowest of `versions` up to which all sources together have `number` deletions;
     /// the highest if they have fewer.
-    fileprivate func version(ofDeletion number: Int, in versions: ClosedRange<Timestamp>) -> Timestamp {
+    fileprivate func version(ofDeletion number: Int, in versions: ClosedRange<Timestamp>)
+        -> Timestamp
+    {
         func isReached(at version: Timestamp) -> Bool {
             reduce(0) { $0 + $1.deletions(in: versions.lowerBound...version).count } >= number
         }
@@ -137,7 +140,8 @@ extension [RangeTombstones] {
 extension RangeDeletion {
     fileprivate var change: VersionedChange {
         let to = upper == RangeDeletion.openEnd ? nil : StoreKey(prefixed: upper).bytes
-        return VersionedChange(.deleteRange(from: StoreKey(prefixed: lower).bytes, to: to), at: version)
+        return VersionedChange(
+            .deleteRange(from: StoreKey(prefixed: lower).bytes, to: to), at: version)
     }
 }
 

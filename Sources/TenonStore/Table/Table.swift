@@ -161,7 +161,8 @@ final class Table: Sendable {
         read.reserveCapacity(blocks.count)
         var decoded = 0
         for step in 0..<blocks.count where decoded < Table.decodedBytesMax {
-            let place = index.places[backward ? blocks.upperBound - 1 - step : blocks.lowerBound + step]
+            let place = index.places[
+                backward ? blocks.upperBound - 1 - step : blocks.lowerBound + step]
             let framed = bytes[place.offset - start..<place.offset - start + place.bytes]
             let content = try BlockFrame.decode(framed, as: .data, at: place, file: file.path)
             decoded += content.count
