@@ -200,7 +200,14 @@ extension Node {
     /// - Complexity: O(keyspaces + log nodes).
     func applyKeyspace(to tablet: Tablet) {
         tablet.settings.isRemote = cluster.homes.isRemote(id, tablet.id)
-        tablet.settings.logicVersion = isPlanted(.newestLogicAtOnce) ? .newest : logicInForce
+        let logic = isPlanted(.newestLogicAtOnce) ? .newest : logicInForce
+        // A new logic version can start the review of the tablet's expiries.
+        if exchange(&tablet.settings.logicVersion, with: logic) != logic,
+            tablet.machine.expiries.needsReview
+        {
+            tablets.touch(tablet)
+            wantTurn()
+        }
         let keyspaceID = tablet.record.keyspace
         tablet.raft.dataSites = cluster.sites.sites(of: keyspaceID)
         guard keyspaceID != .directory else {
