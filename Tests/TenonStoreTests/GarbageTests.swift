@@ -187,6 +187,35 @@ struct GarbageTests {
         #expect(try stepsOfScan() == 0)
     }
 
+    @Test func `constant deletes and flushes do not keep purges from their turn`() throws {
+        let aging = try AgingStore(levelZeroTables: 20)
+        try aging.put(all)
+        try aging.flush()
+        for part in 0..<6 {
+            try aging.delete(part * 300..<part * 300 + 150)
+            try aging.flush()
+            try aging.delete(part * 300 + 150..<part * 300 + 300)
+            aging.store.raiseHistoryFloor(to: aging.now)
+            if case .run(let job) = aging.store.nextReclaimStep() { try aging.rig.runJob(job) }
+        }
+        #expect(aging.store.status.counters.purges == 3)
+    }
+
+    @Test func `a table keeps its samples if a second sweep interrupts the first`() throws {
+        let aging = try AgingStore()
+        try aging.put(0..<200)
+        try aging.flush()
+        try aging.reclaim()
+        aging.store.beginSweep()
+        let step = aging.store.nextReclaimStep()
+        aging.store.beginSweep()
+        if case .run(let job) = step { try aging.rig.runJob(job) }
+        try aging.reclaim()
+        try aging.deleteRange(0..<200)
+        try aging.reclaim()
+        #expect(aging.store.status.diskBytes < 1_000)
+    }
+
     @Test func `a memtable full of garbage gives its memory back`() throws {
         let aging = try AgingStore()
         try aging.put(0..<150)

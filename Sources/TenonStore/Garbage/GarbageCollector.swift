@@ -55,6 +55,9 @@ final class GarbageCollector {
     private(set) var sampleBytes = 0
     /// The content that the samples describe, and the content that the last survey began with.
     private var surveyed: (finished: UInt64?, begun: UInt64?)
+    private var hasNewSamples = false
+    /// The history floor of the last purge.
+    private var purgeFloor = Timestamp.zero
     private var lastReview: GarbageReview?
     /// The state in which the last review found no work; nil if work may be left.
     private var settled: Stamp?
@@ -83,21 +86,24 @@ final class GarbageCollector {
     /// Notes the result of a job.
     func note(_ result: StoreJobResult) {
         if let found = result.samples {
-            (samples, surveyed.finished) = (found, surveyed.begun)
+            (samples, surveyed.finished, hasNewSamples) = (found, surveyed.begun, true)
             // Tidy: the sum is the same in every order.
             sampleBytes = found.values.joined().reduce(0) { $0 + 96 + $1.key.count }
         }
         sweep?.note(merged: result.replaced, into: result.written)
         if result.kind == .purge, isSweeping { sweep?.finish(result.written + result.clean) }
-        guard !isSweeping else { return }
         // Without this, wrong samples would start the same purge again and again.
-        for table in result.clean { samples[table.number] = [] }
+        for table in result.clean {
+            samples[table.number]?.removeAll { $0.death ?? .newest <= purgeFloor }
+        }
     }
 
     func nextStep(for store: Store) -> ReclaimStep? {
         settled = nil
         let hasTables = !samples.isEmpty || store.levels.bytes > 0
-        if hasTables, surveyed.finished != store.contentGeneration {
+        let isStale = hasTables && surveyed.finished != store.contentGeneration
+        // A review follows each survey, because the tables of a busy store change all the time.
+        if !exchange(&hasNewSamples, with: false), isStale {
             surveyed.begun = store.contentGeneration
             return .run(SurveyJob(store.makeContext(for: .survey), known: samples))
         }
@@ -107,13 +113,15 @@ final class GarbageCollector {
             (sweep, skipped) = (wanted, SkippedGarbage())
         }
         let awaitsFlush = sweep?.awaitsFlush(of: store) ?? false
-        if review.isFlushDue || awaitsFlush, store.canFreeze { return .flush }
+        if awaitsFlush, store.canFreeze { return .flush }
         if !awaitsFlush, let job = continueSweep(of: store, review) { return .run(job) }
         isSweeping = false
         for table in review.dueTables {
             if let job = purge(table, of: store, review) { return .run(job) }
         }
-        if sweep == nil, review.dueTables.isEmpty { settled = Stamp(store) }
+        // Constant deletes always make a flush due. Only purges free space, so they come first.
+        if review.isFlushDue, store.canFreeze { return .flush }
+        if sweep == nil, review.dueTables.isEmpty, !isStale { settled = Stamp(store) }
         return nil
     }
 
@@ -133,6 +141,7 @@ final class GarbageCollector {
         let liveBytes = isHidden ? 0 : review.bytesNeeded(toPurge: table)
         guard liveBytes <= store.space.bytesForPurges else { return nil }
         let bytesMax = min(store.configuration.tableBytesMax, store.space.bytesForPurges)
+        purgeFloor = store.historyFloor
         return store.start(
             PurgePlan(table, liveBytes: liveBytes, bytesMax: bytesMax, in: store.levels))
     }

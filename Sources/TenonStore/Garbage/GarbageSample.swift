@@ -13,7 +13,7 @@ struct GarbageSample: Sendable {
     let kind: Kind
     let key: [UInt8]
     let version: Timestamp
-    /// The bytes that the sample stands for.
+    /// The bytes that the sample stands for, on disk and in memory.
     let weight: Int
     /// The history floor from which a merge can drop the sample; nil if none is known.
     var death: Timestamp?

@@ -110,7 +110,7 @@ private final class TableSurvey {
         }
         return GarbageSample(
             kind: entry.isTombstone ? .tombstone : .value, key: key, version: entry.version,
-            weight: table.entry.bytes / drawCount)
+            weight: (table.entry.bytes + table.index.bytes) / drawCount)
     }
 
     private func judge(_ sample: inout GarbageSample) throws(StoreError) {
@@ -136,7 +136,9 @@ private final class TableSurvey {
 extension Table {
     /// The only sample of a table that no read can see.
     fileprivate var sampleOfGarbage: GarbageSample {
-        GarbageSample(kind: .value, key: lower, version: .zero, weight: entry.bytes, death: .zero)
+        GarbageSample(
+            kind: .value, key: lower, version: .zero, weight: entry.bytes + pinnedBytes,
+            death: .zero)
     }
 
     /// Samples of the range deletions. Their weight is their memory, which exceeds their disk space.

@@ -22,10 +22,13 @@ struct CompactionPicker: Sendable {
 
     /// Returns the next merge that needs at most `bytesFree`; nil if there is none.
     mutating func pick(
-        _ levels: Levels, bytesFree: Int, _ configuration: StoreConfiguration
+        _ levels: Levels, of userRange: UserKeyRange?, bytesFree: Int,
+        _ configuration: StoreConfiguration
     ) -> CompactionPlan? {
         awaitsSpace = false
-        guard let due = duePlan(levels, configuration) else { return nil }
+        guard var due = duePlan(levels, configuration) else { return nil }
+        // Only a merge drops the keys of other tablets.
+        if let userRange, !due.runs.joined().allSatisfy(userRange.holdsAll) { due.isMove = false }
         guard due.bytesNeeded > bytesFree else { return due }
         // The output must leave enough space for its own purge.
         let piece = CompactionPicker.piece(of: levels, bytesMax: bytesFree / 2, configuration)

@@ -51,11 +51,6 @@ struct JobContext: Sendable {
         try first.write(to: folder)
         manifest = first
     }
-
-    /// Whether a table may contain keys of another tablet, which a merge drops.
-    func mayHoldForeignKeys(_ table: Table) -> Bool {
-        userRange.map { !$0.holdsAll(of: table) } ?? false
-    }
 }
 
 /// The range of prefixed user keys that belong to a tablet.
@@ -151,7 +146,7 @@ struct CompactionPlan: MergePlan {
     /// Bytes of the tables that leave their places in `level`.
     let upperBytes: Int
     let runs: [[Table]]
-    let isMove: Bool
+    var isMove: Bool
     let levelZeroInputs: [Table]
 
     /// - Parameters:

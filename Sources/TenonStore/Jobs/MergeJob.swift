@@ -51,9 +51,7 @@ final class MergeJob: StoreJob, @unchecked Sendable {
         self.plan = plan
         self.context = context
         isDrop = plan is DropPlan
-        isMove =
-            !isDrop && plan.isMove
-            && !plan.runs.joined().contains(where: context.mayHoldForeignKeys)
+        isMove = !isDrop && plan.isMove
         output = MergeOutput(context, isSplit: plan.outputLevel > 0)
         result = StoreJobResult(kind: plan.kind)
     }
@@ -127,7 +125,7 @@ final class MergeJob: StoreJob, @unchecked Sendable {
                 of: memtable, behind: context.levels, context.configuration)
             if let appendedFrom { output.divide(at: appendedFrom) }
         }
-        try requireFreeSpace(for: plan.isMove ? Levels.bytes(of: inputs) : plan.bytesNeeded)
+        try requireFreeSpace(for: plan.bytesNeeded)
         input = MergeInput(plan, context)
     }
 

@@ -48,7 +48,9 @@ extension Store {
             if let plan = DropPlan(levels, userRange) { return start(plan) }
             mayHaveForeignTables = false
         }
-        return picker.pick(levels, bytesFree: space.bytesForCompactions, configuration).map(start)
+        return picker.pick(
+            levels, of: userRange, bytesFree: space.bytesForCompactions, configuration
+        ).map(start)
     }
 
     /// Adds a merge to the queue for the manifest, after ``StoreJobProgress/needsManifest``.

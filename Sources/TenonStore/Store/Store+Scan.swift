@@ -197,7 +197,7 @@ struct PageScan {
             case .ready(let found):
                 if let found, !append(key, found) { return end(before: bound) }
                 // The look-up does not tell the age of the deletion, so each missing key counts.
-                if found == nil, time == .newest { skipped.add(key) }
+                if found == nil { skipped.add(key) }
             }
             steps += PageScan.stepsPerKeyBackward + Store.extraSteps(for: key)
             bound = key

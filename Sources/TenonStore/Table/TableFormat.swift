@@ -31,6 +31,7 @@ struct TableProperties: Sendable, Equatable {
         rangeTombstoneCount = Int(clamping: try reader.uint64())
         try reader.finish()
         guard compareKeys(lower, upper) < 0 else { throw .malformed("an empty key range") }
+        guard max(entryCount, tombstoneCount) < 1 << 40 else { throw .malformed("entry counts") }
     }
 
     /// The content of a properties block.
