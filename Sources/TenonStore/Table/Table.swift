@@ -142,8 +142,8 @@ final class Table: Sendable {
         return bytes
     }
 
-    /// Decompressed bytes after which ``readBlocks(_:backward:)`` ends. The size on disk is no bound,
-    /// because a block can expand 255 times.
+    /// Decompressed bytes after which ``readBlocks(_:backward:)`` ends. The size on disk is no
+    /// bound, because a block can expand 255 times.
     private static let decodedBytesMax = 1 << 20
 
     /// Reads, verifies and decompresses consecutive data blocks, or only the first of them if they
