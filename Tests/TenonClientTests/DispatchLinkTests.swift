@@ -236,4 +236,22 @@ import Testing
         #expect(stage.dispatch.pending.count == (stage.dispatch.directoryCall == nil ? 0 : 1))
         #expect(stage.dispatch.sessions.windowCount == 0)
     }
+
+    @Test func `A call that had only a silent node leaves it when other nodes are back`() throws {
+        var stage = try Stage()
+        try stage.settle()
+        stage.submit(.ask(.status), .node(NodeID(1)))
+        try stage.openAll()
+        stage.pass(.milliseconds(500))
+        try #require(stage.dispatch.links[0].isSuspected)
+        for link in [1, 2] { stage.lose(link) }
+        stage.opened = []
+        let id = stage.get("a")
+        try #require(stage.sent.filter { $0.id == id }.map(\.link) == [0])
+        for _ in 0..<6 {
+            stage.pass(.milliseconds(50))
+            try stage.openAll()
+        }
+        #expect(stage.sent.contains { $0.id == id && $0.link != 0 })
+    }
 }

@@ -67,19 +67,20 @@ extension Dispatch {
     }
 
     /// Moves the calls of a link to other nodes, because the link's node is gone or silent. A call
-    /// to this particular node fails.
-    mutating func moveCalls(from link: Int, at now: Instant) {
+    /// to this particular node fails, unless `keepsCallsToNode` is set.
+    mutating func moveCalls(from link: Int, keepsCallsToNode: Bool = false, at now: Instant) {
         let complaint =
             links[link].isSuspected
             ? "\(links[link].endpoint) does not answer" : links[link].complaint
         for slot in 0..<pending.capacity where pending.isUsed(slot) {
             guard pending[slot].stage.link == link else { continue }
+            let isForNode = if case .node = pending[slot].call.route { true } else { false }
+            if isForNode, keepsCallsToNode { continue }
             let delay =
                 pending[slot].isSent
                 ? pending[slot].attempts.lost(complaint, pausing: settings.pauses, &random)
                 : pending[slot].attempts.unsent(complaint, pausing: settings.pauses, &random)
             pending[slot].call.firstLink = nil
-            let isForNode = if case .node = pending[slot].call.route { true } else { false }
             if isForNode || !pending[slot].call.isRepeated {
                 // The order may have reached the node: see ``complete(_:_:)``.
                 complete(slot, .failure(CallError(.unavailable, .notApplied, complaint)))

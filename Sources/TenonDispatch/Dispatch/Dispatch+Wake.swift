@@ -79,6 +79,11 @@ extension Dispatch {
             if let node = links[link].node { routes.forget(leader: node) }
             moveCalls(from: link, at: now)
             doubtDirectory(at: now)
+        case .reclaim:
+            let hasChoice = links.contains {
+                $0.isMember && $0.isUsable(at: now) && !$0.isSuspected
+            }
+            if hasChoice { moveCalls(from: link, keepsCallsToNode: true, at: now) }
         case .abandon: hangUp(link, "it does not answer", at: now)
         }
     }

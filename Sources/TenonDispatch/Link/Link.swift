@@ -30,6 +30,8 @@ package struct Link {
         case ping
         /// Move the node's calls to other nodes, but keep the connection open.
         case suspect
+        /// Move the calls that went to the suspected node because no other node was usable.
+        case reclaim
         /// Close the connection.
         case abandon
     }
@@ -67,7 +69,7 @@ package struct Link {
     var credential: Credential?
     /// Whether the last connection ended because one end refused the other's certificate.
     var isDenied = false
-    /// The start of the wait for an answer to a ping; nil if no ping is unanswered.
+    /// The start of the present wait for an answer to a ping; nil if no ping is unanswered.
     private var pingedSince: Instant?
     /// Whether the node got extra time during this silence, because the client itself was delayed.
     private var isExcused = false
@@ -193,7 +195,9 @@ package struct Link {
             self.pingedSince = now
             return .ping
         }
-        guard now.since(pingedSince) >= bound, !isSuspected else { return .none }
+        guard now.since(pingedSince) >= bound else { return .none }
+        self.pingedSince = now
+        guard !isSuspected else { return owesAnswers ? .reclaim : .none }
         isSuspected = true
         return .suspect
     }
