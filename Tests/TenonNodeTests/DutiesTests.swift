@@ -134,11 +134,13 @@ import Testing
         let cluster = try SimulatedCluster.secured()
         let client = try cluster.principal("p", may: .read)
         let leader = try #require(cluster.leader(of: SimulatedCluster.auditTablet))
-        cluster.keyspaces = [:]
-        let result = cluster.call(
-            .getMany(keys: [], at: nil), as: client, tablet: SimulatedCluster.auditTablet,
-            at: leader)
-        #expect(result.lastRefusal?.reason == .staleDescriptor)
+        let header = RequestHeader(
+            epoch: .first, timeoutMilliseconds: 1_000, keyspace: .default,
+            tablet: SimulatedCluster.auditTablet, generation: .first)
+        let request = Request(header: header, body: .getMany(keys: [], at: nil))
+        let answer = cluster.ask(leader, request, as: client.credential)
+        let refusal: Refusal? = if case .refusal(let refusal)? = answer { refusal } else { nil }
+        #expect(refusal?.reason == .staleDescriptor)
     }
 
     @Test func `scans end at the limit, and exports do not`() throws {

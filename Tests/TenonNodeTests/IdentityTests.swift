@@ -88,6 +88,8 @@ import Testing
         let intact = cluster.host(3).disk
         for node in 1...3 { wipe(node, of: cluster) }
         #expect(cluster.form())
+        #expect(cluster.put("a", "2", within: .seconds(1)) == nil, "a client keeps to its cluster")
+        cluster.client = cluster.makePatientClient()
         #expect(cluster.text(of: "a") == nil)
         cluster.crash(3)
         cluster.host(3).disk = intact

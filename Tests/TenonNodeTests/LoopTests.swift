@@ -71,6 +71,8 @@ import Testing
         let cluster = SimulatedCluster(options)
         #expect(cluster.form())
         fill(cluster)
+        // A block in the page cache needs no job.
+        for host in cluster.hosts { host.disk.hasWarmPages = false }
         var ended: [String] = []
         let (slow, quick) = (cluster.makeClient(), cluster.makeClient())
         slow.start(

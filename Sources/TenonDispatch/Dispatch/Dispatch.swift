@@ -28,7 +28,8 @@ package struct Dispatch {
         /// The place of the client. Stale reads go to the replica that is nearest to this place.
         package var locality = Locality.unknown
         /// The pauses before a failed link is opened again.
-        var reconnects = PausePolicy(shortest: .milliseconds(20), longest: .milliseconds(500))
+        package var reconnects = PausePolicy(
+            shortest: .milliseconds(20), longest: .milliseconds(500))
         /// Whether each connection begins with a TLS handshake.
         package var usesTLS = false
         /// The service token for each hello; empty for none.

@@ -29,7 +29,8 @@ final class ClientLink {
     /// Connects to the process and sends the client's hello.
     init(
         _ cluster: SimulatedCluster, _ process: SimulatedProcess,
-        versions: ProtocolRange = .current, as credential: Credential = .insecure,
+        hello: ClientHello = ClientHello(cluster: .none, epoch: .first),
+        as credential: Credential = .insecure,
         receive: @escaping (Frame) -> Void,
         closed: @escaping () -> Void
     ) {
@@ -46,9 +47,7 @@ final class ClientLink {
         cluster.schedule(at: due, for: process) { [self] in
             guard isOpen else { return }
             process.node.clientOpened(
-                id, hello: ClientHello(versions: versions, cluster: .none, epoch: .first),
-                as: credential,
-                now: process.host.clock.local(at: cluster.now))
+                id, hello: hello, as: credential, now: process.host.clock.local(at: cluster.now))
             cluster.want(turnOf: process)
         }
     }
@@ -60,6 +59,10 @@ final class ClientLink {
         if cluster.cuts.contains(Way(from: Way.clients, to: process.host.id)) {
             toNode.held.append(bytes)
             return
+        }
+        // A machine that has started again after a power cut resets its earlier connections.
+        guard process.host.process === process else {
+            return endedByProcess(isDark: process.host.isDark)
         }
         let way = Way(from: Way.clients, to: process.host.id)
         let due = max(toNode.lastDelivery, cluster.now + cluster.passage(of: bytes.count, on: way))
@@ -115,14 +118,15 @@ final class ClientLink {
         if isReading { heal() }
     }
 
-    private static func frames(in bytes: [UInt8]) -> [Frame] {
+    /// Splits bytes into whole frames.
+    static func frames(in bytes: [UInt8]) -> [Frame] {
         var decoder = FrameDecoder()
         decoder.append(bytes)
         var frames: [Frame] = []
         do throws(FrameError) {
             while let frame = try decoder.next() { frames.append(frame) }
         } catch {
-            preconditionFailure("a node sent its client what is no frame: \(error)")
+            preconditionFailure("a client connection carries an invalid frame: \(error)")
         }
         return frames
     }

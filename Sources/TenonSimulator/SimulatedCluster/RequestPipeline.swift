@@ -21,7 +21,8 @@ package final class RequestPipeline {
         guard let process = cluster.host(node).process else {
             preconditionFailure("node \(node) does not run")
         }
-        link = ClientLink(cluster, process, versions: versions) { [weak self] in
+        let hello = ClientHello(versions: versions, cluster: .none, epoch: .first)
+        link = ClientLink(cluster, process, hello: hello) { [weak self] in
             self?.received($0)
         } closed: { [weak self] in
             self?.isClosed = true

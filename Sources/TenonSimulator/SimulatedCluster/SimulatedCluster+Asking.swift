@@ -68,13 +68,13 @@ extension SimulatedCluster {
 
     /// Sends a request with the caller's own header to a node, without retries.
     package func ask(
-        _ node: Int, _ request: Request, within timeout: TimeSpan = .seconds(2)
+        _ node: Int, _ request: Request, as credential: Credential = .insecure,
+        within timeout: TimeSpan = .seconds(2)
     ) -> Answer? {
         var writer = ByteWriter()
         writer.frame(.request, id: RequestID(1)) { request.encode(to: &$0) }
-        guard case .answer(let answer)? = sendRaw(writer.take(), to: node, within: timeout) else {
-            return nil
-        }
+        let result = sendRaw(writer.take(), to: node, as: credential, within: timeout)
+        guard case .answer(let answer)? = result else { return nil }
         return answer
     }
 
@@ -92,7 +92,7 @@ extension SimulatedCluster {
         link.sendToNode(writer.take())
     }
 
-    /// The result of ``sendRaw(_:to:within:)``.
+    /// The result of ``sendRaw(_:to:as:within:)``.
     package enum RawResult: Sendable {
         case answer(Answer)
         case closed(goodbye: String?)
@@ -101,12 +101,13 @@ extension SimulatedCluster {
     /// Sends arbitrary bytes on a new client connection. Waits for an answer or the end of the
     /// connection, and returns nil if neither comes in time.
     package func sendRaw(
-        _ bytes: [UInt8], to node: Int, within timeout: TimeSpan = .seconds(2)
+        _ bytes: [UInt8], to node: Int, as credential: Credential = .insecure,
+        within timeout: TimeSpan = .seconds(2)
     ) -> RawResult? {
         guard let process = host(node).process else { return nil }
         var result: RawResult?
         var goodbye: String?
-        let link = ClientLink(self, process) { frame in
+        let link = ClientLink(self, process, as: credential) { frame in
             switch frame.kind {
             case .answer: result = SimulatedCluster.answer(in: frame)
             case .goodbye: goodbye = SimulatedCluster.goodbye(in: frame)

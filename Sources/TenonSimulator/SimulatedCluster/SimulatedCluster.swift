@@ -62,7 +62,7 @@ package final class SimulatedCluster {
     package private(set) var eventCount = 0
     private var clientCount = 0
     /// The client that ``call(_:tablet:within:)`` and the functions based on it use.
-    package private(set) lazy var client = makePatientClient()
+    package lazy var client = makePatientClient()
 
     /// Creates a cluster whose nodes are not started yet.
     package init(_ options: ClusterOptions) {
@@ -94,7 +94,7 @@ package final class SimulatedCluster {
 
     package func host(_ node: Int) -> SimulatedHost { hosts[node - 1] }
 
-    /// The highest epoch of the running nodes. Clients use this epoch.
+    /// The highest epoch of the running nodes. Raw requests use this epoch.
     package var epoch: Epoch { hosts.compactMap { $0.node?.identity.epoch }.max() ?? .first }
 
     /// The right wall time, which clients use.

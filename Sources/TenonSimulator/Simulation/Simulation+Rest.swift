@@ -76,6 +76,8 @@ extension Simulation {
             within: Simulation.firstWriteBound, at: rank
         ) { result = $0 }
         _ = pass(atMost: Simulation.firstWriteBound * 2) { result != nil }
+        // The client repeats an expired write with a new session, but only if no answer was lost.
+        if let expiry = client.lastExpiry { result = .answer(expiry) }
         if case .answer(.outcome(.written, _))? = result { return }
         fail(
             .firstWriteRuns,

@@ -25,7 +25,13 @@ final class WorkloadRun {
     init(_ workload: any Workload, _ cluster: SimulatedCluster, rate: Int, seed: UInt64) {
         self.workload = workload
         self.cluster = cluster
-        clients = (0..<workload.clientCount).map { _ in cluster.makeClient() }
+        clients = (0..<workload.clientCount).map { place in
+            // Each run has eager clients and sessions of `Dispatch`, whatever its setting is.
+            var manners = cluster.options.clients
+            if place.isMultiple(of: 2) { manners.takesWelcomedTime = true }
+            manners.isEager = place > 0
+            return cluster.makeClient(manners)
+        }
         generator = SeededGenerator(seed: seed ^ 0xC11E_2775)
         dueAt = Array(repeating: .zero, count: clients.count)
         isDone = Array(repeating: false, count: clients.count)

@@ -1,0 +1,151 @@
+internal import TenonCore
+internal import TenonDispatch
+internal import TenonWire
+
+/// The connections and the timer of a ``Dispatch`` under virtual time. `ClientLoop` in TenonClient
+/// does the same with sockets.
+///
+/// The endpoints are all hosts, so a host's rank is the index of a link to the host. One call is
+/// under way at a time. The timer rests between calls, so an idle client costs no events.
+final class SimulatedClientLoop {
+    private unowned let cluster: SimulatedCluster
+    private var dispatch: Dispatch
+    private var connections: [Int: ClientLink] = [:]
+    private var timerAt = Instant.distantFuture
+    private var draws: SeededGenerator
+    private var waiting: (id: RequestID, completion: (CallEnd) -> Void)?
+    /// The identity of all later connections.
+    var credential = Credential.insecure
+    /// Sees each answer of a host before ``Dispatch`` does, and can return a replacement.
+    var intercept: (Frame, SimulatedHost) -> Answer? = { _, _ in nil }
+
+    /// The default of `TenonClient.Configuration.connectTimeout`.
+    private static let connectTimeout = TimeSpan.seconds(1)
+    /// The percentage of connections to an unreachable host that fail only at the timeout.
+    private static let timeoutPercent: UInt64 = 10
+    private static let eagerPauses = PausePolicy(
+        shortest: .milliseconds(5), longest: .milliseconds(30))
+
+    init(_ cluster: SimulatedCluster, isEager: Bool, seed: UInt64) {
+        self.cluster = cluster
+        draws = SeededGenerator(seed: seed)
+        var settings = Dispatch.Settings()
+        if isEager { (settings.pauses, settings.reconnects) = (Self.eagerPauses, Self.eagerPauses) }
+        dispatch = Dispatch(
+            endpoints: cluster.hosts.map(\.endpoint), settings: settings, seed: draws.next())
+    }
+
+    /// The request ID of the call under way; nil between calls.
+    var callID: RequestID? { waiting?.id }
+
+    /// The directory by which the client routes; nil before the first one.
+    var directory: Directory? { dispatch.routes.directory }
+
+    /// Makes the client route by `directory`, until a node sends a directory.
+    func adopt(_ directory: Directory) { dispatch.adopt(directory) }
+
+    /// Starts a call. `completion` runs at the latest at the deadline.
+    func submit(_ call: Call, _ completion: @escaping (CallEnd) -> Void) {
+        // A wake may have become due while the timer rested.
+        act()
+        waiting = (dispatch.submit(call, token: 0, at: cluster.now), completion)
+        act()
+    }
+
+    /// Performs the actions that ``Dispatch`` has decided.
+    private func act() {
+        if dispatch.nextWake <= cluster.now { dispatch.wake(at: cluster.now) }
+        let effects = dispatch.takeEffects()
+        for link in effects.closes { close(link) }
+        for link in effects.connects { connect(link) }
+        for link in effects.flushes {
+            let bytes = dispatch.takeOutbox(of: link)
+            if !bytes.isEmpty { connections[link]?.sendToNode(bytes) }
+        }
+        for (id, end) in effects.completions {
+            guard let call = waiting.take(), call.id == id else {
+                preconditionFailure("call \(id) ended and nobody waits for it")
+            }
+            call.completion(end)
+        }
+        armTimer()
+    }
+
+    private func armTimer() {
+        guard waiting != nil, dispatch.nextWake < timerAt else { return }
+        let due = max(dispatch.nextWake, cluster.now + .microseconds(1))
+        timerAt = due
+        cluster.queue.enter(at: due) { [weak self] in
+            guard let self, timerAt == due else { return }
+            timerAt = .distantFuture
+            if waiting != nil { act() }
+        }
+    }
+
+    // MARK: Connections
+
+    private func connect(_ link: Int) {
+        let incarnation = dispatch.links[link].incarnation
+        let host = cluster.hosts.first { $0.endpoint == dispatch.links[link].endpoint }
+        guard let host, let process = host.process, isReachable(host) else {
+            let isSilent =
+                host.map(isReachable) != true && draws.happens(percent: Self.timeoutPercent)
+            let delay = isSilent ? Self.connectTimeout : cluster.options.networkDelay.upperBound
+            return cluster.schedule(after: delay) { [weak self] in
+                self?.disconnected(link, incarnation, "cannot connect")
+            }
+        }
+        dispatch.connected(link, incarnation: incarnation, at: cluster.now)
+        let hello = Self.hello(in: dispatch.takeOutbox(of: link))
+        connections[link] = ClientLink(cluster, process, hello: hello, as: credential) {
+            [weak self] in
+            self?.received($0, from: host, link, incarnation)
+        } closed: { [weak self] in
+            self?.disconnected(link, incarnation, "connection reset")
+        }
+    }
+
+    private func isReachable(_ host: SimulatedHost) -> Bool {
+        !host.isDark && !cluster.cuts.contains(Way(from: Way.clients, to: host.id))
+            && !cluster.cuts.contains(Way(from: host.id, to: Way.clients))
+    }
+
+    private static func hello(in bytes: [UInt8]) -> ClientHello {
+        let frames = ClientLink.frames(in: Array(bytes.dropFirst(Preface.byteCount)))
+        guard frames.count == 1, let hello = try? ClientHello(from: frames[0].body) else {
+            preconditionFailure("a client began with \(frames) instead of a hello")
+        }
+        return hello
+    }
+
+    /// Leaves a connection. The node is not told, so delayed requests can still arrive there.
+    private func close(_ link: Int) {
+        let problem = dispatch.links[link].problem
+        precondition(!problem.hasPrefix("it sent garbage"), "a client left a node: \(problem)")
+        connections[link] = nil
+    }
+
+    private func received(_ frame: Frame, from host: SimulatedHost, _ link: Int, _ incarnation: Int)
+    {
+        guard dispatch.links[link].incarnation == incarnation else { return }
+        let replacement = frame.kind == .answer ? intercept(frame, host) : nil
+        var writer = ByteWriter()
+        writer.frame(frame.kind, id: frame.id) {
+            if let replacement { replacement.encode(to: &$0) } else { $0.raw(frame.body) }
+        }
+        dispatch.received(writer.take(), on: link, incarnation: incarnation, at: cluster.now)
+        act()
+    }
+
+    private func disconnected(_ link: Int, _ incarnation: Int, _ problem: String) {
+        guard dispatch.links[link].incarnation == incarnation else { return }
+        connections[link] = nil
+        dispatch.disconnected(link, incarnation: incarnation, problem, at: cluster.now)
+        act()
+    }
+}
+
+extension SimulatedHost {
+    /// The address of the host's node.
+    var endpoint: HostAndPort { HostAndPort(host: "10.0.0.\(id)", port: 7501) }
+}
