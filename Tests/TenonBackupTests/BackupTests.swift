@@ -224,6 +224,8 @@ import Testing
         let before = await target.files.count
         for failure in [3, nil] {
             var catalog = try await Catalog(.outline, of: target)
+            let obsolete = try await Catalog(of: target).obsoleteRounds(keeping: .seconds(30))
+            #expect(catalog.obsoleteRounds(keeping: .seconds(30)) == obsolete)
             await target.fail(after: failure)
             try? await catalog.remove(
                 rounds: catalog.obsoleteRounds(keeping: .seconds(30)), from: target)

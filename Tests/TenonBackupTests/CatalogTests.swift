@@ -81,6 +81,18 @@ import Testing
         #expect(error?.description.contains("lacks the newest round") == true)
     }
 
+    @Test func `old rounds go also if each full backup is late`() async throws {
+        try await cluster.write(60)
+        var settings = BackupAgent.Settings()
+        (settings.every, settings.fullEvery, settings.keep) = (.zero, .zero, .seconds(1))
+        (settings.chunkBytes, settings.bytesPerSecond, settings.roundsPerIndex) = (3_000, 0, 2)
+        var agent = try await BackupAgent(from: cluster, to: target, settings)
+        for _ in 0..<24 { try #require(try await agent.runRound().isCut) }
+        let catalog = try await Catalog(.outline, of: target)
+        #expect(catalog.rounds < 12)
+        try await restore(try #require(catalog.newest))
+    }
+
     @Test func `an agent keeps the wanted time, and removes all older files`() async throws {
         let versions =
             try await run(rounds: 40, keep: .seconds(3_600))

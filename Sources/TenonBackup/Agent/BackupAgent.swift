@@ -147,8 +147,12 @@ package struct BackupAgent {
         noteProgress(at: manifest)
         directoryVersion = try await source.send(.progress(record))
         // Only new values make old rounds obsolete.
-        if let keep = settings.keep, manifest.parts.contains(where: \.isBase), !outcome.isCut {
-            try await catalog.remove(rounds: catalog.obsoleteRounds(keeping: keep), from: target)
+        if let keep = settings.keep, manifest.parts.contains(where: \.isBase) {
+            let obsolete = catalog.obsoleteRounds(keeping: keep)
+            // A removal lists all files, so during a full backup it waits for many rounds.
+            if !outcome.isCut || obsolete >= settings.roundsPerIndex {
+                try await catalog.remove(rounds: obsolete, from: target)
+            }
         }
         let silent = round.silent.sorted().map { "tablet \($0) does not answer" }
         return Report(

@@ -81,8 +81,25 @@ struct Round: Sendable {
             }
         }
         let oldest = through.earlier(by: settings.fullEvery)
-        return lost + ranges { $0 == nil }
-            + ranges { $0.map { $0.through == through && $0.baseVersion < oldest } ?? false }
+        func isDue(_ chain: Coverage.Chain?) -> Bool {
+            chain.map { $0.through == through && $0.baseVersion < oldest } ?? false
+        }
+        let starts = keyspaces.flatMap { keyspace in
+            (coverages[keyspace]?.ranges { isDue($0) ? $0?.baseVersion : nil } ?? [])
+                .map { (version: $1, keyspace: keyspace, key: $0.lower) }
+        }
+        var due = ranges(where: isDue)
+        // The copy begins at the oldest values. Otherwise, if a full backup takes longer than
+        // `fullEvery`, the last keys would never get their turn, and all rounds would stay.
+        if let start = starts.min(by: { $0.version < $1.version }),
+            let place = due.firstIndex(where: { $0 == start.keyspace && $1.contains(start.key) })
+        {
+            let skipped = KeyInterval(lower: due[place].1.lower, upper: start.key)
+            due[place].1.lower = start.key
+            due = Array(due[place...] + due[..<place])
+            if !skipped.isEmpty { due.append((start.keyspace, skipped)) }
+        }
+        return lost + ranges { $0 == nil } + due
     }
 
     private func copyChanges(_ keys: KeyInterval, of keyspace: KeyspaceID, after: Timestamp)
