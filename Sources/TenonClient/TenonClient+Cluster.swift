@@ -109,7 +109,7 @@ extension TenonClient {
         _ = try await perform(.ask(.contentDigest), .tablet(tablet), timeout: timeout)
     }
 
-    /// Orders a node to sweep its replicas of a keyspace (Rule S13). The status shows the progress.
+    /// Orders a node to purge all tables of a keyspace (Rule S13). The status shows the progress.
     package func compact(_ keyspace: KeyspaceID, on node: NodeID) async throws(TenonError) {
         _ = try await perform(.ask(.compact(keyspace)), .node(node), timeout: nil)
     }

@@ -104,8 +104,8 @@ package struct NodeConfiguration: Sendable {
     package var scrubBytesPerSecond = 4 << 20
     /// The pause between two passes of the scrubber over the tables of a tablet.
     package var scrubInterval = TimeSpan.seconds(3_600)
-    /// The time between two sweeps, which remove even the smallest garbage (Rule S13).
-    package var sweepInterval = TimeSpan.days(1)
+    /// The time between two full purges, which remove even the smallest garbage (Rule S13).
+    package var fullPurgeInterval = TimeSpan.days(1)
     /// Bounds that decide the outcomes of writes. They belong to the logic version (Rule S6), so
     /// only tests and simulations change them, and then on all nodes.
     package var sessions = StateMachine.Configuration()

@@ -44,7 +44,7 @@ package struct StoreConfiguration: Sendable, Hashable {
 
     package init() {}
 
-    /// Garbage below this size is not worth a flush or a purge, and waits for a sweep.
+    /// Garbage below this size is not worth a flush or a purge, and waits for a full purge.
     package var garbageBytesMin: Int { memtableBytesMax / 32 }
 
     /// Checks each field against its bounds.

@@ -75,7 +75,7 @@ package enum RequestBody: Hashable, Sendable {
     /// Lets every replica compute its content digest at one version (Rule S5). A `status` request
     /// returns the digests.
     case contentDigest
-    /// Lets the receiving node sweep its replicas of a keyspace (Rule S13). A `status` request
+    /// Lets the receiving node purge all tables of a keyspace (Rule S13). A `status` request
     /// shows the progress.
     case compact(KeyspaceID)
     /// Changes the cluster. Only the leader of the directory accepts this request. The answer is

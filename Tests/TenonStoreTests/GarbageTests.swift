@@ -151,20 +151,20 @@ struct GarbageTests {
         try aging.expectWhole()
     }
 
-    @Test func `a sweep removes a single value, and rewrites no clean table`() throws {
+    @Test func `a full purge removes a single value, and rewrites no clean table`() throws {
         let aging = try AgingStore()
         try aging.put(all)
         try aging.flush()
         try aging.delete([500])
         try aging.reclaim()
         let before = aging.store.status.counters.bytesWritten
-        aging.store.beginSweep()
-        #expect(aging.store.status.garbage.sweepBytesLeft == aging.store.status.diskBytes)
+        aging.store.beginFullPurge()
+        #expect(aging.store.status.garbage.purgeBytesLeft == aging.store.status.diskBytes)
         try aging.reclaim()
         let entries = aging.store.levels.tables.joined().map(\.properties.entryCount)
         #expect(entries.reduce(0, +) == all.count - 1)
         #expect(aging.store.status.counters.bytesWritten - before < 70_000)
-        #expect(aging.store.status.garbage.sweepBytesLeft == nil)
+        #expect(aging.store.status.garbage.purgeBytesLeft == nil)
         try aging.expectWhole()
     }
 
@@ -201,14 +201,14 @@ struct GarbageTests {
         #expect(aging.store.status.counters.purges == 3)
     }
 
-    @Test func `a table keeps its samples if a second sweep interrupts the first`() throws {
+    @Test func `a table keeps its samples if a second full purge interrupts the first`() throws {
         let aging = try AgingStore()
         try aging.put(0..<200)
         try aging.flush()
         try aging.reclaim()
-        aging.store.beginSweep()
+        aging.store.beginFullPurge()
         let step = aging.store.nextReclaimStep()
-        aging.store.beginSweep()
+        aging.store.beginFullPurge()
         if case .run(let job) = step { try aging.rig.runJob(job) }
         try aging.reclaim()
         try aging.deleteRange(0..<200)
@@ -275,7 +275,7 @@ struct GarbageTests {
             try aging.deleteRange(25..<35)
             try aging.flush()
             aging.store.raiseHistoryFloor(to: aging.now)
-            aging.store.beginSweep()
+            aging.store.beginFullPurge()
             aging.rig.disk.crashAfter(operations: operations)
             try? aging.reclaim()
             guard aging.rig.disk.isCrashed else { return #expect(operations > 10) }

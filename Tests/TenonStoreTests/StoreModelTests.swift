@@ -155,7 +155,7 @@ private struct ModelRun {
     private mutating func raiseFloor() {
         let target = Timestamp(clock > 40 ? clock - generator.below(40) : clock)
         rig.store.raiseHistoryFloor(to: target)
-        if generator.below(4) == 0 { rig.store.beginSweep() }
+        if generator.below(4) == 0 { rig.store.beginFullPurge() }
     }
 
     private mutating func readTime() -> Timestamp {

@@ -135,7 +135,7 @@ extension Node {
             return answer(waiter, .refusal(refusal))
         }
         if case .compact(let keyspace) = request.body {
-            disk.reclaiming.sweep(tablets.all.filter { $0.record.keyspace == keyspace })
+            disk.reclaiming.purgeFully(tablets.all.filter { $0.record.keyspace == keyspace })
             return answer(waiter, .done)
         }
         guard let tablet = scheduleTablet(request.header.tablet) else {

@@ -12,17 +12,17 @@ struct ReclaimQueue {
     static let reviewsPerTurn = 4
 
     private let interval: TimeSpan
-    private let sweepInterval: TimeSpan
+    private let fullPurgeInterval: TimeSpan
     private var nextRound: Instant
-    private var nextSweep: Instant
+    private var nextFullPurge: Instant
     private var waiting = FIFO<TabletID>()
     private var queued: Set<TabletID> = []
     private var running: [TabletID] = []
 
     init(_ configuration: NodeConfiguration, now: Instant) {
         interval = min(max(.milliseconds(500), configuration.retention / 2), .seconds(5))
-        sweepInterval = configuration.sweepInterval
-        (nextRound, nextSweep) = (now + interval, now + sweepInterval)
+        fullPurgeInterval = configuration.fullPurgeInterval
+        (nextRound, nextFullPurge) = (now + interval, now + fullPurgeInterval)
     }
 
     var isIdle: Bool { waiting.isEmpty && running.isEmpty }
@@ -34,17 +34,17 @@ struct ReclaimQueue {
     mutating func beginRoundIfDue(of tablets: [Tablet], now: Instant) {
         guard now >= nextRound, !isPlanted(.garbageIgnored) else { return }
         nextRound = now + interval
-        if now >= nextSweep {
-            nextSweep = now + sweepInterval
-            sweep(tablets.filter(\.store.hasUnsweptHistory))
+        if now >= nextFullPurge {
+            nextFullPurge = now + fullPurgeInterval
+            purgeFully(tablets.filter(\.store.hasUnpurgedHistory))
         }
         for tablet in tablets where tablet.store.wantsReclaiming { add(tablet.id) }
     }
 
     /// Begins to remove all garbage of `tablets` that lies below their history floors.
-    mutating func sweep(_ tablets: [Tablet]) {
+    mutating func purgeFully(_ tablets: [Tablet]) {
         for tablet in tablets {
-            tablet.store.beginSweep()
+            tablet.store.beginFullPurge()
             add(tablet.id)
         }
     }

@@ -44,7 +44,7 @@ extension Tablet {
         space.reclaimableBytes = UInt64(garbage.reclaimableBytes)
         space.retainedBytes = UInt64(garbage.retainedBytes)
         space.tombstones = UInt64(garbage.tombstones)
-        space.purgeBytesLeft = garbage.sweepBytesLeft.map(UInt64.init)
+        space.purgeBytesLeft = garbage.purgeBytesLeft.map(UInt64.init)
         if servesAsLeader, let time = times.agreed,
             history.isBehind(machine.historyFloor, last: machine.lastVersion)
         {

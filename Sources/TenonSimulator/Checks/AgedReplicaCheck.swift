@@ -66,10 +66,11 @@ struct AgedReplicaCheck {
         try require(status.pinnedBytes, "bytes of indexes and samples", atMost: bytes + 2 * slack)
         // Until a full purge, a fifth of the tables may be garbage, at worst all in tombstones.
         let garbageBytes = bytes / 4 + configuration.store.garbageBytesMin
-        let isSwept = configuration.sweepInterval < AgedReplicaCheck.patience
+        let isFullyPurged = configuration.fullPurgeInterval < AgedReplicaCheck.patience
         try require(
             steps, "steps for a scan of \(records) records",
-            atMost: records + (isSwept ? 0 : garbageBytes / AgedReplicaCheck.bytesPerTombstone)
+            atMost: records
+                + (isFullyPurged ? 0 : garbageBytes / AgedReplicaCheck.bytesPerTombstone)
         )
     }
 

@@ -88,7 +88,7 @@ package struct Scenario: Sendable {
     }
 
     /// Returns the time between two full purges of a node; nil for the default of a server.
-    func sweepInterval(of node: NodeID, seed: UInt64) -> TimeSpan? {
+    func fullPurgeInterval(of node: NodeID, seed: UInt64) -> TimeSpan? {
         var draws = SeededGenerator(seed: seed ^ UInt64(node.rawValue) << 32)
         guard isAging, draws.below(3) == 0 else { return nil }
         return .seconds(1 + Int(draws.below(4)))

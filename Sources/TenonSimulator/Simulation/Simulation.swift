@@ -72,10 +72,12 @@ package final class Simulation {
             }
         }
         for host in cluster.hosts {
-            guard let interval = scenario.sweepInterval(of: host.id, seed: seed) else { continue }
+            guard let interval = scenario.fullPurgeInterval(of: host.id, seed: seed) else {
+                continue
+            }
             host.adjust = { [others = host.adjust] in
                 others?(&$0)
-                $0.sweepInterval = interval
+                $0.fullPurgeInterval = interval
             }
         }
         for host in cluster.hosts.suffix(scenario.witnessCount) { host.isWitness = true }

@@ -23,10 +23,10 @@ extension Store {
     }
 
     /// Lets the next steps remove all garbage below the present history floor, however little.
-    package func beginSweep() { garbage.beginSweep(of: self) }
+    package func beginFullPurge() { garbage.beginFullPurge(of: self) }
 
-    /// Whether the history floor has risen since the last ``beginSweep()``, or since the open.
-    package var hasUnsweptHistory: Bool { historyFloor > garbage.sweptFloor }
+    /// Whether the history floor has risen since the last ``beginFullPurge()``, or since the open.
+    package var hasUnpurgedHistory: Bool { historyFloor > garbage.fullPurgeFloor }
 }
 
 /// Decides when a store removes deleted, expired and overwritten data (Rule S13).
@@ -61,24 +61,23 @@ final class GarbageCollector {
     private var lastReview: GarbageReview?
     /// The state in which the last review found no work; nil if work may be left.
     private var settled: Stamp?
-    private var sweep: Sweep?
-    /// Whether the running purge is the next step of the sweep.
-    private var isSweeping = false
+    private var fullPurge: FullPurge?
+    /// Whether the running purge is the next step of the full purge.
+    private var isStepOfFullPurge = false
     private var skipped = SkippedGarbage()
-    /// The history floor at the start of the last sweep of the whole store.
-    private(set) var sweptFloor = Timestamp.zero
+    /// The history floor at the start of the last full purge of the whole store.
+    private(set) var fullPurgeFloor = Timestamp.zero
 
     func wantsReview(of store: Store) -> Bool { settled != Stamp(store) }
 
-    func beginSweep(of store: Store) {
-        (sweep, isSweeping, sweptFloor, settled) = (
-            Sweep(of: store), false, store.historyFloor, nil
-        )
+    func beginFullPurge(of store: Store) {
+        (fullPurge, fullPurgeFloor) = (FullPurge(of: store), store.historyFloor)
+        (isStepOfFullPurge, settled) = (false, nil)
     }
 
     /// Notes the garbage that a scan has passed.
     func note(_ passed: SkippedGarbage) {
-        guard passed.count > 0, sweep == nil else { return }
+        guard passed.count > 0, fullPurge == nil else { return }
         skipped.add(passed)
         settled = nil
     }
@@ -90,8 +89,10 @@ final class GarbageCollector {
             // Tidy: the sum is the same in every order.
             sampleBytes = found.values.joined().reduce(0) { $0 + 96 + $1.key.count }
         }
-        sweep?.note(merged: result.replaced, into: result.written)
-        if result.kind == .purge, isSweeping { sweep?.finish(result.written + result.clean) }
+        fullPurge?.note(merged: result.replaced, into: result.written)
+        if result.kind == .purge, isStepOfFullPurge {
+            fullPurge?.finish(result.written + result.clean)
+        }
         // Without this, wrong samples would start the same purge again and again.
         for table in result.clean {
             samples[table.number]?.removeAll { $0.death ?? .newest <= purgeFloor }
@@ -109,29 +110,29 @@ final class GarbageCollector {
         }
         let review = GarbageReview(of: store, samples)
         lastReview = review
-        if sweep == nil, let wanted = skipped.sweep(of: store) {
-            (sweep, skipped) = (wanted, SkippedGarbage())
+        if fullPurge == nil, let wanted = skipped.fullPurge(of: store) {
+            (fullPurge, skipped) = (wanted, SkippedGarbage())
         }
-        let awaitsFlush = sweep?.awaitsFlush(of: store) ?? false
+        let awaitsFlush = fullPurge?.awaitsFlush(of: store) ?? false
         if awaitsFlush, store.canFreeze { return .flush }
-        if !awaitsFlush, let job = continueSweep(of: store, review) { return .run(job) }
-        isSweeping = false
+        if !awaitsFlush, let job = continueFullPurge(of: store, review) { return .run(job) }
+        isStepOfFullPurge = false
         for table in review.dueTables {
             if let job = purge(table, of: store, review) { return .run(job) }
         }
         // Constant deletes always make a flush due. Only purges free space, so they come first.
         if review.isFlushDue, store.canFreeze { return .flush }
-        if sweep == nil, review.dueTables.isEmpty, !isStale { settled = Stamp(store) }
+        if fullPurge == nil, review.dueTables.isEmpty, !isStale { settled = Stamp(store) }
         return nil
     }
 
-    /// Returns the next purge of the sweep; nil at the end, or while the disk lacks space.
-    private func continueSweep(of store: Store, _ review: GarbageReview) -> MergeJob? {
-        guard let table = sweep?.tablesLeft(in: store.levels).first else {
-            sweep = nil
+    /// Returns the next purge of the full purge; nil at the end, or while the disk lacks space.
+    private func continueFullPurge(of store: Store, _ review: GarbageReview) -> MergeJob? {
+        guard let table = fullPurge?.tablesLeft(in: store.levels).first else {
+            fullPurge = nil
             return nil
         }
-        isSweeping = true
+        isStepOfFullPurge = true
         return purge(table, of: store, review)
     }
 
@@ -157,6 +158,6 @@ final class GarbageCollector {
             retainedBytes: retained,
             tombstones: tables.reduce(0) { $0 + $1.properties.tombstoneCount + $1.tombstones.count }
                 + store.memtables.reduce(0) { $0 + $1.tombstoneCount + $1.tombstones.count },
-            sweepBytesLeft: sweep.map { Levels.bytes(of: $0.tablesLeft(in: store.levels)) })
+            purgeBytesLeft: fullPurge.map { Levels.bytes(of: $0.tablesLeft(in: store.levels)) })
     }
 }

@@ -25,8 +25,8 @@ package struct GarbageFigures: Hashable, Sendable {
     package var retainedBytes: Int
     /// The exact number of tombstones, for keys and for ranges.
     package var tombstones: Int
-    /// The size of the tables that a sweep must still visit; nil without a sweep.
-    package var sweepBytesLeft: Int?
+    /// The size of the tables that a full purge must still visit; nil without a full purge.
+    package var purgeBytesLeft: Int?
 }
 
 /// Counters of a store's jobs and writes since the store was opened.

@@ -4,10 +4,10 @@ internal import TenonCore
 ///
 /// The memtables are flushed first. The oldest table comes next, because a tombstone can go only
 /// after the data that it hides.
-struct Sweep {
+struct FullPurge {
     private let lower: [UInt8]
     private let upper: [UInt8]
-    /// The history floor at the start. Newer tables do not count, so the sweep ends under load.
+    /// The history floor at the start. Newer tables do not count, so the pass ends under load.
     private let floor: Timestamp
     /// The store's number of flushes after the memtables of the start are written.
     private let flushCount: Int
@@ -62,15 +62,15 @@ struct SkippedGarbage {
         include(last)
     }
 
-    /// Returns a sweep of the keys if the scans have wasted as much work as the sweep takes.
-    func sweep(of store: Store) -> Sweep? {
+    /// Returns a full purge of the keys if the scans have wasted as much work as it takes.
+    func fullPurge(of store: Store) -> FullPurge? {
         guard let (first, last) = keys else { return nil }
         let tables = store.levels.runs(first, last + [0]).joined()
         let cost = store.configuration.garbageBytesMin + store.memtableBytes
         guard count * SkippedGarbage.bytesPerKey >= cost + Levels.bytes(of: tables) else {
             return nil
         }
-        return Sweep(of: store, from: first, to: last + [0])
+        return FullPurge(of: store, from: first, to: last + [0])
     }
 
     private mutating func include(_ key: [UInt8]) {
