@@ -11,6 +11,8 @@ package struct CheckedCommand: Hashable, Sendable {
     package var participants: [Participant] = []
     /// The logic version that a step of a transaction needs (Rule U1); nil if any version will do.
     package var logicVersion: LogicVersion?
+    /// Whether an addition keeps the lifetime of its value.
+    package var keepsLifetime = false
 }
 
 /// The sender of a command, which decides the kinds that are allowed.
@@ -55,6 +57,7 @@ extension StateMachine {
         if let steps = operation.steps {
             for case .add(let addition) in steps.then + steps.else where addition.mayExpire {
                 checked.logicVersion = .aging
+                if addition.keepsLifetime { checked.keepsLifetime = true }
             }
         }
         return checked

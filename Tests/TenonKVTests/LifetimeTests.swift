@@ -69,6 +69,8 @@ import Testing
                 waits, waits,
             ])
         #expect(try run(.get(key: "a")) == waits && run(add(keeps: true, seconds: 1)) == waits)
+        #expect(try tablet.apply(.delete("a")) == [waits])
+        #expect(try run(.delete("a")) == waits)
         #expect(try tablet.prepare(1, .put("a", "2")) == waits)
         #expect(try tablet.prepare(1, if: [KeyCondition(key: "a", condition: .present)]) == waits)
         try tablet.apply(.expire(tablet.state.metExpiries))
@@ -129,10 +131,14 @@ import Testing
         tablet.logic = .backups
         for seconds in [30, 10, 20] { try run(put("a", seconds: seconds)) }
         #expect(try rowCount() == 3 && secondsLeft("a") == nil)
+        #expect(tablet.state.expiries.isAdopting)
         try reopen()
         tablet.logic = .aging
         try tidy()
         #expect(try rowCount() == 2 && secondsLeft("a") == 20)
+        #expect(!tablet.state.expiries.isAdopting)
+        try reopen()
+        #expect(!tablet.state.expiries.isAdopting, "a restart delays no addition")
     }
 
     @Test func `after a split, a tablet keeps only the expiries of its own keys`() throws {

@@ -21,6 +21,16 @@ import Testing
         #expect(events.map(\.number) == Array([version.rawValue, 1].prefix(verbs.count)))
     }
 
+    @Test func `a read of a lifetime counts its value`() throws {
+        let cluster = try SimulatedCluster.secured(nodes: 1)
+        #expect(cluster.put("a", "1") != nil)
+        try cluster.change(.setAudit(keyspace: "default", .all))
+        for (key, count) in [("a", 1), ("b", 0)] as [(Bytes, UInt64)] {
+            #expect(cluster.call(.lifetime(key: key), tablet: TabletID(2)).isAnswered)
+            #expect(cluster.recordEvents().filter { $0.keys == [key] }.map(\.number) == [count])
+        }
+    }
+
     @Test func `a strict keyspace answers only after the record`() throws {
         let cluster = try SimulatedCluster.secured(nodes: 1)
         try cluster.change(.setAudit(keyspace: "default", .strict))

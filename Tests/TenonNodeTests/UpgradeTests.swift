@@ -1,4 +1,5 @@
 import TenonCore
+import TenonKV
 import TenonSimulator
 import TenonWire
 import Testing
@@ -71,12 +72,30 @@ import Testing
         #expect(runs(.putExpiring(key: "n", value: "1", lifetime: .seconds(100))))
         for node in 1...3 { install(new, on: node, cluster) }
         #expect(try !runs(.add(addition)) && read() == nil)
+        // The addition arrives before the adoption.
+        for host in cluster.hosts {
+            host.node?.tablets.peek(tablet)?.pending.expiry.reviewNotBefore =
+                cluster.now + .seconds(6)
+        }
         #expect(finish(cluster) == "accepted")
         cluster.run(for: .seconds(5))
         #expect(runs(.add(addition)))
         let answer = try #require(try read())
         #expect(answer.value?.bytes == "2")
         #expect((80_000...89_000).contains(answer.remainingMilliseconds ?? 0))
+    }
+
+    @Test func `a leader with an old directory keeps the version of its log`() throws {
+        let cluster = SimulatedCluster(ClusterOptions(seed: 6))
+        #expect(cluster.form())
+        #expect(cluster.run(within: .seconds(5)) { versions(cluster) == [new] })
+        #expect(cluster.put("a", "1") != nil)
+        let id = cluster.tablet(holding: "a")
+        let leader = cluster.host(try #require(cluster.leader(of: id)))
+        let tablet = try #require(leader.node?.tablets.peek(id))
+        tablet.settings.logicVersion = old
+        #expect(cluster.put("a", "2") != nil)
+        #expect(tablet.settings.logicVersion == old && tablet.machine.logic == new)
     }
 
     @Test func `the order names the members that are old or silent`() {

@@ -71,7 +71,9 @@ package struct KeyRead: Hashable, Sendable {
         switch step {
         case .put(_, _, .none): return nil
         case .putExpiring(let key, _, _): self.init(key, for: .lifetime)
-        case .delete(let key, .none): self.init(key, for: .version)
+        case .delete(let key, .none):
+            self.init(key, for: .version)
+            waitsIfDue = true
         case .put(let key, _, let condition), .delete(let key, let condition):
             self.init(key, for: .answer, if: condition)
         default:

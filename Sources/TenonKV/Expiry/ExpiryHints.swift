@@ -16,7 +16,10 @@ package struct ExpiryHints {
     /// The earliest due time of the locked values that a search has skipped; nil if there are none.
     private var skipped: Timestamp?
     /// The first row that may lack its ``LifetimeRow``, or belong to another tablet.
-    var reviewStart: StoreKey?
+    private(set) var reviewStart: StoreKey?
+    /// Whether the review is expected to find expiries without a ``LifetimeRow``. A restart or a
+    /// split alone gives no reason to expect them.
+    package private(set) var isAdopting = false
 
     /// Whether ``StateMachine/strayExpiries(blocks:)`` may find an expiry.
     package var needsReview: Bool { reviewStart != nil }
@@ -39,6 +42,14 @@ package struct ExpiryHints {
     mutating func revisitSkipped() {
         guard let due = skipped else { return }
         (next, searchStart, skipped) = (min(next ?? due, due), nil, nil)
+    }
+
+    mutating func expectOlderRows() { isAdopting = needsReview }
+
+    /// Moves the review on to `row`, or ends it if `row` is nil.
+    mutating func continueReview(at row: StoreKey?) {
+        reviewStart = row
+        if row == nil { isAdopting = false }
     }
 
     mutating func restartReview() {

@@ -234,7 +234,7 @@ extension StateMachine {
         _ key: Bytes, _ condition: Condition, at version: Timestamp, _ run: EntryRun
     ) -> Outcome? {
         if isLocked(.delete(key: key, condition: condition)) { return .notRun(.locked) }
-        if condition != .none, meetsDueValue(of: key, at: version, run) { return .notRun(.locked) }
+        if meetsDueValue(of: key, at: version, run) { return .notRun(.locked) }
         let current = run.reads.value(of: key, withBytesIf: condition.comparedCount, in: store)
         guard condition.holds(ofNewest: current) else { return conditionFailed(key, current, run) }
         write(key, nil, at: version)

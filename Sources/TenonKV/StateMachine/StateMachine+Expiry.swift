@@ -43,6 +43,12 @@ extension StateMachine {
     /// A time before which no value expires; nil if no value expires.
     package var nextExpiry: Timestamp? { expiries.next }
 
+    /// Notes that any expiry of the tablet may be older than logic version 4.
+    package func beginAdoption() {
+        expiries.restartReview()
+        expiries.expectOlderRows()
+    }
+
     // MARK: Commands
 
     /// Removes the expiry that a key has, and records `expiry` unless it is nil.
@@ -56,7 +62,7 @@ extension StateMachine {
         var writer = ByteWriter(capacity: StateMachine.expiryFieldBytes + 1 + key.count)
         expiry.encode(to: &writer)
         expiries.noteRecorded(expiry, in: row(of: expiry))
-        if logic >= .aging { writer.flag(true) } else { expiries.restartReview() }
+        if logic >= .aging { writer.flag(true) } else { beginAdoption() }
         store.put(row(of: expiry), Bytes(writer.take()), at: version)
     }
 
@@ -164,9 +170,10 @@ extension StateMachine {
             for value in page.items.map(\.stored.bytes) {
                 let expiry = try StateMachine.expiry(in: value)
                 let isMarked = value.count > StateMachine.expiryFieldBytes + expiry.key.count
+                if !isMarked { expiries.expectOlderRows() }
                 if !isMarked || !bounds.contains(expiry.key) { strays.append(expiry) }
             }
-            expiries.reviewStart = strays.first.map(row) ?? page.rest?.lower
+            expiries.continueReview(at: strays.first.map(row) ?? page.rest?.lower)
             return .ready(strays)
         }
     }

@@ -102,8 +102,8 @@ package final class StateMachine {
     package internal(set) var metExpiries: [Expiry] = []
     package internal(set) var expiries = ExpiryHints()
 
-    /// The logic version of the entry that is being applied (Rule S6).
-    var logic = LogicVersion.first
+    /// The logic version of the entry that is being applied, or was applied last (Rule S6).
+    package internal(set) var logic = LogicVersion.first
     var sessions: SessionTable
     var transactions: TransactionTable
     /// The entry whose apply has paused; nil between two entries.

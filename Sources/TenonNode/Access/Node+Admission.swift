@@ -131,9 +131,11 @@ extension Node {
         if mode == .strict, let event, !access.audit.hasSpace(for: event) { throw AuditQueue.full }
         let scan = try reserveScan(&request, caller, now: now)
         guard isRecorded || scan != nil else { return nil }
+        let readsLifetime = if case .lifetime = request.body { true } else { false }
         return FollowUp(
             event, in: access.audit,
-            holdingAnswerUntil: mode == .strict ? now + AuditQueue.strictWaitMax : nil, scan: scan)
+            holdingAnswerUntil: mode == .strict ? now + AuditQueue.strictWaitMax : nil, scan: scan,
+            readsLifetime: readsLifetime)
     }
 
     /// Takes the items of a scan from the principal's budget. Returns nil if there is no limit.

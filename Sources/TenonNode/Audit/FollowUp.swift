@@ -9,18 +9,21 @@ final class FollowUp {
     /// The end of the answer's wait for the audit log; nil if the answer does not wait.
     private let deadline: Instant?
     private let scan: ScanBudgets.Reservation?
+    /// Whether a document in the answer is a `LifetimeAnswer`.
+    private let readsLifetime: Bool
 
     /// The space in the queue that is kept for the event of a strict request.
     private var reservedBytes = 0
 
     init(
         _ event: AuditEvent?, in queue: AuditQueue, holdingAnswerUntil deadline: Instant? = nil,
-        scan: ScanBudgets.Reservation? = nil
+        scan: ScanBudgets.Reservation? = nil, readsLifetime: Bool = false
     ) {
         self.event = event
         self.queue = queue
         self.deadline = deadline
         self.scan = scan
+        self.readsLifetime = readsLifetime
         if deadline != nil { reservedBytes = event?.byteCount ?? 0 }
         queue.reserve(reservedBytes)
     }
@@ -39,7 +42,7 @@ final class FollowUp {
         queue.release(exchange(&reservedBytes, with: 0))
         guard var event, let outcome = answer.auditOutcome else { return answer }
         event.outcome = outcome
-        event.number = answer.auditNumber
+        event.number = auditNumber(of: answer)
         let position = queue.append(event)
         guard let deadline else { return answer }
         guard let position else { return .refusal(AuditQueue.notRecorded) }
@@ -50,6 +53,11 @@ final class FollowUp {
         }
         queue.hold(answer, to: held, for: position, until: deadline)
         return nil
+    }
+
+    private func auditNumber(of answer: Answer) -> UInt64 {
+        guard readsLifetime, case .document(let bytes) = answer else { return answer.auditNumber }
+        return (try? LifetimeAnswer(decoding: bytes))?.value == nil ? 0 : 1
     }
 }
 
@@ -98,6 +106,7 @@ extension Answer {
         case .values(let values, _): values.reduce(0) { $0 + ($1?.bytes.count ?? 0) }
         case .page(let items, _, _): items.reduce(0) { $0 + $1.key.count + $1.value.bytes.count }
         case .changes(let batch): batch.changes.reduce(0) { $0 + $1.byteCount }
+        case .document(let bytes): bytes.count
         default: outcomeValueBytes
         }
     }

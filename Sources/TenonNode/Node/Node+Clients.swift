@@ -249,8 +249,9 @@ extension Node {
         do {
             let checked = try StateMachine.validate(command, bounds: tablet.machine.bounds)
             let participants = checked.participants
-            if let refusal = checked.logicVersion.flatMap({ refusal(needing: $0) }) ?? spaceRefusal(
-                of: command, on: tablet, now: now)
+            if let refusal = checked.logicVersion.flatMap({ refusal(needing: $0) })
+                ?? tablet.adoptionRefusal(of: checked) ?? spaceRefusal(
+                    of: command, on: tablet, now: now)
                 ?? (participants.isEmpty ? nil : participantRefusal(of: participants, on: tablet))
             {
                 return tablet.answer(waiter, .refusal(refusal), into: &output)

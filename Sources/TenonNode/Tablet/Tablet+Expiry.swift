@@ -2,6 +2,7 @@ import TenonCore
 import TenonKV
 import TenonRaft
 import TenonStore
+import TenonWire
 
 /// The leader's search for values whose lifetime has ended (Rule S12).
 struct ExpirySearch {
@@ -48,7 +49,7 @@ extension Tablet {
 
     /// Proposes the deletion of the values that are due. If none is due, tidies stray expiries.
     func expireValues(now: Instant, into output: inout TabletOutput) {
-        pending.expiry.mayReview = settings.logicVersion >= .aging
+        pending.expiry.mayReview = proposalLogic >= .aging
         guard let deadline = expiryDeadline, deadline <= now, let time = times.agreed else {
             return
         }
@@ -82,6 +83,16 @@ extension Tablet {
         pending.expiry.proposed = LogPosition(index: index, term: raft.term)
         history.noteWrite(clock.last)
         return true
+    }
+
+    /// Returns a refusal if a command could miss an older lifetime, and so make a value permanent.
+    func adoptionRefusal(of command: CheckedCommand) -> Refusal? {
+        guard command.keepsLifetime, machine.expiries.isAdopting, raft.role == .leader else {
+            return nil
+        }
+        return Refusal(
+            .unavailable, "tablet \(id) still adopts lifetimes from before the upgrade: try again",
+            retryAfterMilliseconds: 50)
     }
 
     /// Continues the search after a job has loaded its missing blocks.

@@ -31,12 +31,12 @@ extension Tablet {
         let sessions = machine.sessionCounts
         figures.replicaMemoryBytes =
             stored.pinnedBytes + (reads.watches.recent?.bytes ?? 0) + sessions.bytes
-            + (sessions.outcomes + sessions.clients) * Tablet.sessionRowBytes
+            + sessions.clients * Tablet.sessionClientBytes
         return figures
     }
 
-    /// The estimated memory of a client or an outcome in the table of sessions, without values.
-    private static let sessionRowBytes = 128
+    /// The estimated memory of a client in the table of sessions, without its outcomes.
+    private static let sessionClientBytes = 128
 
     private func space(_ garbage: GarbageFigures) -> ReplicaSpace {
         var space = ReplicaSpace()

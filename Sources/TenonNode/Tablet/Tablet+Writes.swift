@@ -83,6 +83,10 @@ extension Tablet {
         }
     }
 
+    /// The logic version of new entries. An applied entry proves that its version is in force, even
+    /// if this node's copy of the directory is older (Rule U1).
+    var proposalLogic: LogicVersion { max(settings.logicVersion, machine.logic) }
+
     /// Proposes the collected writes as one entry (Rule S6), with versions from the agreed clock.
     /// Keeps the writes if the leader cannot propose yet.
     func closeEntry(at time: WallTime?, into output: inout TabletOutput) {
@@ -101,7 +105,7 @@ extension Tablet {
             return
         }
         var content = pending.draft.take(term: raft.term)
-        content.commands.logicVersion = settings.logicVersion
+        content.commands.logicVersion = proposalLogic
         let before = clock
         let base = clock.reserve(content.commands.count, at: time)
         let payload = content.commands.finish(base: base)
@@ -151,7 +155,7 @@ extension Tablet {
     func proposeUpkeep(_ operations: [Operation], above version: Timestamp) -> LogIndex? {
         guard servesAsLeader, let agreed = times.agreed else { return nil }
         let before = clock
-        var batch = CommandBatchBuilder(logicVersion: settings.logicVersion)
+        var batch = CommandBatchBuilder(logicVersion: proposalLogic)
         for operation in operations { batch.append(Bytes(Command(operation: operation).encoded())) }
         clock.observe(version)
         let base = clock.reserve(operations.count, at: agreed)
