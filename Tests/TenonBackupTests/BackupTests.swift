@@ -236,6 +236,27 @@ import Testing
         #expect(try await Catalog(of: target).verify(in: target) == [])
     }
 
+    @Test func `a removal does not rely on a base that only the index knows`() async throws {
+        let cluster = try await cluster()
+        var agent = try await agent(of: cluster)
+        for _ in 0..<3 {
+            await cluster.wait(.seconds(100))
+            try await cluster.write(5)
+            _ = try await complete(&agent)
+        }
+        var catalog = try await Catalog(.outline, of: target)
+        try await catalog.writeIndex(to: target)
+        let count = catalog.obsoleteRounds(keeping: .zero)
+        let (base, files) = (catalog.names[count], await Set(target.files.keys))
+        try await target.set(base, to: "damaged")
+        await #expect(throws: BackupError.self) {
+            try await catalog.remove(rounds: count, from: target)
+        }
+        #expect(await Set(target.files.keys) == files)
+        #expect(catalog.damaged == [base] && catalog.obsoleteRounds(keeping: .zero) < count)
+        #expect(try await !compare(with: cluster).isEmpty)
+    }
+
     @Test func `verify finds each damaged, missing or foreign file`() async throws {
         let (cluster, other) = (try await cluster(), MemoryTarget())
         var agent = try await agent(of: cluster)

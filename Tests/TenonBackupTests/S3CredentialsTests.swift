@@ -91,6 +91,28 @@ import Testing
         #expect(error.description.contains(problem) && !error.description.contains("hidden"))
     }
 
+    @Test func `a slow process does not run again for the next request`() async throws {
+        let (begin, trace) = (ContinuousClock.now, home + "/ran")
+        let credentials = S3Credentials(
+            S3Settings(environment: ["HOME": home, "AWS_PROFILE": "bank"]))
+        try saveOutput("old", until: 2001)
+        _ = try await credentials.key { begin }
+        try save("config", "[profile bank]\ncredential_process = touch \"\(trace)\"")
+        _ = try await credentials.key {
+            begin + .seconds(FileManager.default.fileExists(atPath: trace) ? 120 : 60)
+        }
+        try saveOutput("new", until: 2001)
+        #expect(try await credentials.key { begin + .seconds(121) }.id == "old")
+        #expect(try await credentials.key { begin + .seconds(180) }.id == "new")
+    }
+
+    @Test func `a profile with services needs an endpoint`() throws {
+        try save("config", "[profile bank]\nservices = own")
+        let settings = S3Settings(environment: ["HOME": home, "AWS_PROFILE": "bank"])
+        #expect(throws: BackupError.self) { try S3Address(bucket: "bank", settings) }
+        _ = try target(in: ModelWeb())
+    }
+
     @Test func `a process without an end is killed`() async {
         var process = CredentialProcess("tail -f /dev/null", environment: [:])
         process.timeout = .milliseconds(20)

@@ -78,17 +78,38 @@ import Testing
     func `a redirect moves one request, with its body`(status: UInt) async throws {
         let web = ModelWeb { request, _ in
             request.path == "/bank/t/a"
-                ? WebAnswer(status: status, headers: ["location": "https://new.test/r%26d"]) : .done
+                ? WebAnswer(status: status, headers: ["location": "https://new.s3.test/r%26d"])
+                : .done
         }
         let target = try web.target()
         for name in ["a", "b"] { try await target.write(name, "1") }
         try #require(
-            await web.addresses == ["s3.test/bank/t/a", "new.test/r%26d", "s3.test/bank/t/b"])
+            await web.addresses == ["s3.test/bank/t/a", "new.s3.test/r%26d", "s3.test/bank/t/b"])
         let moved = await web.requests[1]
-        #expect(moved.method == "PUT" && moved.body == "1" && moved.headers["host"] == "new.test")
+        #expect(
+            moved.method == "PUT" && moved.body == "1" && moved.headers["host"] == "new.s3.test")
     }
 
-    @Test(arguments: [("http://new.test/a", 1), ("/again", 6)])
+    @Test(arguments: [
+        ("https://s3.test", "S3.test:9", true), ("https://s3.test", "others3.test", false),
+        ("https://s3.test", "s3.amazonaws.com", false), ("", "bank.s3.amazonaws.com", true),
+        ("", "bank.s3-eu-west-1.amazonaws.com", true), ("", "s3.cn-north-1.amazonaws.com.cn", true),
+        ("", "s3-1.us-east-1.elb.amazonaws.com", false), ("", "s3.amazonaws.com.test", false),
+    ])
+    func `a redirect stays within the store`(endpoint: String, host: String, isFollowed: Bool) async
+    {
+        let redirect = WebAnswer(status: 307, headers: ["location": "https://\(host)/b?hidden"])
+        let web = ModelWeb { request, _ in request.path == "/b" ? .done : redirect }
+        do {
+            try await web.target(["AWS_ENDPOINT_URL": endpoint]).write("a", "1")
+            #expect(isFollowed)
+        } catch {
+            #expect(!isFollowed && "\(error)".hasSuffix(host + "/b"))
+        }
+        #expect(await web.requests.count == (isFollowed ? 2 : 1))
+    }
+
+    @Test(arguments: [("http://new.s3.test/a", 1), ("/again", 6)])
     func `a redirect out of TLS or in a circle is an error`(location: String, requests: Int) async {
         let web = ModelWeb { _, _ in WebAnswer(status: 307, headers: ["location": location]) }
         #expect(await failure(of: web)?.description.contains("AWS_ENDPOINT_URL") == true)

@@ -143,7 +143,7 @@ package struct BackupAgent {
         try await target.write(name, bytes)
         isCatalogInDoubt = false
         catalog.append(manifest, named: name)
-        let unpublished = await publish(name)
+        var upkeepProblems = await publish(name)
         noteProgress(at: manifest)
         directoryVersion = try await source.send(.progress(record))
         // Only new values make old rounds obsolete.
@@ -151,14 +151,18 @@ package struct BackupAgent {
             let obsolete = catalog.obsoleteRounds(keeping: keep)
             // A removal lists all files, so during a full backup it waits for many rounds.
             if !outcome.isCut || obsolete >= settings.roundsPerIndex {
-                try await catalog.remove(rounds: obsolete, from: target)
+                do {
+                    try await catalog.remove(rounds: obsolete, from: target)
+                } catch let error as BackupError where error.kind == .damaged {
+                    upkeepProblems.append(error.description)
+                }
             }
         }
         let silent = round.silent.sorted().map { "tablet \($0) does not answer" }
         return Report(
             through: round.through, bytes: manifest.dataFiles.reduce(0) { $0 + $1.bytes },
             isComplete: record.completeThrough == round.through, isCut: outcome.isCut,
-            problems: silent + outcome.problems + unpublished)
+            problems: silent + outcome.problems + upkeepProblems)
     }
 
     private mutating func readCatalogAgain() async throws {

@@ -7,6 +7,10 @@ extension Catalog {
 
     /// Reads the catalog of a target. An outline needs only the manifests that the index lacks.
     package init(_ detail: Detail = .files, of target: any BackupTarget) async throws {
+        try await self.init(detail, of: target, usesIndex: detail == .outline)
+    }
+
+    init(_ detail: Detail, of target: any BackupTarget, usesIndex: Bool) async throws {
         self.init(detail, label: try await BackupLabel.read(from: target))
         // These files come before the list, because an agent may add a round meanwhile.
         let newest = try await NewestRound.read(from: target, damaged: &damaged)
@@ -18,8 +22,7 @@ extension Catalog {
             try await noteUnlisted(name, in: target)
         }
         var rest = listed[...]
-        for stretch in index?.stretches ?? [] where detail == .outline && accepts(stretch.manifest)
-        {
+        for stretch in index?.stretches ?? [] where usesIndex && accepts(stretch.manifest) {
             let before = rest.prefix { Timestamp(inName: $0) ?? .zero < stretch.first }
             let following = rest.dropFirst(before.count)
             guard stretch.begins(following) else { continue }
@@ -53,6 +56,16 @@ extension Catalog {
         var excerpt = Catalog(.files, label: label)
         try await excerpt.read(following.prefix(inside.count + 1), from: target)
         return excerpt
+    }
+
+    /// Reads the manifests with values from a stretch on. Returns the names of the damaged ones.
+    func damagedBases(from start: Int, in target: any BackupTarget) async throws -> [String] {
+        let bases = stretches[start...].filter { $0.manifest.parts.contains(where: \.isBase) }
+        let versions = Set(bases.map(\.first))
+        let wanted = names.filter { Timestamp(inName: $0).map(versions.contains) ?? false }
+        var found = Catalog(.outline, label: label)
+        try await found.read(wanted[...], from: target)
+        return found.damaged
     }
 
     /// Handles a newest manifest that the list lacks.

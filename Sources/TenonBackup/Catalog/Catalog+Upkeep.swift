@@ -97,6 +97,8 @@ extension Catalog {
     /// Removes the oldest rounds, and the files that failed rounds have left before them.
     ///
     /// - Parameter count: a result of ``obsoleteRounds(keeping:)``.
+    /// - Throws: ``BackupError`` if a remaining manifest with values is damaged. All rounds then
+    ///   stay, and the catalog and the index are rebuilt from the manifests.
     package mutating func remove(rounds count: Int, from target: any BackupTarget) async throws {
         var start = 0
         let kept = stretches.firstIndex { stretch in
@@ -107,6 +109,18 @@ extension Catalog {
             preconditionFailure("no stretch begins at round \(count) of \(rounds)")
         }
         guard count > 0 else { return }
+        if let name = try await damagedBases(from: kept, in: target).first {
+            let rebuilt = try await Catalog(detail, of: target, usesIndex: false)
+            // A disk that is away looks like an empty folder.
+            if rebuilt.label != nil {
+                self = rebuilt
+                try await writeIndex(to: target)
+            }
+            throw BackupError(
+                .damaged,
+                "\(target)/\(name) is damaged or missing, so no round was removed: "
+                    + "run `tenon backup verify`")
+        }
         let first = stretches[kept].first
         func isOld(_ name: String) -> Bool { Timestamp(inName: name).map { $0 < first } ?? false }
         // The manifests go first, so that no manifest names a removed file.

@@ -28,6 +28,12 @@ struct S3Address: Hashable, Sendable {
                 throw BackupError(.refused, "\(text) is not of the form https://HOST:PORT")
             }
             endpoint = origin
+        } else if profile["services"] != nil {
+            // The section may name a private store, whose data must not go to Amazon.
+            throw BackupError(
+                .refused,
+                "the profile \(settings.profileName) uses `services`, which Tenon does not "
+                    + "read: set AWS_ENDPOINT_URL, or endpoint_url in the profile")
         }
     }
 
@@ -46,6 +52,24 @@ struct S3Address: Hashable, Sendable {
     /// Returns the path on the server for a path in the bucket, which is empty for the bucket itself.
     func path(of inner: String) -> String {
         isInPath ? "/" + S3Signature.escaped(bucket) + inner : inner.isEmpty ? "/" : inner
+    }
+
+    /// Whether `other` belongs to the same store, so that it may receive the token and the data.
+    func allowsRedirect(to other: WebOrigin) -> Bool {
+        guard other.usesTLS == origin.usesTLS else { return false }
+        let (own, host) = ((endpoint ?? origin).host.lowercased(), other.host.lowercased())
+        return host == own || host.hasSuffix("." + own)
+            || Self.isAmazonS3(own) && Self.isAmazonS3(host)
+    }
+
+    /// Whether a host is of S3. Other hosts in Amazon's domain belong to its customers.
+    private static func isAmazonS3(_ host: String) -> Bool {
+        let form =
+            #/
+            (.+\.)? s3 (-fips|-external-1)? (\.dualstack)?
+            ([.\-] [a-z]{2} (-[a-z]+)+ -[0-9]+)? \.amazonaws\.com (\.cn)?
+            /#
+        return host.wholeMatch(of: form) != nil
     }
 
     /// Returns the address that a refusal asks for; nil if the refusal has another cause.

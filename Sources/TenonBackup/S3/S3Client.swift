@@ -84,7 +84,7 @@ final class S3Client: Sendable {
 
     private func attempt(_ unsigned: WebRequest, allowing codes: [String]) async throws -> WebAnswer
     {
-        let key = try await credentials.key(at: transport.now)
+        let key = try await credentials.key { [transport] in await transport.now }
         var place = address.withLock { $0 }
         var detour: (origin: WebOrigin, path: String)?
         for _ in 0...Self.redirectsMax {
@@ -105,11 +105,10 @@ final class S3Client: Sendable {
                 address.withLock { $0 = corrected }
             }
             detour = failure.location.flatMap {
-                $0.hasPrefix("/") ? (origin, String($0.prefix { $0 != "?" })) : WebOrigin.split($0)
+                $0.hasPrefix("/") ? (origin, $0) : WebOrigin.split($0)
             }
             if detour?.path == "" { detour?.path = "/" }
-            // A redirect must not take the data out of TLS.
-            guard detour.map({ $0.origin.usesTLS == origin.usesTLS }) ?? (corrected != nil) else {
+            guard detour.map({ place.allowsRedirect(to: $0.origin) }) ?? (corrected != nil) else {
                 throw error(for: failure)
             }
         }

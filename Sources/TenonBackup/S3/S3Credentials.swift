@@ -47,7 +47,8 @@ actor S3Credentials {
     nonisolated var canChange: Bool { !settings.hasKeyInVariables }
 
     /// Returns a key. If no new key is available, the old key serves until the store rejects it.
-    func key(at now: ContinuousClock.Instant) async throws -> S3Key {
+    func key(clock: @Sendable () async -> ContinuousClock.Instant) async throws -> S3Key {
+        let now = await clock()
         if let (key, loadedAt) = cached {
             let lasts =
                 key.expiresAt != .never && WallTime.now.later(by: Self.margin) < key.expiresAt
@@ -56,9 +57,11 @@ actor S3Credentials {
         let task = loading ?? Task { [settings] in try await S3Credentials.load(settings) }
         loading = task
         let result = await task.result
+        // A load can take the whole interval, so the interval begins after the load.
+        let loadedAt = await clock()
         if loading == task { loading = nil }
         let key = try (try? result.get()) ?? cached?.key ?? result.get()
-        cached = (key, now)
+        cached = (key, loadedAt)
         return key
     }
 

@@ -20,9 +20,11 @@ struct S3Failure: Sendable, CustomStringConvertible {
         return answer.headers["x-amz-bucket-region"] ?? fields?["Region"].first
     }
 
-    /// The address to which the store sends this request.
+    /// The address to which the store sends this request. The query is left out, because it can
+    /// contain secrets.
     var location: String? {
-        [301, 302, 307, 308].contains(answer.status) ? answer.headers["location"] : nil
+        guard [301, 302, 307, 308].contains(answer.status) else { return nil }
+        return answer.headers["location"].map { String($0.prefix { $0 != "?" }) }
     }
 
     /// Whether the store refuses a bucket in the path, as Alibaba OSS does.
