@@ -119,14 +119,16 @@ import Testing
         }
     }
 
-    @Test(arguments: [
-        (Goodbye(reason: "this node stops"), TenonError.Kind.unavailable),
-        (Goodbye(reason: "this is cluster 1, not \(ClusterID(high: 9, low: 9))"), .historyGone),
-        (Goodbye(reason: "another authority", isDenial: true), .denied),
-    ])
-    func `a watch tells an outage from a smaller cluster at the same address`(
-        goodbye: Goodbye, kind: TenonError.Kind
+    @Test(
+        arguments: [
+            (Goodbye(reason: "this node stops"), TenonError.Kind.unavailable),
+            (Goodbye(reason: "this is cluster 1, not \(ClusterID(high: 9, low: 9))"), .historyGone),
+            (Goodbye(reason: "another authority", isDenial: true), .denied),
+        ], [1, 2])
+    func `a watch tells an outage from another cluster at most addresses`(
+        ending: (Goodbye, TenonError.Kind), addresses: Int
     ) throws {
+        let (goodbye, kind) = ending
         var stage = try Stage()
         try stage.settle()
         for link in 0..<3 { stage.lose(link) }
@@ -134,12 +136,12 @@ import Testing
         let id = stage.submit(.ask(.watch(request)), .part(TabletID(2), .first))
         for _ in 0...100 {
             while let link = stage.opened.popLast() {
-                if link == 0 { stage.feed(link) { $0.raw(goodbye.framed()) } }
+                if link < addresses { stage.feed(link) { $0.raw(goodbye.framed()) } }
                 stage.lose(link)
             }
             stage.pass(.milliseconds(50))
         }
-        #expect(stage.error(of: id)?.kind == kind)
+        #expect(stage.error(of: id)?.kind == (addresses == 1 ? .unavailable : kind))
     }
 }
 

@@ -59,11 +59,16 @@ extension Dispatch {
 
     /// Returns the error for an unanswered request of a watch, if only nodes of another cluster
     /// answer. The watch would take a timeout for an outage, and wait for ever.
+    ///
+    /// Most addresses must agree, because a stranger can take over one address during an outage.
     func replacement(ending call: Call) -> CallError? {
         guard case .ask(.watch) = call.work, !links.contains(where: { $0.state == .ready })
         else { return nil }
         // A goodbye has no code for its reason. Only another cluster names the client's cluster.
-        if let foreign = links.first(where: { $0.problem.contains("not \(cluster)") }) {
+        let mark = "not \(cluster)"
+        let refusals = links.count { $0.isDenied || $0.problem.contains(mark) }
+        guard refusals > links.count / 2 else { return nil }
+        if let foreign = links.first(where: { $0.problem.contains(mark) }) {
             return CallError(
                 .historyGone, .notApplied,
                 "only another cluster answers (\(foreign.complaint)); if it replaces the watched "
