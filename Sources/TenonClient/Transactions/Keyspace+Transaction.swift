@@ -213,7 +213,7 @@ extension TransactionResult {
 extension Transaction {
     /// The key ranges of all conditions and steps. The range of a single key ends at the key's
     /// successor.
-    fileprivate var ranges: [(from: Bytes, to: Bytes?)] {
+    var ranges: [(from: Bytes, to: Bytes?)] {
         conditions.map { ($0.key, $0.key.successor) }
             + (then + `else`).compactMap { step in
                 if case .deleteRange(let from, let to) = step { return (from, to) }

@@ -13,13 +13,18 @@ extension Keyspace {
         -> (Outcome, Point)
     {
         var given = context?.session == nil ? nil : context
+        if given != nil, (transaction.then + transaction.else).contains(where: { $0.key == nil }) {
+            return try await outcomeBeforeSplit(of: transaction, deadline)
+        }
         let age = try await clusterTime(deadline)
         repeat {
             let session = if let session = given?.session { session } else { try openSession() }
             defer { if given == nil { client.transactionSessions.close(session) } }
             let attempt = with(.replacingSession(of: context, by: session))
             do throws(TenonError) {
-                if let result = try await attempt.attempt(transaction, age: age, deadline) {
+                if let result = try await attempt.attempt(
+                    transaction, age: age, mayBeRepeated: given != nil, deadline)
+                {
                     return result
                 }
             } catch {
@@ -33,6 +38,28 @@ extension Keyspace {
         throw TenonError(
             .conflict, given == nil ? .notApplied : .unknown,
             "older transactions needed the keys until the deadline")
+    }
+
+    private static let rangeOverTablets = TenonError(
+        .invalid, .notApplied,
+        "a transaction over several tablets cannot delete a range: name the keys")
+
+    /// Returns the outcome of a transaction that deletes a range, if it has run on a single tablet.
+    ///
+    /// All parts of a split tablet inherit its sessions. So a write with the same session gets the
+    /// earlier outcome. The condition of this write never holds, so it changes no key.
+    private func outcomeBeforeSplit(of transaction: Transaction, _ deadline: Instant)
+        async throws(TenonError) -> (Outcome, Point)
+    {
+        let key = transaction.ranges.map(\.from).first { !$0.isEmpty } ?? Bytes("\0")
+        do {
+            return try await commit(
+                .delete(key: key, condition: .version(.newest)), .key(keyspace: name, key), deadline
+            )
+        } catch {
+            throw error.kind == .conditionFailed
+                ? Keyspace.rangeOverTablets : error.withUnknownOutcome
+        }
     }
 
     /// Asks only for the vote of the tablet that has `key`, like a client that dies in the middle
@@ -90,13 +117,16 @@ extension Keyspace {
     ///
     /// After a split, the client divides the keys again and keeps the session. The votes then tell
     /// whether the transaction was committed before the split.
-    private func attempt(_ transaction: Transaction, age: Timestamp, _ deadline: Instant)
+    private func attempt(
+        _ transaction: Transaction, age: Timestamp, mayBeRepeated: Bool, _ deadline: Instant
+    )
         async throws(TenonError) -> (Outcome, Point)?
     {
         var mayHaveRun = false
         while true {
             do throws(TenonError) {
-                let run = try await divide(transaction, age: age, deadline)
+                let run = try await divide(
+                    transaction, age: age, mayBeRepeated: mayBeRepeated, deadline)
                 switch try await collectVotes(run, deadline).get() {
                 case .committed(let outcome):
                     return (
@@ -118,7 +148,9 @@ extension Keyspace {
         }
     }
 
-    private func divide(_ transaction: Transaction, age: Timestamp, _ deadline: Instant)
+    private func divide(
+        _ transaction: Transaction, age: Timestamp, mayBeRepeated: Bool = false, _ deadline: Instant
+    )
         async throws(TenonError) -> TransactionRun
     {
         let tablets = try await tablets(deadline)
@@ -131,13 +163,11 @@ extension Keyspace {
         } catch {
             throw switch error {
             case .noTablet: noTablet
-            case .deletesRange:
-                TenonError(
-                    .invalid, .notApplied,
-                    "a transaction over several tablets cannot delete a range: name the keys")
+            case .deletesRange: Keyspace.rangeOverTablets
+            // An earlier request may have found the keys in fewer tablets.
             case .tooManyTablets(let count):
                 TenonError(
-                    .invalid, .notApplied,
+                    .invalid, mayBeRepeated ? .unknown : .notApplied,
                     "the keys are in \(count) tablets, but a transaction can use only "
                         + "\(Limits.transactionTabletsMax)")
             }
