@@ -124,13 +124,21 @@ extension LocalCluster {
 extension RecoveryPlan {
     /// Returns a lost node whose address accepts connections; nil if there is none. The process of
     /// such a node may still run.
-    package func lostNodeThatAnswers() async -> Node? {
+    ///
+    /// - Parameter warn: receives a warning for each node that the name server hides.
+    package func lostNodeThatAnswers(warn: (String) -> Void = { _ in }) async -> Node? {
         for node in lost {
             // A node without a known address cannot be asked.
-            guard let address = try? NetworkAddress(parsing: node.address, setting: "address"),
-                await AddressProbe.answers(at: address)
+            guard let address = try? NetworkAddress(parsing: node.address, setting: "address")
             else { continue }
-            return node
+            if await AddressProbe.isInDoubt(address) {
+                warn(
+                    "\(node.name) may still run: the name server does not answer for "
+                        + "\(node.address). Make sure that the node is stopped before you start the survivors"
+                )
+            } else if await AddressProbe.answers(at: address) {
+                return node
+            }
         }
         return nil
     }

@@ -9,6 +9,21 @@ package enum AddressProbe {
     /// The longest wait for a name. A slow name server must not let a running node seem lost.
     private static let lookUpTimeout = TimeAmount.seconds(30)
 
+    /// Whether the name server leaves open where `address` is, so that no probe can reach it.
+    package static func isInDoubt(_ address: NetworkAddress) async -> Bool {
+        await isInDoubt(address.host, among: .system)
+    }
+
+    static func isInDoubt(_ host: String, among names: HostNames) async -> Bool {
+        do {
+            let loop = MultiThreadedEventLoopGroup.singleton.next()
+            _ = try await names.addresses(of: host, within: lookUpTimeout, on: loop).get()
+            return false
+        } catch {
+            return error as? HostNames.Failure != .unknown
+        }
+    }
+
     /// Whether a process accepts a connection at `address` within one second. A frozen process
     /// counts, because the kernel accepts connections for it, and the process may continue.
     package static func answers(at address: NetworkAddress) async -> Bool {

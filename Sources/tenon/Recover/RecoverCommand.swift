@@ -131,7 +131,8 @@ extension RecoveryPlan {
     ///
     /// - Throws: ``InputError`` if a process answers at the address of a lost node.
     func requireSilence() async throws {
-        guard let node = await lostNodeThatAnswers() else { return }
+        let node = await lostNodeThatAnswers { Console.note("warning: " + $0) }
+        guard let node else { return }
         throw InputError(
             "\(node.name) is listed as lost, but a process answers at its address "
                 + "\(node.address): stop the process, or remove the node from --lost")

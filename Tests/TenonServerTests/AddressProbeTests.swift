@@ -1,0 +1,16 @@
+import TenonClient
+import Testing
+
+@testable import TenonServer
+
+/// The probe before a recovery.
+@Suite struct AddressProbeTests {
+    @Test(arguments: [(HostNames.Failure.silent, true), (.unknown, false)])
+    func `a silent name server does not show that a node is lost`(
+        failure: HostNames.Failure, isInDoubt: Bool
+    ) async {
+        let names = HostNames { _ in .failure(failure) }
+        #expect(await AddressProbe.isInDoubt("node.test", among: names) == isInDoubt)
+        #expect(await !AddressProbe.isInDoubt("127.0.0.1", among: names))
+    }
+}
