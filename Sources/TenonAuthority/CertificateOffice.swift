@@ -31,13 +31,15 @@ package struct CertificateOffice: Sendable {
     ///
     /// - Parameter isReplacing: whether the new node may replace a stopped member of this name.
     package func reserveNumber(for name: String, isReplacing: Bool = false) async throws -> NodeID {
-        if !isReplacing, try await client.describe().node(named: name) != nil {
+        // An older program closes the connection if it gets an unknown order.
+        if isReplacing, try await client.describe().logic.inForce < .aging {
             throw TenonError(
-                .invalid, .notApplied,
-                "the name \"\(name)\" is taken: choose another, or add --replace if its disk is lost"
+                .invalid, .notApplied, "--replace needs logic version 4: see `tenon upgrade status`"
             )
         }
-        let report = try await client.changeAccess(.invite(node: name), patience: Self.patience)
+        let report = try await client.changeAccess(
+            isReplacing ? .inviteSuccessor(node: name) : .invite(node: name),
+            patience: Self.patience)
         guard let invitation = report?.rules.invitations.first(where: { $0.name == name }) else {
             throw SecurityError("the invitation of \(name) has ended already: repeat the command")
         }

@@ -39,6 +39,13 @@ extension DirectoryState {
         case .revokeTokens(let principal): next.tokens.removeAll { $0.principal == principal }
         case .revokeCertificates(let revocation): try add(revocation, at: time, &next)
         case .invite(let name):
+            guard directory.node(named: name) == nil else {
+                throw invalid(
+                    "the name \"\(name)\" is taken: choose another, or add --replace if its disk "
+                        + "is lost")
+            }
+            try invite(name, at: time, numbers, &next, &change)
+        case .inviteSuccessor(let name):
             if let old = directory.node(named: name) { try requireReplaceable(old, isAlive) }
             try invite(name, at: time, numbers, &next, &change)
         case .setAudit(let name, let mode):

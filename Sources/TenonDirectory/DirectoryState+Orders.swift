@@ -41,7 +41,7 @@ extension DirectoryState {
             guard node.state != .leaving else { return change }
             try requireOther(than: node, "drain")
             try set(.draining, of: node, &change)
-        case .undrain(let name): try set(.serving, of: node(named: name), &change)
+        case .undrain(let name): try undrain(node(named: name), &change)
         case .remove(let name, let replacement):
             try remove(name, replacement, &change)
         case .createKeyspace(let name, let settings):
@@ -163,6 +163,13 @@ extension DirectoryState {
         node.state = .leaving
         node.replacement = successor.id
         return node
+    }
+
+    private func undrain(_ node: Directory.Node, _ change: inout DirectoryChange) throws(Refusal) {
+        guard node.name != "replaced-\(node.id)" || !node.address.isEmpty else {
+            throw invalid("\(node.name) has a successor, and cannot return: wait until it has left")
+        }
+        try set(.serving, of: node, &change)
     }
 
     private func set(

@@ -11,19 +11,25 @@ package struct TabletLosses {
     private static let nowhere = [Member(replica: ReplicaID(1), node: NodeID(0))]
 
     fileprivate var lost: [NodeID] = []
+    /// The tablets that the plan of the last recovery has given up.
+    private var abandoned: [TabletID] = []
     /// The newest report of each tablet's leader.
     fileprivate var reports: [TabletID: TabletDescriptor] = [:]
 
     /// Creates the losses of a cluster without a recovery.
     package init() {}
 
-    fileprivate init(lost: [NodeID], reports: [TabletID: TabletDescriptor]) {
+    fileprivate init(lost: [NodeID], abandoned: [TabletID], reports: [TabletID: TabletDescriptor]) {
         self.lost = lost
+        self.abandoned = abandoned
         self.reports = reports
     }
 
-    /// Whether a tablet has no leader, and can never elect one without the lost nodes.
+    /// Whether a tablet is given up, has no leader, and can never elect one without the lost nodes.
+    ///
+    /// Only the plan knows that no copy is left: a survivor with a copy may not have started yet.
     fileprivate func isLost(_ tablet: TabletDescriptor) -> Bool {
+        guard abandoned.contains(tablet.id) else { return false }
         let left = tablet.voters.filter { !lost.contains($0.node) }
         return reports[tablet.id] == nil && left.count < tablet.voters.count
             && (left.count * 2 <= tablet.voters.count || left.withData.isEmpty)
@@ -56,8 +62,8 @@ package struct TabletLosses {
 
 extension DirectoryController {
     /// Returns the state of the tablets after recoveries that have declared these nodes lost.
-    package func losses(of lost: [NodeID]) -> TabletLosses {
-        TabletLosses(lost: lost, reports: reports)
+    package func losses(of lost: [NodeID], abandoned: [TabletID] = []) -> TabletLosses {
+        TabletLosses(lost: lost, abandoned: abandoned, reports: reports)
     }
 }
 
@@ -83,7 +89,7 @@ extension DirectoryState {
             id != .directory, losses.isLost(tablet)
         else {
             throw invalid(
-                "the directory's leader knows no recovery that left tablet \(id) without a majority: "
+                "the directory's leader knows no recovery that has given up tablet \(id): "
                     + "check the number, or let a survivor lead with `tenon tablet transfer 1`")
         }
         // A lost node that still counts as serving would get a replica of the new tablet.

@@ -29,6 +29,8 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
     package var nodes: [Node]
     /// The nodes that formed the cluster; nil while they are the same as ``nodes``.
     var founders: [Node]?
+    /// The `--cluster` list of all nodes after their move; nil if they have not moved.
+    var movedList: String?
     /// The number of data tablets; nil for the default of `tenon serve`.
     package var tablets: Int?
     /// Additional arguments for each `tenon serve`, in the form of a command line.
@@ -84,7 +86,7 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
 
     /// The value of `--cluster`, which must be equal on all founders.
     package var clusterList: String {
-        (founders ?? nodes).map { "\($0.name)=\($0.address)" }.joined(separator: ",")
+        movedList ?? (founders ?? nodes).map { "\($0.name)=\($0.address)" }.joined(separator: ",")
     }
 
     /// The addresses of all nodes, for the option `--endpoints` of clients.
@@ -101,6 +103,7 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
         } else {
             let others = nodes.filter { $0.name != node.name }.map(\.address)
             arguments += ["--join", others.joined(separator: ",")]
+            if let movedList { arguments += ["--cluster", movedList] }
             if node.witness == true { arguments.append("--witness") }
         }
         if let locality = node.locality { arguments += ["--locality", locality] }

@@ -21,6 +21,7 @@ extension LocalCluster {
             moved.layout.nodes[place].number = layout.number(of: nodes[place])?.rawValue
         }
         moved.layout.founders = founders
+        moved.layout.movedList = nodes.map { "\($0.name)=\($0.address)" }.joined(separator: ",")
         try moved.layout.write(to: LocalCluster.layoutPath(in: directory))
         return moved
     }

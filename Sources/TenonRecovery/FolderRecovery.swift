@@ -52,7 +52,7 @@ package enum FolderRecovery {
         let records = try survivor.records(of: own) + survivor.divergenceNotes(after: plan)
         if underWay == nil { try file.write(plan) }
         if !records.isEmpty { try survivor.append(records) }
-        try begin(plan, in: &folder)
+        try begin(plan, in: &folder, fileSystem)
         try file.remove()
         return .applied(tablets: own.count)
     }
@@ -98,14 +98,16 @@ package enum FolderRecovery {
         }
     }
 
-    /// Saves the new epoch and the lost nodes in the folder's identity.
+    /// Saves the abandoned tablets, then the new epoch and the lost nodes in the folder's identity.
     private static func begin(
-        _ plan: RecoveryPlan, in folder: inout NodeFolder
+        _ plan: RecoveryPlan, in folder: inout NodeFolder, _ fileSystem: any FileSystem
     ) throws(RecoveryError) {
         var identity = folder.identity
         identity.epoch = plan.newEpoch
         identity.lost = Set(identity.lost + plan.lost.map(\.id)).sorted()
         do throws(FileError) {
+            try NumberFile.abandonedTablets.write(
+                plan.abandoned.map(\.rawValue), in: folder.directory, fileSystem)
             try folder.save(identity)
         } catch {
             throw .folder(.file(error))

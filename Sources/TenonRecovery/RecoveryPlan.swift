@@ -37,6 +37,13 @@ package struct RecoveryPlan: Hashable, Sendable {
     /// If there are none, ``torn`` is complete.
     package var unchecked: [TabletID] = []
 
+    /// The survivors without a copy of the recovered directory, which may be older than their join.
+    package var possiblyUnlisted: [Node] {
+        guard let directory = tablets.first(where: { $0.tablet == .directory }) else { return [] }
+        let voters = directory.membership.incoming.map(\.node)
+        return survivors.filter { !voters.contains($0.id) }
+    }
+
     package init(
         cluster: ClusterID, epoch: Epoch, newEpoch: Epoch, lost: [Node], survivors: [Node],
         missing: [Node], lossEnd: WallTime, tablets: [Tablet], abandoned: [TabletID]

@@ -69,7 +69,7 @@ package struct ServerError: Error, Sendable, CustomStringConvertible {
             switch error {
             // The other process may be about to end, and the disk may be about to come back.
             case .inUse, .file: false
-            case .otherNode, .otherMembers, .otherFormat, .otherLogic, .damaged,
+            case .otherNode, .otherMembers, .preparedAsFounder, .otherFormat, .otherLogic, .damaged,
                 .recoveryUnfinished, .fenced:
                 true
             }

@@ -40,24 +40,71 @@ struct AddressTests {
         }
     }
 
+    /// Moves nodes, and restarts the others with the same list.
+    private func moveAndTell(_ nodes: [Int]) throws {
+        move(nodes)
+        for other in 1...4 where !nodes.contains(other) {
+            cluster.crash(other)
+            cluster.host(other).adjust = cluster.host(nodes[0]).adjust
+        }
+        try start([1, 2, 3, 4])
+    }
+
     @Test(arguments: [[1], [4], [1, 2, 3, 4]])
     func `nodes return at new addresses`(nodes: [Int]) throws {
-        move(nodes)
-        try start(nodes)
+        try moveAndTell(nodes)
         #expect(isRecorded(nodes))
         #expect(cluster.text(of: "a") == "1" && cluster.put("b", "2") != nil)
         #expect(cluster.isUp(from: 2, to: nodes[0]) && cluster.isUp(from: nodes[0], to: 2))
     }
 
     @Test func `an outdated list does not hide the addresses in the directory`() throws {
-        move([1])
-        try start([1])
+        try moveAndTell([1])
         try #require(isRecorded([1]))
         cluster.run(for: .seconds(2))
-        for node in [3, 4] { cluster.crash(node) }
+        cluster.crash(2)
+        cluster.host(2).adjust = nil
+        try start([2])
+        #expect(cluster.run(within: .seconds(10)) { cluster.isUp(from: 2, to: 1) })
+    }
+
+    @Test func `a folder at an address that only its own list names forms no majority`() throws {
+        cluster.crash(1)
+        cluster.crash(4)
         move([2])
         try start([2])
-        #expect(cluster.run(within: .seconds(10)) { cluster.isUp(from: 1, to: 2) })
+        #expect(cluster.put("b", "2") == nil)
+        #expect(cluster.host(3).node?.cluster.addresses.address(of: NodeID(2)) == "10.0.0.2:7501")
+    }
+
+    @Test func `a list with a name that the folder does not know is refused`() {
+        cluster.crash(1)
+        let list = ClusterMember.ranked((1...5).map { ("n\($0)", "10.0.0.\($0):7501") })
+        cluster.host(1).adjust = { $0.members = list }
+        #expect(!cluster.start(1))
+        #expect(cluster.host(1).endReason?.contains("another --cluster list") == true)
+    }
+
+    @Test func `an accepted list stays valid when a listed member has left`() throws {
+        try moveAndTell([1])
+        try #require(isRecorded([1]))
+        try #require(cluster.direct(.remove(node: "n4", replacement: nil)) == nil)
+        try #require(cluster.directoryComes { $0.nodes.count == 3 })
+        cluster.run(for: .seconds(3))
+        cluster.crash(1)
+        #expect(cluster.start(1))
+    }
+
+    @Test func `a wiped folder that has started as a founder does not join`() throws {
+        cluster.crash(3)
+        let disk = SimulatedDisk(seed: 1)
+        cluster.host(3).disk = disk
+        try start([3])
+        cluster.run(for: .seconds(5))
+        cluster.reuse(3, keepingName: true)
+        cluster.host(3).disk = disk
+        try #require(cluster.direct(.access(.inviteSuccessor(node: "n3"))) == nil)
+        #expect(cluster.join(3)?.contains("prepared for a founder") == true)
     }
 
     @Test func `a recovered node serves at a new address`() throws {
@@ -111,13 +158,15 @@ struct AddressTests {
     }
 
     @Test func `a new disk joins under the old name and address, but only if invited`() throws {
-        let invitation = DirectoryOrder.access(.invite(node: "n3"))
+        let invitation = DirectoryOrder.access(.inviteSuccessor(node: "n3"))
         #expect(cluster.direct(invitation)?.contains("running node") == true)
         cluster.crash(3)
         cluster.run(for: .seconds(2))
         cluster.reuse(3, keepingName: true)
+        #expect(cluster.direct(.access(.invite(node: "n3")))?.contains("--replace") == true)
         #expect(cluster.join(3)?.contains("--replace") == true)
         try #require(cluster.direct(invitation) == nil && cluster.join(3) == nil)
+        #expect(cluster.direct(.undrain(node: "replaced-3"))?.contains("successor") == true)
         #expect(cluster.directoryComes { $0.node(NodeID(3)) == nil })
         let directory = try #require(cluster.directory)
         let new = try #require(directory.node(named: "n3"))

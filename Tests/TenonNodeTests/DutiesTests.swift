@@ -36,7 +36,8 @@ import Testing
             name: "", address: "", locality: "", folder: FolderID(high: 1, low: 1))
         return ofOperators.map { (.direct($0), .directory, ["operator"]) }
             + ofSecurity.map { (.direct(.access($0)), .directory, ["security"]) } + [
-                (.direct(join), .directory, ["node"])
+                (.direct(join), .directory, ["node"]),
+                (.direct(.access(.inviteSuccessor(node: "x"))), .directory, []),
             ]
     }
 

@@ -145,6 +145,13 @@ import Testing
         #expect(try RecoveryPlan(decoding: trimmed.encoded()) == trimmed)
     }
 
+    @Test func `a survivor without a copy of the recovered directory is named`() throws {
+        var reports = try twoOfFive
+        #expect(try plan(reports, lost: ["n1", "n3", "n4"]).possiblyUnlisted == [])
+        reports[1].tablets.removeFirst()
+        #expect(try plan(reports, lost: ["n1", "n3", "n4"]).possiblyUnlisted.map(\.name) == ["n5"])
+    }
+
     @Test func `nothing is done when every tablet has a majority`() throws {
         let reports = try (2...5).map { node in
             try report(node, [copy(1, on: node, terms: [1]), copy(2, on: node, terms: [1])])

@@ -31,6 +31,15 @@ struct SettingsTests {
         #expect(settings.members.map(\.address.description) == ["127.0.0.1:7501", "[::1]:7502"])
     }
 
+    @Test(arguments: ["listen", "advertise"])
+    func `an old list does not override the address of a node that joins`(_ key: String) async {
+        var flags = complete
+        flags["join"] = "127.0.0.1:7502"
+        #expect(await problem(flags) == nil)
+        flags[key] = "127.0.0.1:7509"
+        #expect(await problem(flags)?.setting == "cluster")
+    }
+
     @Test(arguments: ["name", "data", "listen", "cluster"])
     func `a missing setting is named`(_ key: String) async {
         let error = await problem(complete.filter { $0.key != key })

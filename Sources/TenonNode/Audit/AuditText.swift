@@ -117,6 +117,7 @@ extension AccessOrder {
         case .revokeTokens(let principal): ("token revoke", principal)
         case .revokeCertificates(let revocation): ("cert revoke", "\(revocation.holder)")
         case .invite(let node): ("node invite", node)
+        case .inviteSuccessor(let node): ("node invite", "\(node) --replace")
         case .setAudit(let keyspace, let mode): ("audit mode", "\(keyspace): \(mode)")
         case .trimAudit(let number): (AuditEvent.trimVerb, "\(number)")
         }

@@ -20,6 +20,8 @@ package struct ClusterView {
     var places = TabletPlaces()
     /// The addresses of the nodes, which can be newer than those in ``directory``.
     package internal(set) var addresses: AddressBook
+    /// The tablets that the plan of the last recovery has given up.
+    let abandonedTablets: [TabletID]
     /// A newer copy that this node is fetching from another node.
     var assembly = DirectoryAssembly()
     /// The scan of tablet 1 that is under way on this node.
@@ -54,6 +56,7 @@ package struct ClusterView {
                     address: configuration.address, locality: configuration.locality))
         }
         addresses = AddressBook(of: start.identity.node, configuration, nodes: directory.nodes)
+        abandonedTablets = start.abandonedTablets
         homes = HomeView(directory)
         sites = SiteView(directory)
     }

@@ -158,8 +158,9 @@ extension Node {
 
     func endAsRemoved() {
         effects.halt =
-            "this node was removed from the cluster: its data is elsewhere; "
-            + "to come back it joins as a new node, with an empty folder"
+            "this node was removed from the cluster, or a recovery has lost its join: keep its "
+            + "folder until all tablets serve; to come back it joins as a new node, with an "
+            + "empty folder"
         effects.isHaltFinal = true
     }
 

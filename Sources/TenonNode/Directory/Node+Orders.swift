@@ -36,7 +36,7 @@ extension Node {
             var change = try controller.state.change(
                 for: order, by: waiter.connection.caller.credential.holder, at: time,
                 isAlive: isAnswering, programs: program,
-                losses: controller.losses(of: identity.lost))
+                losses: controller.losses(of: identity.lost, abandoned: cluster.abandonedTablets))
             guard !change.isEmpty else { return tablet.answer(waiter, .done, into: &output) }
             var waiter = waiter
             if !order.isRoutine { noteCommand(.direct(order), by: waiter.connection.caller) }

@@ -95,6 +95,8 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
     case inUse(directory: String)
     case otherNode(directory: String, owner: String, wanted: String)
     case otherMembers(directory: String)
+    /// A node wants to join with a folder that has the empty first replicas of a founder (Rule I3).
+    case preparedAsFounder(directory: String)
     /// Another build has written the folder, in this version of the format.
     case otherFormat(directory: String, version: UInt64)
     /// The folder needs a logic version outside of those that this program knows (Rule U1).
@@ -114,8 +116,11 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
             "\(directory) belongs to node \(owner), not to \(wanted): give \(wanted)'s own --data"
         case .otherMembers(let directory):
             "\(directory) was made with another --cluster list or --tablets: "
-                + "start it with the same ones. A list with new addresses must name all founders, "
-                + "and needs a formed cluster after `tenon upgrade finish`"
+                + "start it with the same ones. A list with new addresses must name all founders "
+                + "and only members, and needs a formed cluster after `tenon upgrade finish`"
+        case .preparedAsFounder(let directory):
+            "\(directory) was prepared for a founder, but belongs to no cluster and has no data: "
+                + "join with an empty folder"
         case .otherFormat(let directory, let version):
             "\(directory) is from another build of tenon, with format \(version): export the data "
                 + "with that build, and import it into a new cluster"
@@ -299,7 +304,10 @@ package struct NodeFolder: Sendable {
         }
         // A joined node has its number and the common settings from the cluster, not from its
         // options.
-        if configuration.isStartedWithJoin { return }
+        if configuration.isStartedWithJoin {
+            guard identity.cluster == .none, identity.node != NodeID(0) else { return }
+            throw FolderError.preparedAsFounder(directory: directory)
+        }
         // If the node's name has another number, the `--cluster` lists differ.
         let isOriginal = identity.memberListDigest == configuration.memberListDigest
         if isOriginal, identity.node == configuration.me.id { return }
@@ -313,6 +321,14 @@ package struct NodeFolder: Sendable {
             let saved = try DirectoryFile.read(from: directory, fileSystem: fileSystem),
             namesFounders(configuration.members, of: saved, identity)
         else { throw FolderError.otherMembers(directory: directory) }
+        // The folder remembers the list, so the node still starts after a listed member has left.
+        let digest = [configuration.memberListDigest]
+        if try NumberFile.acceptedList.read(from: directory, fileSystem) == digest { return }
+        // An unknown name can mean that the folder is from another, smaller cluster.
+        guard configuration.members.allSatisfy({ saved.node(named: $0.name) != nil }) else {
+            throw FolderError.otherMembers(directory: directory)
+        }
+        try NumberFile.acceptedList.write(digest, in: directory, fileSystem)
     }
 
     /// Whether the folder is a founder's, and `list` names all founders that stay in the cluster.

@@ -48,6 +48,8 @@ package struct NodeStart {
     private var tombstones: [TabletID: ReplicaID] = [:]
     /// The copy of the directory that this node saved last; nil if there is none.
     var savedDirectory: Directory?
+    /// The tablets that the plan of the last recovery has given up.
+    private(set) var abandonedTablets: [TabletID] = []
     /// The access rules with which the node starts; nil if it must get them from another node.
     var rules: AccessRules?
     let opening: ReplicaOpening
@@ -112,6 +114,7 @@ package struct NodeStart {
         do throws(FileError) {
             savedDirectory = try DirectoryFile.read(from: dataFolder, fileSystem: fileSystem)
             try readRules()
+            try readAbandonedTablets()
         } catch {
             throw .file(error)
         }
@@ -126,6 +129,12 @@ package struct NodeStart {
             }
             try open(record, recovered, now: now)
         }
+    }
+
+    private mutating func readAbandonedTablets() throws(FileError) {
+        guard !identity.lost.isEmpty else { return }
+        let numbers = try NumberFile.abandonedTablets.read(from: dataFolder, opening.fileSystem)
+        abandonedTablets = numbers.map { TabletID($0) }
     }
 
     private mutating func readRules() throws(FileError) {

@@ -4,10 +4,11 @@ import TenonWire
 /// The addresses at which this node looks for the other nodes.
 ///
 /// The directory records an address for each node. But after all nodes have moved, the directory
-/// cannot change before they have met. So a peer can have a second address, the *hint*: at first
-/// from `--cluster`, and later from the peer's own hello. The node tries both addresses in turns.
+/// cannot change before they have met. So a peer can have a second address, the *hint*, from
+/// this node's own `--cluster` list. The node tries both addresses in turns.
 ///
-/// An address proves nothing. ``PeerRegistry`` checks every process that answers (Rules I1, I2).
+/// A hello never adds an address. Otherwise, a copy of a running peer's folder could draw this node
+/// into a second majority. ``PeerRegistry`` checks every process that answers (Rules I1, I2).
 package struct AddressBook: Sendable {
     /// The number of failed connections after which the node tries a peer's other address.
     static let attemptsMax = 6
@@ -16,8 +17,8 @@ package struct AddressBook: Sendable {
         var recorded: String
         /// Empty if there is no hint.
         var hint: String
-        /// Whether the peer itself has named the hint.
-        var isConfirmed = false
+        /// The one of both addresses that the accepted peer has named last; nil if it named none.
+        var confirmed: String?
         /// The address to which the node connects now; empty if the peer has none.
         var current: String
         var failuresLeft = AddressBook.attemptsMax
@@ -75,7 +76,9 @@ package struct AddressBook: Sendable {
     /// has named this address on a working link.
     func confirmedAddress(of node: NodeID) -> String? {
         guard node != me else { return own.isEmpty ? nil : own }
-        guard let entry = entries[node], entry.isLinked, entry.isConfirmed else { return nil }
+        guard let entry = entries[node], entry.isLinked, entry.confirmed == entry.hint else {
+            return nil
+        }
         return entry.claimed == entry.hint ? entry.hint : nil
     }
 
@@ -92,7 +95,7 @@ package struct AddressBook: Sendable {
             var entry = before[node.id] ?? newEntry(for: node)
             if entry.recorded != node.address {
                 // A new record also replaces a hint that only repeated the old record.
-                if entry.hint == entry.recorded { (entry.hint, entry.isConfirmed) = ("", false) }
+                if entry.hint == entry.recorded { (entry.hint, entry.confirmed) = ("", nil) }
                 entry.recorded = node.address
                 entry.prefer(node.address)
             }
@@ -114,12 +117,12 @@ package struct AddressBook: Sendable {
         entries[hello.identity.node]?.claimed = hello.address
     }
 
-    /// Takes the address of a peer that has passed all checks of its identity.
+    /// Lets a peer that has passed all checks of its identity choose between its two addresses.
     mutating func accepted(_ hello: PeerHello) {
         guard var entry = entries[hello.identity.node], !hello.address.isEmpty,
-            !entry.isConfirmed || entry.hint != hello.address
+            [entry.hint, entry.recorded].contains(hello.address), entry.confirmed != hello.address
         else { return }
-        (entry.hint, entry.isConfirmed) = (hello.address, true)
+        entry.confirmed = hello.address
         entry.prefer(hello.address)
         entries[hello.identity.node] = entry
     }

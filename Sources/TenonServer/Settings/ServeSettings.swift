@@ -152,6 +152,13 @@ package struct ServeSettings: Sendable {
         if let list = try await reader.text("cluster") {
             members = try ServeSettings.memberList(list)
         }
+        let own = "\(advertised ?? listen)"
+        if let listed = members.first(where: { $0.name == name })?.address, "\(listed)" != own {
+            throw SettingError(
+                setting: "cluster",
+                problem: "it lists \(name) at \(listed), but this node advertises \(own): correct "
+                    + "the list or --advertise")
+        }
     }
 
     /// Reads the settings of the log and of the HTTP address.

@@ -14,6 +14,9 @@ package enum AccessOrder: Hashable, Sendable {
     case revokeCertificates(Revocation)
     /// Reserves a new number for the node with this name. An earlier invitation of the name ends.
     case invite(node: String)
+    /// Invites a node that replaces the stopped member of this name. This removes the member, so the
+    /// order also needs the duty `operator`.
+    case inviteSuccessor(node: String)
     case setAudit(keyspace: String, AuditMode)
     /// Allows the deletion of the audit records before this number.
     case trimAudit(before: UInt64)
@@ -56,6 +59,9 @@ extension AccessOrder: WireValue {
         case .trimAudit(let number):
             writer.uint8(10)
             writer.uint64(number)
+        case .inviteSuccessor(let node):
+            writer.uint8(11)
+            writer.lengthPrefixed(node)
         }
     }
 
@@ -76,6 +82,7 @@ extension AccessOrder: WireValue {
         case 8: self = .invite(node: try reader.name())
         case 9: self = .setAudit(keyspace: try reader.name(), try reader.choice("audit mode"))
         case 10: self = .trimAudit(before: try reader.uint64())
+        case 11: self = .inviteSuccessor(node: try reader.name())
         default: throw .unknownKind(field: "access order", value: UInt64(kind))
         }
     }

@@ -72,7 +72,7 @@ extension RecoveryPlan {
                     + "survivors. When `tenon tablet list` shows the tablet, run the recovery once "
                     + "more.")
         }
-        lines += tornLines
+        lines += unlistedLines + tornLines
         if !unchecked.isEmpty {
             lines.append(
                 "POSSIBLY TORN: tablet \(numbers(unchecked)) may keep parts of transactions that "
@@ -89,6 +89,15 @@ extension RecoveryPlan {
             "Your confirmation states that \(names(lost)) are destroyed or disconnected for ever. "
                 + "If they still run somewhere, this command cannot stop them.")
         return lines.joined(separator: "\n")
+    }
+
+    private var unlistedLines: [String] {
+        guard !possiblyUnlisted.isEmpty else { return [] }
+        let names = possiblyUnlisted.map(\.name).joined(separator: ", ")
+        return [
+            "KEEP THE FOLDERS of \(names): a survivor that joined within the window of tablet 1 "
+                + "can end as removed, although it has the last copy of a tablet."
+        ]
     }
 
     /// The number of torn transactions that the text lists. The plan's file lists all of them.

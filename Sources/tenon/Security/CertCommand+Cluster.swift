@@ -147,7 +147,8 @@ extension NodeCommand {
                 run `tenon cert renew` when the node has joined.
 
                 With --replace, the new node takes the name of a member whose disk is lost, and may \
-                take its address. The old member leaves as soon as the new node joins.
+                take its address. The old member leaves as soon as the new node joins. This also \
+                needs the role operator.
 
                 EXAMPLES
                   tenon node invite n4 > n4.token
