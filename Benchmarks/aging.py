@@ -83,10 +83,20 @@ class Cluster:
     def control(self, *words: object) -> str:
         return self.tenon("cluster", *words, "--dir", self.folder)
 
-    def pipe(self, requests: Iterable[dict[str, object]]) -> None:
-        feed = (json.dumps({"id": 0, "timeoutMs": 120_000, **each}) + "\n" for each in requests)
-        for answer in self.lines("pipe", feed=feed):
-            if not json.loads(answer)["ok"]:
+    def pipe(self, requests: Iterable[dict[str, object]], may_repeat: bool = True) -> None:
+        """A range deletion that meets a crash and a split can end unknown, and is repeated."""
+        ranges = {}
+
+        def feed() -> Iterator[str]:
+            for number, request in enumerate(requests):
+                if request["op"] == "deleteRange":
+                    ranges[number] = request
+                yield json.dumps({"id": number, "timeoutMs": 120_000, **request}) + "\n"
+
+        for answer in map(json.loads, self.lines("pipe", feed=feed())):
+            if may_repeat and answer["id"] in ranges and answer.get("outcome") == "unknown":
+                self.pipe([ranges[answer["id"]]], may_repeat=False)
+            elif not answer["ok"]:
                 raise MeasurementError(f"a request has failed: {answer}")
 
     def crash(self, *nodes: str) -> None:
