@@ -298,13 +298,16 @@ extension Dispatch {
     /// Returns a usable link. Members of the directory come first, then nodes that answer. Between
     /// equal links, the client takes turns.
     private mutating func anyLink(at now: Instant) -> Int? {
+        // If most members are gone, the directory may be old, and its last member may be removed.
+        let failed = links.count { $0.isMember && (!$0.problem.isEmpty || $0.isSuspected) }
+        let memberRank = failed * 2 > links.count(where: \.isMember) ? 0 : 4
         var best: Int?
         var bestRank = 0
         for step in 1...links.count {
             let index = (cursor + step) % links.count
             guard links[index].isUsable(at: now) else { continue }
             let rank =
-                1 + (links[index].isMember ? 4 : 0) + (links[index].isSuspected ? 0 : 2)
+                1 + (links[index].isMember ? memberRank : 0) + (links[index].isSuspected ? 0 : 2)
                 + (links[index].isOpening ? 0 : 1)
             if rank > bestRank {
                 best = index
