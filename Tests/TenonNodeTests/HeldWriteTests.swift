@@ -1,11 +1,11 @@
 import TenonCore
 import TenonLog
 import TenonRaft
-import TenonStore
 import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonStore
 @testable import TenonSimulator
 
 /// Clients write faster than the store merges, and do not stop.
@@ -67,7 +67,8 @@ import Testing
         for _ in 0..<20 {
             cluster.run(for: .seconds(1))
             let store = cluster.host(leader).node?.tablets.peek(TabletID(2))?.store
-            most = max(most, store?.status.tablesPerLevel[0] ?? 0)
+            // The bound holds for sessions and for user keys separately, because no read sees both.
+            most = max(most, store?.levels.levelZeroDepth ?? 0)
         }
         #expect(most <= 12)
         #expect(writers.written > 1_000)
