@@ -40,7 +40,8 @@ struct RangeTombstoneTests {
                 let over = covering(place, list)
                 for time in stride(from: UInt64(0), to: 57, by: 7).map({ Timestamp($0) }) {
                     let hidden = over.filter { $0.version <= time }.map(\.newestHidden).max()
-                    #expect(tombstones.newestHidden(of: key(place), at: time) == hidden)
+                    let found = tombstones.deletion(hiding: key(place), .zero, at: time)
+                    #expect(found?.newestHidden == hidden)
                     let next = over.map(\.version).filter { $0 > time }.min()
                     #expect(tombstones.firstDeletion(of: key(place), after: time) == next)
                 }
@@ -79,6 +80,19 @@ struct RangeTombstoneTests {
                 try TableFormat.deletions.decode(Array(golden[..<end]))
             }
         }
+    }
+
+    @Test func `a scan searches once for all keys before a rolling window`() throws {
+        let store = try StoreRig(SimulatedDisk(seed: 1)).store
+        for end in 1...UInt64(100) {
+            store.deleteRange(
+                from: .user(""), to: StoreKey(prefixed: key(end)), at: Timestamp(end + 1))
+        }
+        var hidden = HiddenKeys(of: store, at: .newest)
+        let count = (0..<UInt64(100)).count { hidden.check(key($0), Timestamp(1)) }
+        #expect(count == 100 && hidden.searches == 1)
+        let others = [hidden.check(key(99), Timestamp(101)), hidden.check(key(100), Timestamp(1))]
+        #expect(others == [false, false])
     }
 
     @Test func `without older data, no deletion at or below the floor stays`() throws {

@@ -59,17 +59,19 @@ struct RangeTombstones: Sendable {
 
     // MARK: Asking
 
-    /// The newest version of `key` that a read at `time` sees as deleted; nil if there is none.
+    /// The newest deletion that hides an entry from a read at `time`; nil if there is none.
     ///
     /// - Complexity: O(log² n).
-    func newestHidden(of key: [UInt8], at time: Timestamp) -> Timestamp? {
-        guard !isEmpty else { return nil }
-        return index.last(covering: key, among: 0..<count(through: time))?.newestHidden
+    func deletion(hiding key: [UInt8], _ version: Timestamp, at time: Timestamp) -> RangeDeletion? {
+        guard let oldest = deletions.first?.version, oldest <= time, version <= newestVersion,
+            let newest = index.last(covering: key, among: 0..<count(through: time))
+        else { return nil }
+        return newest.newestHidden >= version ? newest : nil
     }
 
     /// Whether a read at `time` sees the entry (`key`, `version`) as deleted.
     func hides(_ key: [UInt8], _ version: Timestamp, at time: Timestamp) -> Bool {
-        newestHidden(of: key, at: time).map { $0 >= version } ?? false
+        deletion(hiding: key, version, at: time) != nil
     }
 
     /// The version of the first deletion of `key` above `version`; nil if there is none.

@@ -76,6 +76,6 @@ extension Store {
     }
 
     private func isHidden(_ key: [UInt8], _ version: Timestamp) -> Bool {
-        newestRangeTombstone(over: key, at: .newest).map { $0 >= version } ?? false
+        rangeDeletion(hiding: key, version, at: .newest) != nil
     }
 }

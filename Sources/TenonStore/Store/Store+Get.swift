@@ -29,8 +29,7 @@ extension Store {
         case .needs(let read): return .needs(read)
         case .ready(let found):
             guard let found, let value = found.value else { return .ready(nil) }
-            let isDeleted =
-                newestRangeTombstone(over: key, at: time).map { $0 >= found.version } ?? false
+            let isDeleted = rangeDeletion(hiding: key, found.version, at: time) != nil
             return .ready(isDeleted ? nil : StoredValue(bytes: value, version: found.version))
         }
     }
@@ -75,18 +74,5 @@ extension Store {
     var memtables: [Memtable] {
         guard let frozen else { return [memtable] }
         return [memtable, frozen.memtable]
-    }
-
-    /// Returns the newest version of `key` that a range tombstone hides from a read at `time`.
-    func newestRangeTombstone(over key: [UInt8], at time: Timestamp) -> Timestamp? {
-        var newest: Timestamp?
-        func include(_ tombstones: RangeTombstones) {
-            guard let deletion = tombstones.newestHidden(of: key, at: time) else { return }
-            newest = max(newest ?? deletion, deletion)
-        }
-        include(memtable.tombstones)
-        if let frozen { include(frozen.memtable.tombstones) }
-        for table in levels.tablesWithTombstones { include(table.tombstones) }
-        return newest
     }
 }

@@ -86,6 +86,8 @@ struct PageScan {
     private let supply: MemorySupply
     private let lower: [UInt8]
     private let upper: [UInt8]
+    private var hidden: HiddenKeys
+    private var reclaimable: HiddenKeys
     private var page = StorePage()
     private var pageBytes = 0
     private(set) var steps = 0
@@ -100,6 +102,8 @@ struct PageScan {
             store: store.number, pinned: blocks, cache: store.cache,
             readahead: range.isReversed ? .backward : .forward)
         (lower, upper) = range.prefixedBounds
+        hidden = HiddenKeys(of: store, at: time)
+        reclaimable = HiddenKeys(of: store, at: store.historyFloor)
     }
 
     /// Number of versions of a key that the scan passes step by step. After that, a seek skips the
@@ -136,19 +140,14 @@ struct PageScan {
     private mutating func visible(of key: [UInt8], _ merge: inout MergeCursor) -> StoredValue? {
         seekVersion(of: key, &merge)
         guard let cursor = merge.current, cursor.key == key else { return nil }
-        guard cursor.isTombstone || isHidden(cursor, at: time) else {
+        guard cursor.isTombstone || hidden.check(key, cursor.version) else {
             return StoredValue(bytes: cursor.value, version: cursor.version)
         }
         let floor = store.historyFloor
-        if cursor.version <= floor, cursor.isTombstone || isHidden(cursor, at: floor) {
+        if cursor.version <= floor, cursor.isTombstone || reclaimable.check(key, cursor.version) {
             skipped.add(key)
         }
         return nil
-    }
-
-    /// Whether a range tombstone hides the cursor's entry from a read at `time`.
-    private func isHidden(_ cursor: EntryCursor, at time: Timestamp) -> Bool {
-        store.newestRangeTombstone(over: cursor.key, at: time).map { $0 >= cursor.version } ?? false
     }
 
     /// Moves to the newest version of `key` at or below the read's time.

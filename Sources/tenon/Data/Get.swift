@@ -54,7 +54,8 @@ struct Get: AsyncParsableCommand {
         if !json { StaleOptions.note(read.age, at: read.at) }
         if !json, let value = read.value {
             Console.note(
-                value.expiresIn.map { "the value expires in \($0)" } ?? "the value does not expire")
+                value.expiresIn.map { "the value expires in \(Int($0 / .milliseconds(1))) ms" }
+                    ?? "the value does not expire")
         }
         return (AnswerJSON.gotWithLifetime(read), read.value?.stored)
     }
