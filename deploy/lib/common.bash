@@ -1,5 +1,13 @@
 # What the scripts of deploy/ share. Sourced, never run.
 
+# Warnings are errors in the builds of these scripts. TENON_STRICT=0 allows them.
+export TENON_STRICT=${TENON_STRICT:-1}
+
+# The flags of every optimised build, so that tests and benchmarks run the program of the package.
+# With Swift's runtime inside the program, calls to it take no detour through the dynamic linker.
+release_flags=(--configuration release --static-swift-stdlib --disable-local-rpath
+    -Xlinker -z -Xlinker relro -Xlinker -z -Xlinker now)
+
 # Stops with one line that says what is wrong and what to do.
 fail() {
     echo "${0##*/}: $*" >&2
@@ -106,8 +114,8 @@ build_release() {
     fi
     require_swift
     require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
-    build "tenon" --package-path "$root" --configuration release --product tenon
-    tenon=$(swift build --package-path "$root" --configuration release --show-bin-path)/tenon
+    build "tenon" --package-path "$root" "${release_flags[@]}" --product tenon
+    tenon=$(swift build --package-path "$root" "${release_flags[@]}" --show-bin-path)/tenon
 }
 
 # Builds what a drill needs, by its arguments: for --negative-control a program that can break its
@@ -134,7 +142,7 @@ build_planted() {
     require_swift
     require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
     local flags
-    flags=(--package-path "$root" --configuration release --traits PlantedFaults
+    flags=(--package-path "$root" "${release_flags[@]}" --traits PlantedFaults
         --scratch-path "$root/.build-planted")
     build "tenon with planted faults" "${flags[@]}" --product tenon
     tenon=$(swift build "${flags[@]}" --show-bin-path)/tenon
@@ -161,5 +169,5 @@ build_previous() {
     require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
     mkdir -p "$folder"
     git -C "$root" archive "$release" | tar --extract --directory "$folder"
-    build "tenon $release" --package-path "$folder" --configuration release --product tenon
+    build "tenon $release" --package-path "$folder" "${release_flags[@]}" --product tenon
 }
