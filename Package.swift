@@ -2,11 +2,13 @@
 // Docs/Concepts/Architecture.md describes the targets.
 import PackageDescription
 
-/// What every Swift target is compiled with: Swift 6 mode, strict memory safety, no warnings.
-let strict: [SwiftSetting] = [
-    .swiftLanguageMode(.v6),
-    .strictMemorySafety(),
-    .treatAllWarnings(as: .error),
+/// Warnings are errors only with `TENON_STRICT=1`, which Tenon's scripts set. So a newer compiler
+/// cannot break the build of a program that uses the client.
+let warnings: [SwiftSetting] =
+    Context.environment["TENON_STRICT"] == "1" ? [.treatAllWarnings(as: .error)] : []
+
+/// The upcoming features of Swift, and the conditions of the traits.
+let features: [SwiftSetting] = [
     .enableUpcomingFeature("ExistentialAny"),
     .enableUpcomingFeature("InternalImportsByDefault"),
     .enableUpcomingFeature("MemberImportVisibility"),
@@ -16,6 +18,9 @@ let strict: [SwiftSetting] = [
     .define("INVARIANT_CHECKS", .when(traits: ["InvariantChecks"])),
     .define("PLANTED_FAULTS", .when(traits: ["PlantedFaults"])),
 ]
+
+/// The settings of every Swift target.
+let strict: [SwiftSetting] = [.swiftLanguageMode(.v6), .strictMemorySafety()] + warnings + features
 
 /// Returning a span needs this experimental feature; TenonCore alone uses it.
 let lifetimes: [SwiftSetting] = [.enableExperimentalFeature("Lifetimes")]
@@ -56,11 +61,16 @@ let package = Package(
         // The engine: the toolchain and liblz4 only.
         .systemLibrary(name: "CLZ4", pkgConfig: "liblz4", providers: [.apt(["liblz4-dev"])]),
         .target(name: "CTenon"),
+        .target(name: "TenonCore", dependencies: ["CTenon"], swiftSettings: strict + lifetimes),
         .target(
-            name: "TenonCore", dependencies: ["CLZ4", "CTenon"], swiftSettings: strict + lifetimes),
+            name: "TenonCompression", dependencies: ["CLZ4", "TenonCore"], swiftSettings: strict),
         .target(name: "TenonRaft", dependencies: ["TenonCore"], swiftSettings: strict),
-        .target(name: "TenonLog", dependencies: ["TenonCore"], swiftSettings: strict),
-        .target(name: "TenonStore", dependencies: ["TenonCore"], swiftSettings: strict),
+        .target(
+            name: "TenonLog", dependencies: ["TenonCore", "TenonCompression"],
+            swiftSettings: strict),
+        .target(
+            name: "TenonStore", dependencies: ["TenonCore", "TenonCompression"],
+            swiftSettings: strict),
         .target(
             name: "TenonPlacement", dependencies: ["TenonCore"], swiftSettings: strict),
         .target(name: "TenonWire", dependencies: ["TenonCore"], swiftSettings: strict),
@@ -120,7 +130,7 @@ let package = Package(
         .target(
             name: "TenonBackup",
             dependencies: [
-                "CExpat", "TenonDirectory",
+                "CExpat", "TenonCompression", "TenonDirectory",
                 "TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
@@ -190,7 +200,9 @@ let package = Package(
                 "TenonSimulator", "TenonHistory", "TenonChecker", "TenonCore",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ], swiftSettings: strict),
-        .testTarget(name: "TenonCoreTests", dependencies: ["TenonCore"], swiftSettings: strict),
+        .testTarget(
+            name: "TenonCoreTests", dependencies: ["TenonCore", "TenonCompression"],
+            swiftSettings: strict),
         .testTarget(
             name: "TenonRaftTests", dependencies: ["TenonRaft", "TenonPlacement", "TenonCore"],
             swiftSettings: strict),

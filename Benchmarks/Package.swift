@@ -21,14 +21,17 @@ let package = Package(
         .systemLibrary(name: "CLZ4", path: "Engine/CLZ4", pkgConfig: "liblz4"),
         .target(name: "CTenon", path: "Engine/CTenon"),
         .target(
-            name: "TenonCore", dependencies: ["CLZ4", "CTenon"], path: "Engine/TenonCore",
+            name: "TenonCore", dependencies: ["CTenon"], path: "Engine/TenonCore",
             swiftSettings: strict + [.enableExperimentalFeature("Lifetimes")]),
         .target(
-            name: "TenonLog", dependencies: ["TenonCore"], path: "Engine/TenonLog",
-            swiftSettings: strict),
+            name: "TenonCompression", dependencies: ["CLZ4", "TenonCore"],
+            path: "Engine/TenonCompression", swiftSettings: strict),
         .target(
-            name: "TenonStore", dependencies: ["TenonCore"], path: "Engine/TenonStore",
-            swiftSettings: strict),
+            name: "TenonLog", dependencies: ["TenonCore", "TenonCompression"],
+            path: "Engine/TenonLog", swiftSettings: strict),
+        .target(
+            name: "TenonStore", dependencies: ["TenonCore", "TenonCompression"],
+            path: "Engine/TenonStore", swiftSettings: strict),
         // Real files, without the sockets of the server.
         .target(
             name: "PosixFiles", dependencies: ["TenonCore", "CTenon"],

@@ -1,3 +1,4 @@
+internal import TenonCompression
 internal import TenonCore
 
 /// A write that ``Log`` must perform in the active segment: `bytes` at `offset`, then one sync.

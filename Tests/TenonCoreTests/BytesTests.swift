@@ -1,3 +1,4 @@
+import TenonCompression
 import TenonCore
 import Testing
 

@@ -22,8 +22,7 @@ struct CodeReferenceTests {
         var shown: [String: Set<String>] = [:]
         for row in text.matches(of: /(?m)^\| (`[^|]+) \| [^|]+ \| ([^|]+) \|$/) {
             let imports = row.2.split(separator: ", ").filter { $0 != "–" }.map {
-                $0.hasPrefix("C") && $0 != "Core" && $0 != "Client" && $0 != "Checker"
-                    ? String($0) : "Tenon\($0)"
+                $0.starts(with: /C[A-Z]/) ? String($0) : "Tenon\($0)"
             }
             for module in row.1.matches(of: /`([^`]+)`/) { shown[String(module.1)] = Set(imports) }
         }

@@ -16,10 +16,11 @@ enum HouseTable {
     static let engine: [String: Row] = [
         "CLZ4": Row(targets: [], toolchain: []),
         "CTenon": Row(targets: [], toolchain: []),
-        "TenonCore": Row(targets: ["CLZ4", "CTenon"]),
+        "TenonCore": Row(targets: ["CTenon"]),
+        "TenonCompression": Row(targets: ["CLZ4", "TenonCore"]),
         "TenonRaft": Row(targets: ["TenonCore"]),
-        "TenonLog": Row(targets: ["TenonCore"]),
-        "TenonStore": Row(targets: ["TenonCore"]),
+        "TenonLog": Row(targets: ["TenonCore", "TenonCompression"]),
+        "TenonStore": Row(targets: ["TenonCore", "TenonCompression"]),
         "TenonPlacement": Row(targets: ["TenonCore"]),
         "TenonWire": Row(targets: ["TenonCore"]),
         "TenonDispatch": Row(targets: ["TenonCore", "TenonWire"]),
@@ -62,7 +63,7 @@ enum HouseTable {
         "TenonBackup": Row(
             targets: [
                 "CExpat", "TenonDirectory", "TenonClient", "TenonSecurity", "TenonText",
-                "TenonWire", "TenonCore",
+                "TenonWire", "TenonCompression", "TenonCore",
             ],
             products: ["NIOCore", "NIOPosix", "NIOHTTP1"],
             toolchain: ["Glibc", "Synchronization", "FoundationEssentials"]),

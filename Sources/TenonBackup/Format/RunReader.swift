@@ -1,3 +1,4 @@
+import TenonCompression
 import TenonCore
 
 /// Reads the items of a run that lie in a range of keys. ``RunWriter`` describes the files.

@@ -1,4 +1,5 @@
 import Synchronization
+import TenonCompression
 import TenonCore
 import TenonSecurity
 

@@ -1,3 +1,4 @@
+internal import TenonCompression
 internal import TenonCore
 
 /// The header of a batch (Rule L1). A batch is one write: the header, the body, and zeros up to the

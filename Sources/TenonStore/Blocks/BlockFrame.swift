@@ -1,3 +1,4 @@
+internal import TenonCompression
 internal import TenonCore
 
 /// The kind of a block in a table file. The raw values are part of the file format.

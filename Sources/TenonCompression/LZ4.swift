@@ -1,4 +1,5 @@
 internal import CLZ4
+package import TenonCore
 
 /// LZ4 compression in the block format, without frames.
 ///
