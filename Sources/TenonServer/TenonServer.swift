@@ -128,6 +128,7 @@ package struct TenonServer: Sendable {
     /// Opens the node's files, listens, and connects to the other nodes.
     func begin() async throws -> (driver: NodeDriver, listener: any Channel) {
         let loop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
+        loop.execute { ThreadName.loop.adopt() }
         let driver = try await start(on: loop)
         let listener = try await listen(driver)
         logger.info("node \(settings.name) listens on \(settings.listen)")

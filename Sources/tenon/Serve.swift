@@ -65,6 +65,18 @@ struct Serve: AsyncParsableCommand {
     var cacheBytes: String?
     @Option(help: "The size of the log entries kept for slow followers (default: 32MiB).")
     var retainedLogBytes: String?
+    @Option(help: "The cores that decide the numbers of threads (default: all usable cores).")
+    var cores: String?
+    @Option(help: "Threads for sockets and TLS; 0 uses the event loop (default: by --cores).")
+    var ioThreads: String?
+    @Option(help: "Threads for writes and reads; 0 uses the event loop (default: by --cores).")
+    var workerThreads: String?
+    @Option(help: "Threads that read from the disk (default: by --cores).")
+    var readThreads: String?
+    @Option(help: "Threads that write memtables to the disk (default: by --cores).")
+    var flushThreads: String?
+    @Option(help: "Threads for compactions and snapshots (default: by --cores).")
+    var compactionThreads: String?
     @Option(help: "trace, debug, info, warning or error (default: info).") var logLevel: String?
     @Option(help: "text or json (default: text).") var logFormat: String?
     @Option(help: "The time from which `tenon slow` lists a request (default: 100ms).")
@@ -151,6 +163,9 @@ struct Serve: AsyncParsableCommand {
             ("memtable-bytes", memtableBytes), ("cache-bytes", cacheBytes),
             ("retained-log-bytes", retainedLogBytes), ("log-level", logLevel),
             ("memory-bytes", memoryBytes), ("distances", distances),
+            ("cores", cores), ("io-threads", ioThreads), ("worker-threads", workerThreads),
+            ("read-threads", readThreads), ("flush-threads", flushThreads),
+            ("compaction-threads", compactionThreads),
             ("log-format", logFormat), ("slow", slow), ("http", http), ("http-host", httpHost),
             ("http-token-alone", httpTokenAlone ? "true" : nil),
             ("witness", witness ? "true" : nil),

@@ -40,6 +40,7 @@ package struct ServeSettings: Sendable {
     package var segments = 8
     package var memtableBytes = 32 << 20
     var memory = MemoryBudget.standard
+    var threads = ThreadPlan(cores: 1)
     package var retainedLogBytes = 32 << 20
     package var logLevel = "info"
     package var logFormat = NodeLog.Format.text
@@ -79,6 +80,8 @@ package struct ServeSettings: Sendable {
         ("enable-fault-injection", .flag), ("distances", .text), ("node-certs", .text),
         ("join-token", .text), ("allow-core-dumps", .flag), ("http", .text), ("http-host", .text),
         ("http-token-alone", .flag), ("log-format", .text), ("slow", .text),
+        ("cores", .integer), ("io-threads", .integer), ("worker-threads", .integer),
+        ("read-threads", .integer), ("flush-threads", .integer), ("compaction-threads", .integer),
     ]
 
     /// Reads the settings from flags, environment and file.
@@ -129,6 +132,7 @@ package struct ServeSettings: Sendable {
         settings.memory = try await MemoryBudget(
             totalBytes: size("memory-bytes", reader), cacheBytes: size("cache-bytes", reader))
         try await settings.takeUp(\.retainedLogBytes, reader.size("retained-log-bytes"))
+        settings.threads = try await ThreadPlan(reader)
         try await settings.takeMonitoring(reader)
         try await settings.takeUp(\.takesFaults, reader.flag("enable-fault-injection"))
         settings.distances = try distances(await reader.text("distances") ?? "")
