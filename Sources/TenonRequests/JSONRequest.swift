@@ -235,11 +235,16 @@ extension JSON {
     }
 
     fileprivate func version(_ name: String) throws(InputError) -> Version? {
-        guard let value = self[name] else { return nil }
-        // A program with floating-point numbers would round a version without notice.
-        guard case .string(let digits) = value, digits.count < 20, digits.first != "+",
-            let number = UInt64(digits)
-        else { throw InputError("\"\(name)\" is not a version, a decimal string") }
+        let digits: Substring
+        switch self[name] {
+        case nil: return nil
+        case .string(let text)?: digits = text[...]
+        case .number(let text)?: digits = text.dropLast(text.hasSuffix(".0") ? 2 : 0)
+        default: digits = ""
+        }
+        guard digits.count < 20, digits.first != "+", let number = UInt64(digits) else {
+            throw InputError("\"\(name)\" is not a version: give all its decimal digits")
+        }
         return Version(number)
     }
 

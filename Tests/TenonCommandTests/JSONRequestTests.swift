@@ -23,6 +23,18 @@ struct JSONRequestTests {
         #expect(problem(#"{"op":"get","key":"k","lifetime":true,"at":"7"}"#) != nil)
     }
 
+    @Test(arguments: [
+        (#"{"op":"get","key":"k","at":"#, "}"), (#"{"op":"scan","at":"#, "}"),
+        (#"{"op":"delete","key":"k","if":{"version":"#, "}}"),
+        (#"{"op":"txn","if":[{"key":"k","version":"#, "}]}"),
+    ])
+    func `a version as a number keeps all its digits`(head: String, tail: String) throws {
+        let digits = "117821467307016193"
+        let expected = try work(head + "\"\(digits)\"" + tail)
+        #expect(try work(head + digits + tail) == expected)
+        #expect(problem(head + "1.178214673070162e17" + tail) != nil)
+    }
+
     /// What is wrong with a request; nil when nothing is.
     private func problem(_ text: String) -> String? {
         do {
