@@ -58,12 +58,12 @@ struct `The folder of a newTablet` {
         #expect(comes(cluster) { cluster.host(1).node?.tablets.peek(Self.newTablet) != nil })
         let node = try #require(cluster.host(1).node)
         let tablet = try #require(node.tablets.peek(Self.newTablet))
-        let isSharedOnLoop = tablet.store.cache === node.opening.cache
+        let isSharedOnLoop = tablet.store.cache.shared === node.opening.cache
         #expect(isSharedOnLoop)
         var record = tablet.record
         record.tablet = TabletID(99)
         let opened = try node.opening.openNew(record)
-        let isSharedInJob = opened.store.cache === node.opening.cache
+        let isSharedInJob = opened.store.cache.shared === node.opening.cache
         #expect(!isSharedInJob)
     }
 

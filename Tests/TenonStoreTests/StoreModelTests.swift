@@ -187,7 +187,7 @@ private struct ModelRun {
 
     mutating func compareEverything() throws {
         repeat { try runSlices(1) } while !jobs.isEmpty
-        rig.store.cache.checkInvariants()
+        rig.store.cache.shared.checkInvariants()
         let floor = rig.store.historyFloor.rawValue
         for time in stride(from: floor, through: max(clock, floor), by: 11) {
             let expected = reference.content(at: Timestamp(time))

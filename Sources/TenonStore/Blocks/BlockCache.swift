@@ -1,29 +1,21 @@
 /// A cache of decoded blocks, shared by all tablets of a node. The cache evicts the least recently
 /// used block first.
 ///
-/// Only the node's event loop uses the cache. The slots form a ring, most recently used first, and
-/// slot 0 is the head of the ring. `next` and `previous` are indexes into the array of slots.
+/// Only the node's event loop changes the cache. While it does not, any thread may call
+/// ``peek(_:)`` (``CacheAccess``).
 package final class BlockCache {
-    private struct Slot {
-        var key: BlockKey
-        var block: Block?
-        var next = 0
-        var previous = 0
-    }
-
     /// Maximum bytes of cached blocks.
     package private(set) var bytesMax: Int
-    /// Bytes of cached blocks.
-    package private(set) var bytes = 0
     /// Number of lookups that found their block.
     package private(set) var hits = 0
     /// Number of lookups that did not find their block.
     package private(set) var misses = 0
 
-    private var slots = [Slot(key: BlockKey(store: 0, block: 0, table: TableNumber(0)))]
-    private var freeSlots: [Int] = []
-    private var slotOfKey: [BlockKey: Int] = [:]
+    private var ring = BlockRing()
     private var storeCount: UInt32 = 0
+
+    /// Bytes of cached blocks.
+    package var bytes: Int { ring.bytes }
 
     /// - Parameter bytesMax: Maximum bytes of cached blocks; 0 disables the cache.
     package init(bytesMax: Int) {
@@ -37,7 +29,7 @@ package final class BlockCache {
     /// Changes ``bytesMax``. A large reduction takes several calls.
     package func resize(towards target: Int) {
         bytesMax = max(target, bytes - BlockCache.shrinkBytesMax)
-        while bytes > bytesMax { removeLast() }
+        ring.shrink(to: bytesMax)
     }
 
     /// Returns a number for a store that begins to use the cache.
@@ -48,45 +40,93 @@ package final class BlockCache {
 
     /// Returns a block, and makes it the most recently used block.
     func block(_ key: BlockKey) -> Block? {
-        guard let slot = slotOfKey[key] else {
-            misses += 1
-            return nil
-        }
-        hits += 1
+        let block = ring.use(key)
+        if block == nil { misses += 1 } else { hits += 1 }
+        return block
+    }
+
+    /// Returns a block, and changes nothing.
+    func peek(_ key: BlockKey) -> Block? { ring[key] }
+
+    /// Makes a block the most recently used block. Returns false if the cache lacks the block.
+    func touch(_ key: BlockKey) -> Bool { ring.use(key) != nil }
+
+    /// Counts the results of ``peek(_:)``.
+    func count(hits: Int, misses: Int) {
+        self.hits += hits
+        self.misses += misses
+    }
+
+    /// Adds a block, and evicts the least recently used blocks if the cache is full. Ignores a
+    /// block that is larger than the whole cache.
+    func insert(_ key: BlockKey, _ block: Block) { ring.insert(key, block, bytesMax: bytesMax) }
+
+    /// Checks the order and the size of the blocks.
+    ///
+    /// - Complexity: O(n).
+    func checkInvariants() {
+        precondition(bytes <= bytesMax, "\(bytes) B in a cache of \(bytesMax) B")
+        ring.checkInvariants()
+    }
+}
+
+/// Blocks in the order of their use.
+///
+/// The slots form a ring, most recently used first, and slot 0 is the head of the ring. `next` and
+/// `previous` are indexes into the array of slots.
+private struct BlockRing {
+    private struct Slot {
+        var key: BlockKey
+        var block: Block?
+        var next = 0
+        var previous = 0
+    }
+
+    private(set) var bytes = 0
+    private var slots = [Slot(key: BlockKey(store: 0, block: 0, table: TableNumber(0)))]
+    private var freeSlots: [Int] = []
+    private var slotOfKey = BlockMap<Int32>()
+
+    private static func bytes(of block: Block) -> Int { block.bytes.count }
+
+    subscript(key: BlockKey) -> Block? { slotOfKey[key].flatMap { slots[Int($0)].block } }
+
+    mutating func use(_ key: BlockKey) -> Block? {
+        guard let slot = slotOfKey[key].map({ Int($0) }) else { return nil }
         unlink(slot)
         linkFirst(slot)
         return slots[slot].block
     }
 
-    /// Adds a block, and evicts the least recently used blocks if the cache is full. Ignores a
-    /// block that is larger than the whole cache.
-    func insert(_ key: BlockKey, _ block: Block) {
-        guard slotOfKey[key] == nil, block.bytes.count <= bytesMax else { return }
-        bytes += block.bytes.count
-        while bytes > bytesMax { removeLast() }
+    mutating func insert(_ key: BlockKey, _ block: Block, bytesMax: Int) {
+        let added = BlockRing.bytes(of: block)
+        guard added <= bytesMax, slotOfKey[key] == nil else { return }
+        shrink(to: bytesMax - added)
+        bytes += added
         let slot = freeSlots.popLast() ?? slots.count
         if slot == slots.count { slots.append(Slot(key: key)) }
         slots[slot] = Slot(key: key, block: block)
-        slotOfKey[key] = slot
+        slotOfKey.insert(key, Int32(slot))
         linkFirst(slot)
     }
 
-    private func removeLast() {
-        let slot = slots[0].previous
-        precondition(slot != 0, "\(bytes) B of blocks in an empty cache")
-        bytes -= slots[slot].block?.bytes.count ?? 0
-        slotOfKey[slots[slot].key] = nil
-        unlink(slot)
-        slots[slot].block = nil
-        freeSlots.append(slot)
+    mutating func shrink(to bytesMax: Int) {
+        while bytes > bytesMax {
+            let slot = slots[0].previous
+            precondition(slot != 0, "\(bytes) B of blocks in an empty cache")
+            bytes -= slots[slot].block.take().map(BlockRing.bytes) ?? 0
+            slotOfKey.remove(slots[slot].key)
+            unlink(slot)
+            freeSlots.append(slot)
+        }
     }
 
-    private func unlink(_ slot: Int) {
+    private mutating func unlink(_ slot: Int) {
         slots[slots[slot].previous].next = slots[slot].next
         slots[slots[slot].next].previous = slots[slot].previous
     }
 
-    private func linkFirst(_ slot: Int) {
+    private mutating func linkFirst(_ slot: Int) {
         let second = slots[0].next
         slots[slot].next = second
         slots[slot].previous = 0
@@ -94,7 +134,7 @@ package final class BlockCache {
         slots[0].next = slot
     }
 
-    /// Checks the ring against the dictionary and the byte count.
+    /// Checks the ring against the map and the byte count.
     ///
     /// - Complexity: O(n).
     func checkInvariants() {
@@ -104,13 +144,13 @@ package final class BlockCache {
             var slot = slots[0].next
             while slot != 0 {
                 precondition(
-                    slotOfKey[slots[slot].key] == slot, "slot \(slot) is not its key's slot")
-                counted += slots[slot].block?.bytes.count ?? 0
+                    slotOfKey[slots[slot].key] == Int32(slot), "slot \(slot) is not its key's slot")
+                counted += slots[slot].block.map(BlockRing.bytes) ?? 0
                 length += 1
                 slot = slots[slot].next
             }
             precondition(length == slotOfKey.count, "\(length) slots, \(slotOfKey.count) keys")
-            precondition(counted == bytes && bytes <= bytesMax, "\(counted) B counted, \(bytes)")
+            precondition(counted == bytes, "\(counted) B counted, \(bytes)")
         #endif
     }
 }

@@ -21,9 +21,8 @@ final class MemorySupply: BlockSupply {
         case backward
     }
 
-    private let store: UInt32
     private let pinned: PinnedBlocks
-    private let cache: BlockCache
+    private let cache: CacheAccess
     private let readahead: Readahead
     /// The missing blocks, which the caller loads.
     private(set) var missing = BlockRead()
@@ -31,10 +30,7 @@ final class MemorySupply: BlockSupply {
     /// transaction.
     private var decoded: Int
 
-    init(
-        store: UInt32, pinned: PinnedBlocks, cache: BlockCache, readahead: Readahead = .none
-    ) {
-        self.store = store
+    init(pinned: PinnedBlocks, cache: CacheAccess, readahead: Readahead = .none) {
         self.pinned = pinned
         self.cache = cache
         self.readahead = readahead
@@ -54,7 +50,7 @@ final class MemorySupply: BlockSupply {
     private static let readaheadBytesMax = 1 << 20
 
     override func block(_ index: Int, of table: Table) -> Block? {
-        let key = BlockKey(store: store, block: UInt32(index), table: table.number)
+        let key = BlockKey(store: cache.store, block: UInt32(index), table: table.number)
         if let block = pinned.block(key) { return block }
         if let block = cache.block(key) {
             pinned.pin(key, block)
@@ -69,7 +65,7 @@ final class MemorySupply: BlockSupply {
         }
         missing.add(
             BlockRead.Part(
-                store: store, table: table, blocks: wanted(index, of: table),
+                store: cache.store, table: table, blocks: wanted(index, of: table),
                 isBackward: readahead == .backward))
         return nil
     }

@@ -1,9 +1,9 @@
 /// The blocks that a read, or all reads of a log entry, keep in memory until they are done.
 ///
-/// Loaded blocks stay pinned, so a repeated read makes progress. Only the node's event loop uses
-/// this type.
+/// Loaded blocks stay pinned, so a repeated read makes progress. Only the thread that uses the
+/// store uses this type.
 package final class PinnedBlocks {
-    private var blocks: [BlockKey: Block] = [:]
+    private var blocks = BlockMap<Block>()
     /// Loaded blocks that the block cache has not received yet.
     private var fresh: [(key: BlockKey, block: Block)] = []
     /// Bytes of pinned blocks.
@@ -31,14 +31,14 @@ package final class PinnedBlocks {
 
     /// Also pins all blocks of `other`.
     package func formUnion(_ other: PinnedBlocks) {
-        for (key, block) in other.blocks { pin(key, block) }
+        for (key, block) in other.blocks.elements { pin(key, block) }
         fresh += other.fresh
         other.fresh = []
     }
 
     func pin(_ key: BlockKey, _ block: Block) {
         guard isKeeping else { return }
-        if blocks.updateValue(block, forKey: key) == nil { bytes += block.bytes.count }
+        if blocks.insert(key, block) { bytes += block.bytes.count }
     }
 
     func noteDecodedOnLoop() {
@@ -48,7 +48,8 @@ package final class PinnedBlocks {
     func block(_ key: BlockKey) -> Block? { blocks[key] }
 
     /// Adds the blocks that were loaded since the last call of this method to `cache`.
-    func moveFresh(to cache: BlockCache) {
+    func moveFresh(to cache: CacheAccess) {
+        guard !fresh.isEmpty else { return }
         // The order decides which blocks the cache evicts, and so which blocks are read again. A
         // fixed order makes simulations repeatable.
         let inOrder = fresh.sorted { left, right in

@@ -54,7 +54,7 @@ extension Store {
         _ key: StoreKey, _ search: inout TableSearch, blocks: PinnedBlocks
     ) -> StoreRead<NewestValue?> {
         let key = key.prefixed
-        let supply = MemorySupply(store: number, pinned: blocks, cache: cache)
+        let supply = MemorySupply(pinned: blocks, cache: cache)
         let hash = BloomFilter.hash(of: key)
         var result = StoreRead<NewestValue?>.ready(nil)
         levels.forEachTable(covering: key) { table in

@@ -35,7 +35,7 @@ extension Store {
         _ walk: inout VersionWalk, in versions: ClosedRange<Timestamp>, bytesMax: Int = 1 << 20,
         blocks: PinnedBlocks
     ) -> StoreRead<[VersionedChange]> {
-        let supply = MemorySupply(store: number, pinned: blocks, cache: cache, readahead: .forward)
+        let supply = MemorySupply(pinned: blocks, cache: cache, readahead: .forward)
         var merge = MergeCursor(cursors(of: walk, notBefore: versions.lowerBound, supply))
         merge.seek(to: walk.key, walk.version)
         var found: [VersionedChange] = []

@@ -12,7 +12,7 @@ extension Store {
         _ key: StoreKey, at time: Timestamp, blocks: PinnedBlocks
     ) -> StoreRead<StoredValue?> {
         checkReadTime(time)
-        let supply = MemorySupply(store: number, pinned: blocks, cache: cache)
+        let supply = MemorySupply(pinned: blocks, cache: cache)
         return lookUp(key.prefixed, at: time, supply)
     }
 

@@ -99,7 +99,7 @@ struct PageScan {
         self.store = store
         self.blocks = blocks
         supply = MemorySupply(
-            store: store.number, pinned: blocks, cache: store.cache,
+            pinned: blocks, cache: store.cache,
             readahead: range.isReversed ? .backward : .forward)
         (lower, upper) = range.prefixedBounds
         hidden = HiddenKeys(of: store, at: time)

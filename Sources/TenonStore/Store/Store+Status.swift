@@ -76,7 +76,7 @@ extension Store {
             tablesPerLevel: levels.tables[...deepest].map(\.count),
             memtableBytes: memtableBytes,
             compactionBytes: CompactionPicker.bytesWaiting(levels, configuration),
-            pinnedBytes: pinnedBytes, cacheBytes: cache.bytes, counters: counters,
+            pinnedBytes: pinnedBytes, cacheBytes: cache.shared.bytes, counters: counters,
             garbage: garbage.figures(of: self))
     }
 }

@@ -6,7 +6,7 @@ package import TenonCore
 /// the entries until they are flushed. A flush saves the index of the last flushed entry
 /// (``FlushRecord``).
 ///
-/// Only the node's event loop uses the store. The methods never wait for the disk (Rule S9): reads
+/// Only one thread at a time uses the store. The methods never wait for the disk (Rule S9): reads
 /// return the blocks that they lack, and jobs do all blocking work. Only static methods block, such
 /// as ``open(fileSystem:directory:configuration:cache:)``.
 ///
@@ -19,9 +19,7 @@ package final class Store {
     /// The sizes and limits of this store.
     package let configuration: StoreConfiguration
     let folder: StoreFolder
-    private(set) var cache: BlockCache
-    /// The number of this store in the block cache.
-    private(set) var number: UInt32
+    private(set) var cache: CacheAccess
 
     /// The memtable that receives the writes.
     var memtable: Memtable
@@ -64,10 +62,9 @@ package final class Store {
     ) {
         self.folder = folder
         self.configuration = configuration
-        self.cache = cache
+        self.cache = CacheAccess(cache)
         self.manifest = manifest
         self.levels = levels
-        number = cache.makeStoreNumber()
         historyFloor = manifest.historyFloor
         memtable = Memtable(after: levels.newestVersion, configuration)
     }
@@ -87,9 +84,16 @@ package final class Store {
     /// Continues with another block cache. The caller has no read under way, because loaded blocks
     /// carry the store's number in the previous cache.
     package func use(_ cache: BlockCache) {
-        self.cache = cache
-        number = cache.makeStoreNumber()
+        self.cache = CacheAccess(cache)
     }
+
+    /// Lets another thread read and write the store, until ``settleCacheChanges()``. Meanwhile the
+    /// store leaves the shared block cache unchanged, and so must all other users of the cache.
+    package func deferCacheChanges() { cache.deferChanges() }
+
+    /// Tells the block cache which blocks the store has used since ``deferCacheChanges()``. The
+    /// event loop calls this method after all threads have ended, in a fixed order of the stores.
+    package func settleCacheChanges() { cache.settleChanges() }
 
     // MARK: Writing
 
