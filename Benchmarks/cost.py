@@ -1,0 +1,217 @@
+"""The measurements of Benchmarks/cost."""
+
+import argparse
+import json
+import os
+import shlex
+import shutil
+import struct
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+from typing import NamedTuple
+
+RECORDED = Path(__file__).with_suffix(".tsv")
+NODES = ["n1", "n2", "n3"]
+ALLOCATORS = {"malloc", "calloc", "realloc", "posix_memalign", "aligned_alloc"}
+# The tables have about ten times the size of the cache, which holds the warm keys.
+STORED_KEYS, WARM_KEYS, CACHE = 150_000, 2_000, "2MiB"
+
+
+class Load(NamedTuple):
+    """The arguments of `tenon bench`. Its clock advances by 10 µs for each read."""
+
+    workload: str
+    clients: int
+    keys: int
+    seconds: float
+
+
+LOADS = {
+    "cold-get": Load("get", 100, STORED_KEYS, 0.04),
+    "get": Load("get", 100, WARM_KEYS, 0.15),
+    "scan": Load("scan", 10, WARM_KEYS, 0.01),
+    "lone-put": Load("put", 1, 1_000_000, 0.02),
+    "put": Load("put", 100, 1_000_000, 0.1),
+    "transfer": Load("transfer", 100, WARM_KEYS, 0.04),
+}
+
+
+class Counts(NamedTuple):
+    """The cost of an operation for one process."""
+
+    instructions: float
+    allocations: float
+    system_calls: float
+
+
+# A count near zero can differ by this much through a few events in a whole run.
+RESOLUTION = Counts(50, 0.05, 0.02)
+Table = dict[tuple[str, str], Counts]
+
+
+def read_profile(path: Path, operations: int) -> Counts:
+    totals: dict[str, str] = {}
+    events: list[str] = []
+    allocations, callee = 0, ""
+    for line in path.read_text(errors="replace").splitlines():
+        if line.startswith("cfn="):
+            callee = line[4:]
+        elif line.startswith("calls=") and callee in ALLOCATORS:
+            allocations += int(line[6:].split()[0])
+        elif line.startswith("events:"):
+            events = line.split()[1:]
+        elif line.startswith("totals:"):
+            totals = dict(zip(events, line.split()[1:], strict=False))
+    counts = int(totals["Ir"]), allocations, int(totals.get("sysCount", 0))
+    return Counts(*(count / operations for count in counts))
+
+
+class Cluster:
+    """Three nodes under callgrind."""
+
+    def __init__(self, work: Path, folder: Path) -> None:
+        self.work, self.folder = work, folder
+        self.tenon = str(work / "tenon")
+        self.environment = {k: v for k, v in os.environ.items() if not k.startswith("TENON_")}
+        self.nodes: list[subprocess.Popen[bytes]] = []
+
+    def run(self, *words: object) -> str:
+        command = [str(word) for word in words]
+        result = subprocess.run(
+            command, env=self.environment, capture_output=True, text=True, timeout=600, check=False
+        )
+        if result.returncode != 0:
+            sys.exit(f"cost: {shlex.join(command)} has failed:\n{result.stderr}")
+        return result.stdout
+
+    def counted(self, name: str) -> list[str]:
+        """The prefix of a counted command.
+
+        All processes share one core, and a thread runs until it waits. So the sizes of the
+        batches do not depend on the machine.
+        """
+        return [
+            *("taskset", "--cpu-list", str(max(os.sched_getaffinity(0))), "chrt", "--fifo", "1"),
+            *("env", f"LD_PRELOAD={self.work}/clock.so", f"COST_CONTROL={self.work}/control"),
+            *("valgrind", "--quiet", "--tool=callgrind", "--instr-atstart=no", "--vgdb=no"),
+            *("--collect-systime=yes", "--compress-strings=no", "--separate-recs=1"),
+            f"--callgrind-out-file={self.work}/{name}.profile",
+        ]
+
+    def fill(self) -> list[list[str]]:
+        """Writes the tables at full speed. Returns the commands that start the nodes."""
+        settings = ["allow-volatile", "segment-bytes=16MiB", "memtable-bytes=1MiB"]
+        options = [word for setting in settings for word in ("--serve-option", setting)]
+        folder = ["--dir", self.folder]
+        started = self.run(self.tenon, "cluster", "start", *folder, "--base-port", 0, *options)
+        try:
+            for line in started.splitlines():
+                if line.startswith("export "):
+                    self.environment.update(w.partition("=")[::2] for w in shlex.split(line)[1:])
+            for keys in WARM_KEYS, STORED_KEYS:
+                self.run(*self.bench(Load("get", 1, keys, 2)), "--rate", 10)
+            pids = [(self.folder / name / "pid").read_text().split()[0] for name in NODES]
+            return [Path(f"/proc/{pid}/cmdline").read_text().split("\0")[:-1] for pid in pids]
+        finally:
+            self.run(self.tenon, "cluster", "stop", *folder)
+
+    def start(self) -> None:
+        commands = self.fill()
+        control = self.work / "control"
+        control.write_bytes(struct.pack("4q", time.monotonic_ns(), time.time_ns(), 0, 0))
+        for name, command in zip(NODES, commands, strict=True):
+            words = [*command, "--memtable-bytes", "32MiB", "--cache-bytes", CACHE]
+            with (self.folder / name / "log").open("a") as log:
+                self.nodes.append(subprocess.Popen(self.counted(name) + words, stderr=log))
+        self.run(self.tenon, "put", "ready", "yes", "--timeout", "300s")
+        self.run(*self.bench(Load("get", 1, WARM_KEYS, 8)), "--rate", 10)
+        with control.open("r+b", buffering=0) as file:
+            file.seek(16)
+            # The clocks stop a little ahead, so that none of them goes back.
+            file.write(struct.pack("q", time.monotonic_ns() + 100_000_000))
+
+    def bench(self, load: Load) -> list[object]:
+        options = [word for name, value in load._asdict().items() for word in (f"--{name}", value)]
+        # The warm keys lie together, so that they need few blocks.
+        prefix = "w" if load.keys == WARM_KEYS else "c"
+        return [self.tenon, "bench", "--json", "--key-prefix", prefix, *options]
+
+    def measure(self, name: str, profiles: Path | None) -> Table:
+        client = ["env", "COST_CLIENT=1", *self.counted("client")]
+        report = json.loads(self.run(*client, *self.bench(LOADS[name])))
+        if report["errors"]:
+            sys.exit(f"cost: {report['errors']} operations of the load {name} have failed")
+        operations = round(report["parts"][0]["opsPerSecond"] * LOADS[name].seconds)
+        paths = {n: next(self.work.glob(f"{n}.profile.*")) for n in ["client", *NODES]}
+        counts = {process: read_profile(path, operations) for process, path in paths.items()}
+        _, follower, leader = sorted(NODES, key=lambda node: counts[node])
+        roles = {"client": "client", "leader": leader, "follower": follower}
+        if profiles:
+            profiles.mkdir(parents=True, exist_ok=True)
+            for role, process in roles.items():
+                shutil.copy(paths[process], profiles / f"{name}.{role}.{operations}-operations")
+        for path in paths.values():
+            path.unlink()
+        return {(name, role): counts[process] for role, process in roles.items()}
+
+    def stop(self) -> None:
+        for node in self.nodes:
+            node.kill()
+            node.wait()
+
+
+def read_recorded() -> Table:
+    rows = [line.split("\t") for line in RECORDED.read_text().splitlines()[1:]]
+    return {(row[0], row[1]): Counts(*map(float, row[2:])) for row in rows}
+
+
+def lines(table: Table) -> str:
+    return "".join(
+        f"{load}\t{role}\t{c.instructions:.0f}\t{c.allocations:.2f}\t{c.system_calls:.2f}\n"
+        for (load, role), c in table.items()
+    )
+
+
+def growths(table: Table, recorded: Table) -> list[str]:
+    return [
+        f"{', '.join(key)}: {field} have grown from {old:.2f} to {new:.2f}"
+        for key, counts in table.items()
+        for field, new, old, resolution in zip(
+            Counts._fields, counts, recorded[key], RESOLUTION, strict=True
+        )
+        if new - old >= max(0.05 * old, resolution)
+    ]
+
+
+def main() -> None:
+    parser = argparse.ArgumentParser(prog="Benchmarks/cost")
+    parser.add_argument("--record", action="store_true")
+    parser.add_argument("--profiles", type=Path)
+    parser.add_argument("loads", nargs="*")
+    arguments = parser.parse_args(sys.argv[2:])
+    if unknown := set(arguments.loads) - set(LOADS):
+        parser.error(f"unknown load {min(unknown)}: use {', '.join(LOADS)}")
+    header = "\t".join(["load", "process", *Counts._fields]) + "\n"
+    print(header.expandtabs(14), end="")
+    table: Table = {}
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        cluster = Cluster(Path(sys.argv[1]), Path(folder) / "cluster")
+        try:
+            cluster.start()
+            for name in arguments.loads or LOADS:
+                measured = cluster.measure(name, arguments.profiles)
+                print(lines(measured).expandtabs(14), end="")
+                table |= measured
+        finally:
+            cluster.stop()
+    if arguments.record:
+        RECORDED.write_text(header + lines(read_recorded() | table))
+    elif grown := growths(table, read_recorded()):
+        sys.exit("\n".join([*grown, "Find the cause with --profiles, or accept it with --record."]))
+
+
+if __name__ == "__main__":
+    main()
