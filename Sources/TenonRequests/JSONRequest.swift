@@ -39,16 +39,26 @@ extension JSONRequest {
         id = json["id"]
         keyspace = try json.text("keyspace") ?? "default"
         isToWait = try json.flag("wait")
-        let milliseconds =
-            try json.count("timeoutMs", 1...JSONRequest.timeoutMillisecondsMax)
-            ?? JSONRequest.timeoutMillisecondsDefault
-        timeout = .milliseconds(milliseconds)
+        timeout = try JSONRequest.timeout(in: json)
         guard let name = try json.text("op") else { throw InputError("\"op\" is missing") }
         work = try JSONRequest.work(name, json)
     }
 
+    /// Creates a request whose other fields have their defaults.
+    package init(_ work: Work, in keyspace: String) {
+        self.init(
+            id: nil, keyspace: keyspace, timeout: .milliseconds(Self.timeoutMillisecondsDefault),
+            isToWait: false, work: work)
+    }
+
+    /// Reads the field `timeoutMs`.
+    package static func timeout(in json: JSON) throws(InputError) -> Duration {
+        .milliseconds(
+            try json.count("timeoutMs", 1...timeoutMillisecondsMax) ?? timeoutMillisecondsDefault)
+    }
+
     /// The fields that every request accepts.
-    private static let commonFields = ["id", "op", "keyspace", "timeoutMs", "wait"]
+    static let commonFields = ["id", "op", "keyspace", "timeoutMs", "wait"]
 
     private static func work(_ name: String, _ json: JSON) throws(InputError) -> Work {
         func accept(_ fields: [String]) throws(InputError) {
@@ -93,7 +103,7 @@ extension JSONRequest {
         default:
             throw InputError(
                 "\"\(name)\" is no op; there are put, add, get, getMany, delete, deleteRange, scan, "
-                    + "txn")
+                    + "txn, and in `tenon pipe` also watch and unwatch")
         }
     }
 
@@ -157,7 +167,7 @@ extension JSON {
     fileprivate static let additionFields = [
         "key", "amount", "min", "max", "expiresInMs", "keepLifetime",
     ]
-    fileprivate static let rangeFields = ["prefix", "from", "to"]
+    static let rangeFields = ["prefix", "from", "to"]
     fileprivate static let conditionFields = ["absent", "version", "value"]
     /// The fields with bytes. Each of them has a second form in base64, with the suffix `64`.
     private static let byteFields: Set = ["key", "keys", "value", "prefix", "from", "to"]
@@ -166,7 +176,7 @@ extension JSON {
     /// ignored, a request could change more keys than its author wants.
     ///
     /// - Parameter owner: the name of the request or of its part, for the message.
-    fileprivate func accept(_ fields: [String], in owner: String) throws(InputError) {
+    func accept(_ fields: [String], in owner: String) throws(InputError) {
         guard case .object(let members) = self else { return }
         for name in members.map(\.name) where !fields.contains(name) {
             let plain = name.hasSuffix("64") ? String(name.dropLast(2)) : name
@@ -178,7 +188,8 @@ extension JSON {
         }
     }
 
-    fileprivate func text(_ name: String) throws(InputError) -> String? {
+    /// Reads a string.
+    func text(_ name: String) throws(InputError) -> String? {
         switch self[name] {
         case nil: return nil
         case .string(let text)?: return text
@@ -186,7 +197,8 @@ extension JSON {
         }
     }
 
-    fileprivate func flag(_ name: String) throws(InputError) -> Bool {
+    /// Reads a truth value; false if the field is absent.
+    func flag(_ name: String) throws(InputError) -> Bool {
         switch self[name] {
         case nil: return false
         case .bool(let flag)?: return flag
@@ -194,7 +206,8 @@ extension JSON {
         }
     }
 
-    fileprivate func count(
+    /// Reads a whole number within `bounds`.
+    package func count(
         _ name: String, _ bounds: ClosedRange<Int>
     ) throws(InputError) -> Int? {
         guard let value = self[name] else { return nil }
@@ -249,7 +262,7 @@ extension JSON {
     }
 
     /// Reads a byte string: the field `name` as text, or the field with the suffix `64` in base64.
-    fileprivate func bytes(_ name: String) throws(InputError) -> Bytes? {
+    func bytes(_ name: String) throws(InputError) -> Bytes? {
         let plain = try text(name)
         guard let encoded = try text(name + "64") else { return plain.map { Bytes($0) } }
         guard plain == nil else { throw InputError("give \"\(name)\" or \"\(name)64\", not both") }
@@ -292,7 +305,7 @@ extension JSON {
 
     /// Reads a range of keys: `prefix`, or `from` and `to`. Without these fields, the range has all
     /// keys.
-    fileprivate func range(isReversed: Bool = false) throws(InputError) -> ScanRange {
+    func range(isReversed: Bool = false) throws(InputError) -> ScanRange {
         let (from, to) = (try bytes("from"), try bytes("to"))
         guard let prefix = try bytes("prefix") else {
             return ScanRange(from: from ?? Bytes(), to: to, isReversed: isReversed)

@@ -24,3 +24,4 @@
 //
 // - `JSONRequest.swift`: the operations and their fields.
 // - `AnswerJSON.swift`: the answers.
+// - `JSONWatch.swift` and `WatchFeed.swift`: a watch, and its messages.

@@ -26,6 +26,29 @@ public struct Watch: AsyncSequence, Sendable {
     /// Returns an iterator that begins at ``start``.
     public func makeAsyncIterator() -> AsyncIterator { AsyncIterator(self) }
 
+    /// Returns the same watch from a position that one of its iterators has reached.
+    package func continuing(after position: WatchPosition) -> Watch {
+        Watch(start: position, keyspace: keyspace, origin: origin, isInOrder: isInOrder)
+    }
+
+    /// Asks each tablet once, and throws if the caller lacks the right or the start is too old.
+    /// Without this call, only the iterator finds these errors.
+    package func confirm(timeout: Duration) async throws(TenonError) {
+        let deadline = keyspace.client.deadline(after: timeout)
+        try keyspace.require(start.epoch)
+        try await keyspace.following { () async throws(TenonError) in
+            var progress = WatchProgress(start, isInOrder: false)
+            progress.divide(among: try await keyspace.tablets(deadline))
+            for (_, tablet, poll) in progress.nextPolls() {
+                var request = poll
+                request.mayWait = false
+                _ = try await keyspace.perform(
+                    .ask(.watch(request)), .part(tablet.tablet, tablet.generation),
+                    deadline: deadline)
+            }
+        }
+    }
+
     /// An iterator over the events of a watch.
     public struct AsyncIterator: AsyncIteratorProtocol {
         private typealias Reply = (poll: WatchProgress.Poll, result: CallResult, deadline: Instant)
@@ -61,19 +84,34 @@ public struct Watch: AsyncSequence, Sendable {
         ///   because the keyspace or the cluster was replaced.
         public mutating func next() async throws -> WatchEvent? {
             while true {
-                try keyspace.require(epoch)
-                if let event = progress.nextEvent() { return event }
-                if progress.needsTablets {
-                    let lineage = try await keyspace.lineage(
-                        continuing: origin, of: "the watch", keyspace.client.deadline(after: nil))
-                    progress.divide(among: lineage.tablets)
-                }
-                for (poll, tablet, request) in progress.nextPolls() { send(request, poll, tablet) }
-                guard let reply = await replies.next(isolation: #isolation) else {
-                    throw TenonError(.cancelled, .notApplied, "the calling task was cancelled")
-                }
-                try take(reply)
+                if let event = try takeReceivedEvent() { return event }
+                try await receive()
             }
+        }
+
+        /// The position up to which all changes are reported. It also advances without events.
+        package var position: WatchPosition { progress.position }
+
+        /// Removes and returns the next event, if it needs no further answer of a tablet.
+        package mutating func takeReceivedEvent() throws(TenonError) -> WatchEvent? {
+            try keyspace.require(epoch)
+            return progress.nextEvent()
+        }
+
+        /// Waits until a request to a tablet ends, which takes some seconds if no key changes.
+        ///
+        /// - Precondition: ``takeReceivedEvent()`` has returned nil.
+        package mutating func receive() async throws(TenonError) {
+            if progress.needsTablets {
+                let lineage = try await keyspace.lineage(
+                    continuing: origin, of: "the watch", keyspace.client.deadline(after: nil))
+                progress.divide(among: lineage.tablets)
+            }
+            for (poll, tablet, request) in progress.nextPolls() { send(request, poll, tablet) }
+            guard let reply = await replies.next(isolation: #isolation) else {
+                throw TenonError(.cancelled, .notApplied, "the calling task was cancelled")
+            }
+            try take(reply)
         }
 
         private func send(

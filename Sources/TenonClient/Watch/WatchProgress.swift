@@ -40,7 +40,8 @@ struct WatchProgress {
         self.isInOrder = isInOrder
     }
 
-    private var position: WatchPosition {
+    /// The position up to which all changes are reported.
+    var position: WatchPosition {
         let parts = lanes.map { lane in
             var part = lane.part
             part.version = lane.changes.first?.version.previous ?? part.version
