@@ -20,6 +20,7 @@
 // ## Outputs
 //
 // - Answers. Each error has a JSON body that states whether a write may have happened.
+// - The changes of keys, as server-sent events.
 // - Logins and denials for the audit log.
 //
 // ## Invariants
@@ -35,4 +36,4 @@
 // - `Site/Resource.swift`: all paths, with their methods and the right that each needs.
 // - `Site/Gatekeeper.swift`: the checks of transport, origin and principal.
 // - `Server/HTTPConnection.swift`: the life of a connection, with its deadlines.
-// - `Gateway/Gateway.swift`: reads and writes.
+// - `Gateway/Gateway.swift`: reads and writes. `WatchCall` and `LockCall` are beside it.

@@ -22,7 +22,8 @@ final class RequestRecorder: ChannelInboundHandler, RequestConsumer {
             channel.pipeline.fireChannelRead(ByteBuffer(bytes: bytes[start...].prefix(readBytes)))
             while recorder.demand == .pause {
                 recorder.demand = .head
-                reader.beginNextRequest()
+                reader.beginNextRequest(
+                    keepsParser: recorder.head.map(RequestReader.keepsParser) ?? false)
             }
         }
         _ = try? channel.finish()

@@ -37,6 +37,23 @@ class Address(ClusterTest):
         self.cluster.tenon("cert", "revoke", "scraper")
         eventually(lambda: status("scraper/client") == 401)
 
+    def test_each_request_of_a_connection_needs_its_own_right(self) -> None:
+        connection = http.client.HTTPConnection(*self.cluster.address("n1"), timeout=PATIENCE)
+        self.addCleanup(connection.close)
+
+        def status(token: str, path: str = "/v1/slow", **headers: str) -> int:
+            connection.request("GET", path, headers=headers | {"Authorization": f"Bearer {token}"})
+            with connection.getresponse() as answer:
+                answer.read()
+                return answer.status
+
+        token = self.cluster.token("passing", "monitor")
+        eventually(lambda: status(token) == 200)
+        self.assertEqual([status(token[::-1]), status(token, Origin="null"), status(token)], [401, 403, 200])
+        self.assertEqual([status("x", "/health/live"), status("x"), status(token)], [200, 401, 200])
+        self.cluster.tenon("access", "token", "revoke", "passing")
+        eventually(lambda: status(token) == 401)
+
     def test_another_site_writes_nothing(self):
         for headers in {"Origin": "https://evil.example"}, {"Host": "evil.example"}:
             self.assertEqual(self.ask("PUT", "/v1/kv/default/site", "1", headers).status, 403)

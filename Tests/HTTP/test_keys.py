@@ -28,6 +28,16 @@ class Keys(ClusterTest):
         self.assertTrue(self.ask("DELETE", path).json["found"])
         self.assertEqual(self.ask("GET", path).json["error"], "notFound")
 
+    def test_each_request_of_a_batch_gets_its_own_answer(self) -> None:
+        clients = [self.enterContext(socket.create_connection(self.cluster.address("n1"), PATIENCE)) for _ in range(150)]
+        for number, client in enumerate(clients):
+            token = self.cluster.admin if number % 5 else self.cluster.monitor
+            head = f"{KEYS}/batch/{number}?timeoutMs={PATIENCE * 1000} HTTP/1.1\r\nAuthorization: Bearer {token}\r\n"
+            client.sendall(f"PUT {head}Content-Length: 3\r\n\r\n{number:03}GET {head}Connection: close\r\n\r\n".encode())
+        for number, client in enumerate(clients):
+            with client.makefile("rb") as answers:
+                self.assertRegex(answers.read().decode(), f"\r\n{number:03}$" if number % 5 else '"denied".*$')
+
     def test_conditions_and_old_versions(self):
         path = f"{KEYS}/conditional"
         first = self.ask("PUT", path, "1", {"If-None-Match": "*"}).headers["ETag"]

@@ -1,5 +1,6 @@
 import Glibc
 import NIOCore
+import NIOHTTP1
 import NIOPosix
 import TenonClient
 import TenonCore
@@ -80,6 +81,29 @@ import Testing
             #expect(
                 try await server.loop.submit { server.bounds.reserve(body: HTTPBounds.bytesMax) }
                     .get())
+        }
+    }
+
+    @Test func `a watch whose reader takes nothing sheds its changes, and then ends`() async throws
+    {
+        try await withServer(deadline: .milliseconds(500)) { server, _ in
+            let deaf = try await ServerBootstrap(group: server.loop)
+                .serverChannelOption(.autoRead, value: false).bind(host: "127.0.0.1", port: 0).get()
+            defer { deaf.close(promise: nil) }
+            let address = try #require(deaf.localAddress)
+            let stream = try await ClientBootstrap(group: server.loop).connect(to: address).map {
+                EventStream(on: $0, of: server, ConnectionDeadline(of: $0), version: .http1_1) {
+                    nil
+                }
+            }.get()
+            var (sentBytes, hasShed) = (0, false)
+            let piece = [UInt8](repeating: 0, count: 1 << 20)
+            while await stream.send(piece, ifReaderIsSlow: { hasShed = true }) == nil {
+                sentBytes += piece.count
+                try #require(sentBytes < HTTPBounds.eventBytesMax)
+            }
+            #expect(hasShed)
+            #expect(try await server.loop.submit { server.bounds.eventBytes }.get() == 0)
         }
     }
 

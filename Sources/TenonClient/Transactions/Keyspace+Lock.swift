@@ -57,7 +57,10 @@ extension Keyspace {
         }
         let lease = TimeSpan(lease)
         let end = wait.map { ClientLoop.now + TimeSpan($0) } ?? .distantFuture
-        let (lock, takenAt) = try await acquire(key.tenonBytes, lease: lease, until: end)
+        var random = SystemRandomNumberGenerator()
+        let (lock, takenAt) = try await acquire(
+            key.tenonBytes, as: Bytes(ClientID(using: &random).description), lease: lease,
+            until: end)
         leaseBegan(takenAt)
         do {
             let result = try await withThrowingTaskGroup(of: Result.self) { group in
@@ -76,22 +79,34 @@ extension Keyspace {
     }
 
     /// Takes a lock. Also returns a time before the start of its lease.
-    private func acquire(_ key: Bytes, lease: TimeSpan, until end: Instant) async throws(TenonError)
-        -> (HeldLock, Instant)
-    {
-        var random = SystemRandomNumberGenerator()
-        let value = Bytes(ClientID(using: &random).description)
+    ///
+    /// If the context has a session, the attempts use its sequence numbers in turn. A repeated call
+    /// finds the outcomes of these attempts, so it returns the same lock and starts no lease.
+    ///
+    /// - Parameters:
+    ///   - value: the value of the key, which no other holder may use.
+    ///   - timeout: the longest time for each attempt.
+    package func acquire(
+        _ key: Bytes, as value: Bytes, lease: TimeSpan, until end: Instant, timeout: Duration? = nil
+    ) async throws(TenonError) -> (HeldLock, Instant) {
+        var attempt = self
         while true {
             let begin = ClientLoop.now
             do throws(TenonError) {
-                let token = try await write(key, value, lifetime: lease, if: .absent).value
-                return (HeldLock(key: key, value: value, token: token), begin)
+                let written = try await attempt.write(
+                    key, value, lifetime: lease, if: .absent, timeout: timeout)
+                return (HeldLock(key: key, value: value, token: written.value), begin)
             } catch {
                 guard error.kind == .conditionFailed, let at = error.at else { throw error }
-                guard ClientLoop.now < end else {
-                    throw TenonError(.conflict, .notApplied, "another process holds the lock")
+                attempt.context = attempt.context?.next
+                if ClientLoop.now < end {
+                    try await awaitChange(of: key, after: at.version, until: end)
+                    continue
                 }
-                try await awaitChange(of: key, after: at.version, until: end)
+                // The refusal can be an old outcome, after which a further attempt has succeeded.
+                guard context?.session != nil, error.current?.bytes != value,
+                    try await read(key, timeout: timeout).value?.bytes == value
+                else { throw TenonError(.conflict, .notApplied, "another process holds the lock") }
             }
         }
     }

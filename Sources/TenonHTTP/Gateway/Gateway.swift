@@ -12,26 +12,53 @@ struct Gateway: Sendable {
     private static let readBytesMax = 8 << 20
     /// The largest number of JSON values in a request. The largest transaction has about 30,000.
     private static let valuesMax = 100_000
+    private static let notFound = Response(.notFound, error: "notFound", "the key has no value")
 
     let clients: GatewayClients
 
     /// Runs a request for data. `time` is the time of the cluster.
-    func answer(_ request: AdmittedRequest, at time: WallTime) async throws(Response) -> Response {
-        let (call, headers) = (try Gateway.call(of: request), request.head.headers)
+    ///
+    /// - Parameter stream: takes the events of a watch; nil for all other requests.
+    func answer(_ request: AdmittedRequest, into stream: EventStream?, at time: WallTime)
+        async throws(Response) -> Response
+    {
+        switch (request.resource, stream) {
+        case (.watch(let keyspace), let stream?):
+            let call = try WatchCall(request)
+            return try await using(keyspace, for: request, at: time) { keys, _ in
+                await call.run(on: keys, into: stream)
+            }
+        case (.lock(let keyspace, let key), _):
+            let call = try LockCall(request, key: key)
+            return try await using(keyspace, for: request, at: time) { keys, context in
+                await call.run(on: keys, context)
+            }
+        default:
+            let call = try Gateway.call(of: request)
+            return try await using(call.keyspace, for: request, at: time) { keys, context in
+                do throws(TenonError) {
+                    return try await Gateway.perform(call, on: keys.with(context), for: request)
+                } catch {
+                    return Response(error, id: call.id)
+                }
+            }
+        }
+    }
+
+    /// Runs `body` with the client of the request's token, and with the context from its headers.
+    private func using(
+        _ keyspace: String, for request: AdmittedRequest, at time: WallTime,
+        _ body: (Keyspace, CallContext) async -> Response
+    ) async throws(Response) -> Response {
+        let headers = request.head.headers
         let key = try headers.first(name: "Idempotency-Key").map(IdempotencyKey.init)
         let context = CallContext(
             session: try key?.session(of: request.visitor.name, at: time),
             trace: headers.first(name: "traceparent").flatMap(TraceContext.init) ?? .none,
             readBytesMax: Gateway.readBytesMax)
-        let keys = try await clients.take(request.visitor.token).keyspace(call.keyspace)
-        let response: Response
-        do {
-            response = try await Gateway.perform(call, on: keys.with(context), for: request)
-        } catch {
-            response = Response(error, id: call.id)
-        }
-        await clients.giveBack(request.visitor.token)
-        return response
+        let entry = try clients.take(request.visitor.token)
+        defer { entry.giveBack() }
+        return await body(entry.client.keyspace(keyspace), context)
     }
 
     private static func perform(
@@ -44,18 +71,18 @@ struct Gateway: Sendable {
                 json: JSONRequest.echoing(call.id, in: try await call.perform(on: keys)))
         }
         // A JSON request has no form for this condition.
-        let presence: Condition? = request.head.headers["If-Match"] == ["*"] ? .present : nil
+        var presence: Condition? { request.head.headers["If-Match"] == ["*"] ? .present : nil }
         switch call.work {
         case .get(let key, let at, let staleness):
             let read = try await keys.read(key, at: at, staleness: staleness, timeout: call.timeout)
-            guard let value = read.value else {
-                return Response(.notFound, error: "notFound", "the key has no value")
-            }
+            guard let value = read.value else { return notFound }
             return answer(value, to: request.head.headers)
         case .put(let key, _, let condition):
             let written = try await keys.write(
                 key, Bytes(request.body), if: presence ?? condition, timeout: call.timeout)
-            return Response(json: AnswerJSON.written(written)).with("ETag", written.value.entityTag)
+            var response = Response(json: AnswerJSON.written(written))
+            response.version = written.value
+            return response
         case .delete(let key, let condition):
             let deleted = try await keys.delete(
                 key, if: presence ?? condition, timeout: call.timeout)
@@ -66,7 +93,7 @@ struct Gateway: Sendable {
 
     /// Returns a value, unless a condition of the request excludes its version.
     private static func answer(_ value: StoredValue, to headers: HTTPHeaders) -> Response {
-        let tag = value.version.entityTag
+        var tag: String { "\"\(value.version.rawValue)\"" }
         func names(_ header: String, _ tags: String...) -> Bool {
             headers[canonicalForm: header].contains { $0 == "*" || tags.contains(String($0)) }
         }
@@ -74,11 +101,11 @@ struct Gateway: Sendable {
             return Response(.preconditionFailed, error: "conditionFailed", "the version is \(tag)")
         }
         // A proxy that compresses an answer marks its tag as weak.
-        let isKnown = names("If-None-Match", tag, "W/" + tag)
+        let isKnown =
+            headers.contains(name: "If-None-Match") && names("If-None-Match", tag, "W/" + tag)
         return Response(
             isKnown ? .notModified : .ok, type: "application/octet-stream",
-            isKnown ? [] : value.bytes.array
-        ).with("ETag", tag)
+            body: isKnown ? Bytes() : value.bytes, version: value.version)
     }
 
     // MARK: Requests
@@ -89,6 +116,7 @@ struct Gateway: Sendable {
         let json: JSON
         switch request.resource {
         case .key(let keyspace, let key):
+            if let work = plainWork(of: request, on: key) { return JSONRequest(work, in: keyspace) }
             json = .object(
                 try members(ofKeyRequest: request) + [
                     .init("keyspace", .string(keyspace)), .init("key", bytes: key),
@@ -96,7 +124,7 @@ struct Gateway: Sendable {
         case .scan(let keyspace):
             let names = ["prefix", "from", "to", "limit", "reverse", "page", "at", "staleMs"]
             json = .object(
-                try members(of: request.target, allowing: names) + [
+                try request.target.members(allowing: names) + [
                     .init("op", "scan"), .init("keyspace", .string(keyspace)),
                 ])
         default: json = try body(of: request)
@@ -108,6 +136,19 @@ struct Gateway: Sendable {
                 throw .malformed(error.description)
             }
             throw Response(.unprocessableEntity, error: "invalid", error.description)
+        }
+    }
+
+    /// Returns the work for a key if the request has no options to parse; otherwise nil.
+    private static func plainWork(of request: AdmittedRequest, on key: Bytes) -> JSONRequest.Work? {
+        guard !request.target.hasQuery else { return nil }
+        var hasCondition: Bool {
+            ["If-Match", "If-None-Match"].contains { request.head.headers.contains(name: $0) }
+        }
+        return switch request.head.method {
+        case .PUT: hasCondition ? nil : .put(key, Bytes(), .none)
+        case .DELETE: hasCondition ? nil : .delete(key, .none)
+        default: .get(key, at: nil, .none)
         }
     }
 
@@ -142,28 +183,12 @@ struct Gateway: Sendable {
         case .PUT: operation = [.init("op", "put"), .init("value", "")]
         case .DELETE: operation = [.init("op", "delete")]
         default:
-            return try members(of: request.target, allowing: ["at", "staleMs"]) + [
+            return try request.target.members(allowing: ["at", "staleMs"]) + [
                 .init("op", "get")
             ]
         }
-        return try operation + members(of: request.target, allowing: [])
+        return try operation + request.target.members(allowing: [])
             + condition(in: request.head.headers)
-    }
-
-    /// Returns the parameters of a query as members of a JSON request.
-    private static func members(of target: RequestTarget, allowing names: [String]) throws(Response)
-        -> [JSON.Member]
-    {
-        try target.parameters(allowing: names + ["timeoutMs"]).map { name, value in
-            let text = value.text ?? ""
-            return switch name {
-            case "prefix", "from", "to": JSON.Member(name, bytes: value)
-            case "limit", "timeoutMs": JSON.Member(name, .number(text))
-            case "staleMs": JSON.Member("staleWithinMs", .number(text))
-            case "reverse": JSON.Member(name, Bool(text).map(JSON.bool) ?? .string(text))
-            default: JSON.Member(name, .string(text))
-            }
-        }
     }
 
     /// Returns the condition of a write as a member of a JSON request; no member for none.
@@ -179,9 +204,4 @@ struct Gateway: Sendable {
                 "a write accepts `If-Match: \"VERSION\"`, `If-Match: *` or `If-None-Match: *`")
         }
     }
-}
-
-extension Version {
-    /// The version as the value of a header `ETag`.
-    fileprivate var entityTag: String { "\"\(rawValue)\"" }
 }

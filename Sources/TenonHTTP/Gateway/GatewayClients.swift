@@ -1,15 +1,31 @@
 internal import NIOCore
 import NIOHTTP1
+internal import Synchronization
 import TenonClient
 import TenonCore
 
 /// The clients of the gateway: one for each service token, because a connection has one principal.
-actor GatewayClients {
-    private struct Entry {
+final class GatewayClients: Sendable {
+    /// A client, with the figures of its use.
+    final class Entry: Sendable {
         let client: TenonClient
-        /// The number of requests that use the client.
-        var users = 0
-        var lastUse = ContinuousClock.now
+        /// The number of requests that use the client, and the time at which it last fell to 0.
+        fileprivate let use = Mutex((users: 0, endedAt: ContinuousClock.now))
+
+        fileprivate init(_ client: TenonClient) { self.client = client }
+
+        /// The end of the last request; nil while a request runs.
+        fileprivate var idleSince: ContinuousClock.Instant? {
+            use.withLock { $0.users == 0 ? $0.endedAt : nil }
+        }
+
+        /// Ends a use that ``GatewayClients/take(_:)`` has begun.
+        func giveBack() {
+            use.withLock {
+                $0.users -= 1
+                if $0.users == 0 { $0.endedAt = .now }
+            }
+        }
     }
 
     /// The time without a request after which a client is closed.
@@ -20,8 +36,8 @@ actor GatewayClients {
     private let endpoint: Endpoint
     private let configuration: TenonClient.Configuration
     private let loop: any EventLoop
-    private var entries: [Secret: Entry] = [:]
-    private var sweeper: Task<Void, any Error>?
+    private let entries = Mutex<[Secret: Entry]>([:])
+    private let sweeper = Mutex<Task<Void, any Error>?>(nil)
 
     /// - Parameter endpoint: the address of this node, from which each client learns all others.
     init(
@@ -34,28 +50,30 @@ actor GatewayClients {
         self.loop = loop
     }
 
-    /// Returns the client for a valid token. ``giveBack(_:)`` must follow.
-    func take(_ token: Secret) throws(Response) -> TenonClient {
-        var entry = if let known = entries[token] { known } else { Entry(client: try open(token)) }
-        entry.users += 1
-        entries[token] = entry
-        return entry.client
+    /// Returns the client for a valid token. ``Entry/giveBack()`` must follow.
+    func take(_ token: Secret) throws(Response) -> Entry {
+        try entries.withLock { entries throws(Response) in
+            let entry = if let known = entries[token] { known } else { try add(token, &entries) }
+            entry.use.withLock { $0.users += 1 }
+            return entry
+        }
     }
 
-    func giveBack(_ token: Secret) {
-        entries[token]?.users -= 1
-        entries[token]?.lastUse = .now
+    private func add(_ token: Secret, _ entries: inout [Secret: Entry]) throws(Response) -> Entry {
+        if entries.count >= clientsMax {
+            let idle = entries.compactMapValues(\.idleSince)
+            guard let oldest = idle.min(by: { $0.value < $1.value }) else {
+                throw .busy("requests with \(clientsMax) other tokens are running")
+            }
+            close(oldest.key, &entries)
+        }
+        sweeper.withLock { $0 = $0 ?? Task { try await self.closeIdleClients() } }
+        let entry = Entry(try open(token))
+        entries[token] = entry
+        return entry
     }
 
     private func open(_ token: Secret) throws(Response) -> TenonClient {
-        if entries.count >= clientsMax {
-            let idle = entries.filter { $1.users == 0 }
-            guard let oldest = idle.min(by: { $0.value.lastUse < $1.value.lastUse }) else {
-                throw .busy("requests with \(clientsMax) other tokens are running")
-            }
-            close(oldest.key)
-        }
-        sweeper = sweeper ?? Task { try await closeIdleClients() }
         var configuration = configuration
         configuration.token = token
         do {
@@ -70,13 +88,15 @@ actor GatewayClients {
     private func closeIdleClients() async throws {
         while true {
             try await Task.sleep(for: Self.idleMax)
-            for (token, entry) in entries where entry.users == 0 {
-                if .now - entry.lastUse >= Self.idleMax { close(token) }
+            entries.withLock { entries in
+                for (token, since) in entries.compactMapValues(\.idleSince) {
+                    if .now - since >= Self.idleMax { close(token, &entries) }
+                }
             }
         }
     }
 
-    private func close(_ token: Secret) {
+    private func close(_ token: Secret, _ entries: inout [Secret: Entry]) {
         if let client = entries.removeValue(forKey: token)?.client {
             Task { await client.shutdown() }
         }
@@ -84,7 +104,8 @@ actor GatewayClients {
 
     /// Closes all clients. Running requests fail.
     func shutdown() async {
-        sweeper?.cancel()
-        for entry in exchange(&entries, with: [:]).values { await entry.client.shutdown() }
+        sweeper.withLock { $0 }?.cancel()
+        let all = entries.withLock { exchange(&$0, with: [:]) }
+        for entry in all.values { await entry.client.shutdown() }
     }
 }

@@ -1,17 +1,19 @@
 /// The connections, running requests and bytes of an HTTP address, with their bounds.
 struct HTTPBounds {
     /// A kind of request that needs work, and may outlive its connection.
-    enum Work {
-        case observation, data
-
-        /// The largest number of such requests that are computed or sent at the same time.
-        var runningMax: Int { self == .observation ? 64 : 1_024 }
+    enum Work: Int, CaseIterable {
+        case observation, data, watch
+        /// The acquisition of a lock, which can wait for minutes.
+        case lock
     }
 
+    /// The largest size of the unsent events of all watches, in bytes. This bound is separate, so
+    /// that slow readers cannot stop writes.
+    static let eventBytesMax = 64 << 20
     /// The largest size of all bodies and unsent answers together, in bytes.
     static let bytesMax = 64 << 20
     /// The size up to which an answer is sent in any case, in bytes.
-    private static let smallAnswerBytes = 16 << 10
+    static let smallAnswerBytes = 16 << 10
     /// The largest size of all heads, and of all requests that were sent ahead, in bytes. This
     /// bound is separate, so that strangers cannot displace the bodies of principals.
     static let inputBytesMax = 16 << 20
@@ -22,7 +24,8 @@ struct HTTPBounds {
     /// For each connection, the number of its last use; nil while a principal's request runs.
     private var lastUses: [Int: UInt64?] = [:]
     private var useCount: UInt64 = 0
-    private var running: [Work: Int] = [:]
+    private var running = Work.allCases.map { _ in 0 }
+    private(set) var eventBytes = 0
     private var bytes = 0
     private(set) var inputBytes = 0
 
@@ -34,7 +37,8 @@ struct HTTPBounds {
     /// been idle for the longest time, which can be the new one. So silent strangers cannot lock
     /// out a health check.
     mutating func opened(_ connection: Int) -> Int? {
-        note(connection, isBusy: false, isNew: true)
+        useCount += 1
+        lastUses[connection] = useCount
         guard lastUses.count > connectionsMax else { return nil }
         let surplus = lastUses.min { ($0.value ?? .max) < ($1.value ?? .max) }?.key ?? connection
         closed(surplus)
@@ -42,24 +46,35 @@ struct HTTPBounds {
     }
 
     /// Notes whether a request of a principal runs on a connection.
-    mutating func note(_ connection: Int, isBusy: Bool, isNew: Bool = false) {
-        guard isNew || lastUses[connection] != nil else { return }
+    mutating func note(_ connection: Int, isBusy: Bool) {
+        guard let index = lastUses.index(forKey: connection) else { return }
         useCount += 1
-        lastUses[connection] = .some(isBusy ? nil : useCount)
+        lastUses.values[index] = isBusy ? nil : useCount
     }
 
     mutating func closed(_ connection: Int) { lastUses.removeValue(forKey: connection) }
 
+    /// Returns the largest number of requests of a kind that run at the same time. Watches and
+    /// locks leave a quarter of the connections to other requests, such as the release of a lock.
+    func runningMax(of work: Work) -> Int {
+        switch work {
+        case .observation: 64
+        case .data: 1_024
+        case .watch: connectionsMax / 2
+        case .lock: connectionsMax / 4
+        }
+    }
+
     /// Counts a request, unless too many of its kind are running.
     mutating func begin(_ work: Work) -> Bool {
-        guard running[work, default: 0] < work.runningMax else { return false }
-        running[work, default: 0] += 1
+        guard running[work.rawValue] < runningMax(of: work) else { return false }
+        running[work.rawValue] += 1
         return true
     }
 
     mutating func end(_ work: Work) {
-        precondition(running[work, default: 0] > 0, "a request for \(work) ends, but none runs")
-        running[work, default: 0] -= 1
+        precondition(running[work.rawValue] > 0, "a request for \(work) ends, but none runs")
+        running[work.rawValue] -= 1
     }
 
     /// Counts bytes of a body, unless they do not fit.
@@ -74,6 +89,21 @@ struct HTTPBounds {
         guard count <= Self.smallAnswerBytes || bytes < Self.bytesMax else { return false }
         bytes += count
         return true
+    }
+
+    /// Counts the bytes of events, unless their memory is already used up.
+    mutating func reserve(events count: Int) -> Bool {
+        guard count <= Self.smallAnswerBytes || eventBytes < Self.eventBytesMax else {
+            return false
+        }
+        eventBytes += count
+        return true
+    }
+
+    /// Stops counting events that are sent or dropped.
+    mutating func release(events count: Int) {
+        precondition(count <= eventBytes, "\(count) B of \(eventBytes) B of events are released")
+        eventBytes -= count
     }
 
     /// Changes the size of a connection's input from `held` to `count`, unless it does not fit.

@@ -1,5 +1,6 @@
 import NIOCore
 import NIOHTTP1
+import TenonCore
 import TenonOperations
 import TenonSecurity
 import TenonText
@@ -9,8 +10,11 @@ import TenonText
 ///     idle ─ head ─▶ reading ─ end ─▶ running ─ answer ─▶ sending ─ sent ─▶ idle
 ///       └──────────────┴── a refusal before the end of a body ──▶ closing
 ///
-/// Each phase has a deadline, except `running`, whose calls have timeouts of their own.
-final class HTTPConnection: ChannelInboundHandler, RequestConsumer {
+/// Each phase has a deadline, except `running`, whose calls have timeouts of their own. A watch
+/// stays in `running` while its ``EventStream`` sends.
+///
+/// `@unchecked Sendable`: only the server's loop uses a connection. Tasks just carry it back there.
+final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked Sendable {
     typealias InboundIn = HTTPServerRequestPart
 
     private enum Phase {
@@ -23,24 +27,19 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer {
         case closing
     }
 
-    /// The headers of every answer. An old value from a cache would not be linearizable, and a
-    /// stored value must never run as a page.
-    private static let commonHeaders: HTTPHeaders = [
-        "Cache-Control": "no-store", "X-Content-Type-Options": "nosniff",
-        "Referrer-Policy": "no-referrer",
-        "Content-Security-Policy":
-            "default-src 'self'; frame-ancestors 'none'; base-uri 'none'; form-action 'none'",
-    ]
-
-    /// The source of the requests. The channel owns it.
-    weak var reader: RequestReader?
+    /// The source of the requests; nil after the connection has closed.
+    var reader: RequestReader?
     private let number: Int
     private let server: HTTPServer
     /// Nil after the connection has closed.
     private var channel: (any Channel)?
     private var transport: Transport
     private var phase = Phase.idle
-    private var timer: Scheduled<Void>?
+    private let deadline: ConnectionDeadline
+    private var admission: Admission?
+    /// The task of a watch or of a wait for a lock, which ends when the client leaves.
+    private var waitingTask: Task<Void, Never>?
+    private var stream: EventStream?
     /// The current request, or its refusal if it has no body.
     private var request: Result<AdmittedRequest, Response>?
     private var body: [UInt8] = []
@@ -48,6 +47,7 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer {
     private var length = 0
     private var isHead = false
     private var keepsAlive = false
+    private var keepsParser = false
     /// The bytes that ``HTTPBounds`` counts for the body of the current request.
     private var reservedBytes = 0
     /// The bytes that ``HTTPBounds`` counts for the head, and for requests that were sent ahead.
@@ -59,6 +59,7 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer {
         self.number = number
         self.channel = channel
         self.server = server
+        deadline = ConnectionDeadline(of: channel)
         transport = Transport(
             address: channel.remoteAddress?.ipAddress ?? "",
             isLoopback: channel.localAddress?.isLoopback ?? false)
@@ -67,10 +68,15 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer {
     /// Notes the end of a TLS handshake.
     func secured(by peer: TLSPeer?) { (transport.isEncrypted, transport.peer) = (true, peer) }
 
-    func channelActive(context: ChannelHandlerContext) { close(in: server.deadlines.firstHead) }
+    func channelActive(context: ChannelHandlerContext) {
+        deadline.set(in: server.deadlines.firstHead)
+    }
+
+    func handlerRemoved(context: ChannelHandlerContext) { reader = nil }
 
     func channelInactive(context: ChannelHandlerContext) {
-        timer?.cancel()
+        deadline.stop()
+        waitingTask?.cancel()
         channel = nil
         // A running request still has its head and its body.
         if phase != .running { releaseBody() }
@@ -79,7 +85,8 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer {
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
         guard case ChannelEvent.inputClosed = event else { return }
         keepsAlive = false
-        if phase != .running, phase != .sending { context.close(promise: nil) }
+        let owesAnswer = phase == .sending || phase == .running && waitingTask == nil
+        if !owesAnswer { context.close(promise: nil) }
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -134,9 +141,10 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer {
 
     private func begin(_ head: HTTPRequestHead) throws(Response) {
         (phase, isHead, keepsAlive) = (.reading, head.method == .HEAD, head.isKeepAlive)
+        keepsParser = RequestReader.keepsParser(after: head)
         length = head.headers.first(name: "Content-Length").map { Int($0) ?? .max } ?? 0
         do {
-            let admitted = try server.site.admit(head, on: transport)
+            let admitted = try server.site.admit(head, on: transport, after: &admission)
             try Self.check(length, of: admitted)
             request = .success(admitted)
             recordLogin(of: admitted.visitor)
@@ -146,12 +154,12 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer {
             }
             return request = .failure(error)
         }
-        close(in: server.deadlines.transfer)
+        deadline.set(in: server.deadlines.transfer)
         if head.version != .http1_0,
             head.headers.first(name: "Expect")?.lowercased() == "100-continue"
         {
-            let proceed = HTTPResponseHead(version: .http1_1, status: .continue)
-            channel?.writeAndFlush(HTTPServerResponsePart.head(proceed), promise: nil)
+            let proceed = ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n")
+            channel?.writeAndFlush(proceed, promise: nil)
         }
     }
 
@@ -187,64 +195,78 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer {
     }
 
     private func run() {
-        guard var admitted = try? request?.get() else {
+        guard case .success(let admitted) = request else {
             if case .failure(let refusal) = request { send(refusal) }
             return
         }
         if let response = server.site.immediateAnswer(to: admitted) { return send(response) }
-        let work: HTTPBounds.Work = admitted.resource.need == .duty ? .observation : .data
+        let work: HTTPBounds.Work =
+            switch (admitted.resource, admitted.head.method) {
+            case (.observation, _): .observation
+            case (.watch, _): .watch
+            case (.lock, .POST): .lock
+            default: .data
+            }
         guard server.bounds.begin(work) else {
-            return send(.busy("\(work.runningMax) such requests are running"))
+            return send(.busy("\(server.bounds.runningMax(of: work)) such requests are running"))
         }
-        timer?.cancel()
-        (phase, admitted.body) = (.running, body)
-        let answer = server.loop.makePromise(of: Response.self)
-        let executor = work == .data ? server.gatewayExecutor : nil
-        Task(executorPreference: executor) { [site = server.site, admitted] in
-            answer.succeed(await site.answer(admitted))
-        }
-        answer.futureResult.assumeIsolated().whenSuccess { [self] response in
-            send(response) { self.server.bounds.end(work) }
+        deadline.suspend()
+        phase = .running
+        if work == .data { return server.runInBatch(admitted.with(body), of: self) }
+        if work == .watch { openStream(for: admitted.head) }
+        let task = server.run(admitted, as: work, of: self, into: stream)
+        if work != .observation { waitingTask = task }
+    }
+
+    private func openStream(for head: HTTPRequestHead) {
+        guard let channel else { return }
+        keepsAlive = false
+        stream = EventStream(on: channel, of: server, deadline, version: head.version) { [self] in
+            do throws(Response) {
+                _ = try server.site.admit(head, on: transport, after: &admission)
+                return nil
+            } catch {
+                return error
+            }
         }
     }
 
     // MARK: Answers
 
-    /// Sends an answer, and calls `done` when the answer has left the process or is dropped.
-    private func send(_ full: Response, then done: @escaping () -> Void = {}) {
+    /// Takes the result of the running request.
+    func finish(_ work: HTTPBounds.Work, with response: Response) {
+        waitingTask = nil
+        guard let stream = stream.take(), stream.hasBegun else {
+            return send(response, ending: work)
+        }
         releaseBody()
-        var response = full
-        if !server.bounds.reserve(answer: full.body.readableBytes) {
-            response = .withheld
-            _ = server.bounds.reserve(answer: response.body.readableBytes)  // It is small.
-        }
-        let bytes = response.body.readableBytes
-        guard let channel else {
-            server.bounds.release(bytes)
-            return done()
-        }
-        if phase != .closing { phase = .sending }
-        close(in: server.deadlines.transfer)
-        server.count { $0.answers[response.status.code, default: 0] += 1 }
-        write(response, to: channel).assumeIsolated().whenComplete { [self] _ in
-            server.bounds.release(bytes)
-            done()
-            // A direct call would recurse through all requests that the client has sent ahead.
-            server.turns.enqueue(sent)
-        }
+        awaitTransfer(stream.end(with: response), of: 0, ending: work)
     }
 
-    private func write(_ response: Response, to channel: any Channel) -> EventLoopFuture<Void> {
-        var head = HTTPResponseHead(version: .http1_1, status: response.status)
-        head.headers = response.headers
-        head.headers.add(contentsOf: Self.commonHeaders)
-        head.headers.add(name: "Date", value: server.makeDate())
-        head.headers.add(name: "Content-Length", value: "\(response.body.readableBytes)")
-        head.headers.add(name: "Connection", value: keepsAlive ? "keep-alive" : "close")
-        if !keepsAlive { phase = .closing }
-        guard !isHead else { return channel.writeAndFlush(HTTPServerResponsePart.head(head)) }
-        channel.write(HTTPServerResponsePart.head(head), promise: nil)
-        return channel.writeAndFlush(HTTPServerResponsePart.body(.byteBuffer(response.body)))
+    /// Sends an answer. `work` counts as running until the answer has left or is dropped.
+    private func send(_ response: Response, ending work: HTTPBounds.Work? = nil) {
+        releaseBody()
+        guard let channel else { return work.map { server.bounds.end($0) } ?? () }
+        guard server.bounds.reserve(answer: response.body.count) else {
+            return send(.withheld, ending: work)  // A small answer always fits.
+        }
+        phase = keepsAlive && phase != .closing ? .sending : .closing
+        let bytes = server.issue(response, with: isHead ? .length : .body, keepsAlive: keepsAlive)
+        awaitTransfer(channel.writeAndFlush(bytes), of: response.body.count, ending: work)
+    }
+
+    private func awaitTransfer(
+        _ write: EventLoopFuture<Void>, of countedBytes: Int, ending work: HTTPBounds.Work?
+    ) {
+        deadline.set(in: server.deadlines.transfer)
+        write.whenComplete { [self] _ in
+            server.bounds.release(countedBytes)
+            if let work { server.bounds.end(work) }
+            // An answer without work comes from within the parser. Requests that the client has
+            // sent ahead must wait for their turn.
+            if work != nil, keepsAlive, reader?.hasInput == false { return sent() }
+            server.turns.enqueue(sent)
+        }
     }
 
     /// Ends an answer whose bytes have left the process. The next request begins only after
@@ -254,19 +276,10 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer {
         phase = phase == .sending && keepsAlive ? .idle : .closing
         let isLast = phase == .closing
         server.bounds.note(number, isBusy: false)
-        close(in: isLast ? .seconds(1) : server.deadlines.nextHead)
-        channel.writeAndFlush(HTTPServerResponsePart.end(nil), promise: nil)
+        deadline.set(in: isLast ? .seconds(1) : server.deadlines.nextHead)
         // A close with unread input resets the connection, and the answer may be lost.
         if isLast { channel.close(mode: .output, promise: nil) }
-        reader?.beginNextRequest()
-    }
-
-    /// Sets the deadline of the current phase.
-    private func close(in delay: TimeAmount) {
-        timer?.cancel()
-        timer = channel.map { channel in
-            server.loop.scheduleTask(in: delay) { channel.close(promise: nil) }
-        }
+        reader?.beginNextRequest(keepsParser: keepsParser)
     }
 }
 

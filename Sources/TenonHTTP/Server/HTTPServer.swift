@@ -31,14 +31,16 @@ package final class HTTPServer: @unchecked Sendable {
     package let clientLoop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
     /// Runs the requests for data on ``clientLoop``. That loop then reads no further values while
     /// it turns earlier values into JSON, so values cannot pile up.
-    let gatewayExecutor: any TaskExecutor
+    private let gatewayExecutor: any TaskExecutor
     let site: Site
     let deadlines: Deadlines
     var bounds: HTTPBounds
     let turns: TurnQueue
     private var channels: [Int: any Channel] = [:]
     private var lastNumber = 0
-    private var lastDate = (second: UInt64.max, text: "")
+    private var encoder = ResponseEncoder()
+    private let requests: Handover
+    private let answers: Handover
     private let counts = Mutex(ServerFigures.HTTP())
     private let listener = Mutex<(any Channel)?>(nil)
 
@@ -56,6 +58,8 @@ package final class HTTPServer: @unchecked Sendable {
         site = Site(observer: observer, gatekeeper: gatekeeper, gateway: Gateway(clients: clients))
         bounds = HTTPBounds(connectionsMax: connectionsMax)
         turns = TurnQueue(on: loop)
+        requests = Handover(from: loop, to: clientLoop)
+        answers = Handover(from: clientLoop, to: loop)
         self.deadlines = deadlines
     }
 
@@ -73,7 +77,7 @@ package final class HTTPServer: @unchecked Sendable {
             .childChannelOption(
                 .recvAllocator,
                 value: AdaptiveRecvByteBufferAllocator(
-                    minimum: 64, initial: 2_048, maximum: RequestReader.pieceBytesMax)
+                    minimum: 1_024, initial: 2_048, maximum: RequestReader.pieceBytesMax)
             )
             .childChannelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try self.serve(channel) }
@@ -98,8 +102,7 @@ package final class HTTPServer: @unchecked Sendable {
         try pipeline.addHandler(ProtocolSwitch(connection, site))
         let reader = RequestReader(for: connection)
         connection.reader = reader
-        try pipeline.addHandlers(
-            HTTPResponseEncoder(), NIOHTTPResponseHeadersValidator(), reader, connection)
+        try pipeline.addHandlers(reader, connection)
         channels[number] = channel
         channel.closeFuture.whenComplete { _ in
             self.channels[number] = nil
@@ -114,16 +117,40 @@ package final class HTTPServer: @unchecked Sendable {
         }
     }
 
-    /// Returns the cluster's time for the header `Date`, and formats it once in a second.
-    func makeDate() -> String {
-        let time = site.observer.time
-        let second = time.milliseconds / 1_000
-        if second != lastDate.second { lastDate = (second, time.httpText) }
-        return lastDate.text
+    /// Computes the answer to a request for data, in a batch with the other requests of this turn.
+    func runInBatch(_ request: AdmittedRequest, of connection: HTTPConnection) {
+        requests.pass { [self] in
+            Task(executorPreference: gatewayExecutor) { [self] in
+                let response = await site.answer(request)
+                answers.pass(endsBatch: response.body.count > HTTPBounds.smallAnswerBytes) {
+                    connection.finish(.data, with: response)
+                }
+            }
+        }
+    }
+
+    /// Computes the answer to any other request, and returns its task.
+    func run(
+        _ request: AdmittedRequest, as work: HTTPBounds.Work, of connection: HTTPConnection,
+        into stream: EventStream?
+    ) -> Task<Void, Never> {
+        Task(executorPreference: work == .observation ? nil : gatewayExecutor) { [self] in
+            let response = await site.answer(request, into: stream)
+            loop.execute { connection.finish(work, with: response) }
+        }
+    }
+
+    /// Counts an answer, and returns its bytes.
+    func issue(_ response: Response, with content: ResponseEncoder.Content, keepsAlive: Bool)
+        -> ByteBuffer
+    {
+        count { $0.answers[response.status.code, default: 0] += 1 }
+        return encoder.encode(
+            response, with: content, keepsAlive: keepsAlive, at: site.observer.time)
     }
 
     /// Lets `change` update the figures.
-    func count(_ change: (inout ServerFigures.HTTP) -> Void) {
+    private func count(_ change: (inout ServerFigures.HTTP) -> Void) {
         let connections = bounds.connectionCount
         counts.withLock {
             $0.connections = connections

@@ -2,7 +2,7 @@ import NIOCore
 import NIOHTTP1
 
 /// The handler behind a ``RequestReader``. After an error, its demand must be `discard`.
-protocol RequestConsumer {
+protocol RequestConsumer: AnyObject {
     /// The input that the handler takes next.
     var demand: RequestReader.Demand { get }
     /// Counts the bytes of input other than the body, and returns whether they fit.
@@ -12,8 +12,8 @@ protocol RequestConsumer {
 /// Passes the bytes of a connection to NIO's parser, never beyond the end of the current request.
 ///
 /// NIO's own pipeline has no bound for memory. It parses all requests that a client sends ahead,
-/// and it collects bytes without parsing them after a header `Upgrade`. Here, each request gets a
-/// new parser, and later requests wait as bytes that ``HTTPBounds`` counts.
+/// and it collects bytes without parsing them after a header `Upgrade`. Here, the next request
+/// then gets a new parser, and later requests wait as bytes that ``HTTPBounds`` counts.
 final class RequestReader: ChannelDuplexHandler {
     typealias InboundIn = ByteBuffer
     typealias OutboundIn = NIOAny
@@ -36,7 +36,7 @@ final class RequestReader: ChannelDuplexHandler {
 
     private let connection: any RequestConsumer
     private var context: ChannelHandlerContext?
-    /// Nil between two requests.
+    /// Nil until the first bytes of a request that needs a new parser.
     private var parser: HTTPRequestDecoder?
     /// The bytes that the parser has not seen.
     private var waiting = ByteBuffer()
@@ -59,7 +59,8 @@ final class RequestReader: ChannelDuplexHandler {
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        waiting.writeImmutableBuffer(unwrapInboundIn(data))
+        let bytes = unwrapInboundIn(data)
+        if hasInput { waiting.writeImmutableBuffer(bytes) } else { waiting = bytes }
         advance(context)
     }
 
@@ -74,10 +75,23 @@ final class RequestReader: ChannelDuplexHandler {
         isEndDue = true
     }
 
+    /// Whether bytes wait that the parser has not seen.
+    var hasInput: Bool { waiting.readableBytes > 0 }
+
+    /// Whether NIO's parser surely continues after this request. Trailers can stop it, too.
+    static func keepsParser(after head: HTTPRequestHead) -> Bool {
+        head.method != .CONNECT && head.isKeepAlive && !head.headers.contains(name: "Upgrade")
+            && !head.headers.contains(name: "Transfer-Encoding")
+    }
+
     /// Continues after an answer.
-    func beginNextRequest() {
+    ///
+    /// - Parameter keepsParser: the result of ``keepsParser(after:)`` for the answered request.
+    func beginNextRequest(keepsParser: Bool) {
         (headBytes, framingBytes) = (0, 0)
-        if let context { advance(context) }
+        guard let context else { return }
+        if !keepsParser { removeParser(context) }
+        advance(context)
     }
 
     private func advance(_ context: ChannelHandlerContext) {
@@ -99,11 +113,12 @@ final class RequestReader: ChannelDuplexHandler {
 
     /// Removes bytes that surely belong to the current request; nil if there are none.
     private func takePiece() -> ByteBuffer? {
-        let bytes = waiting.readableBytesView.prefix(Self.pieceBytesMax)
+        guard hasInput else { return nil }
+        let countMax = min(waiting.readableBytes, Self.pieceBytesMax)
         let count =
             switch connection.demand {
-            case .head, .chunks: Self.countThroughEmptyLine(bytes)
-            case .body(let bytesLeft): min(bytesLeft, bytes.count)
+            case .head, .chunks: countThroughEmptyLine(atMost: countMax)
+            case .body(let bytesLeft): min(bytesLeft, countMax)
             case .pause, .discard: 0
             }
         return count > 0 ? waiting.readSlice(length: count) : nil
@@ -111,13 +126,16 @@ final class RequestReader: ChannelDuplexHandler {
 
     /// Returns the number of bytes through the first line that can be empty. A head and a chunked
     /// body end only after such a line (RFC 9112, sections 2.1 and 7.1).
-    private static func countThroughEmptyLine(_ bytes: ByteBufferView) -> Int {
-        var start = bytes.startIndex
-        while let end = bytes[start...].firstIndex(of: UInt8(ascii: "\n")) {
-            if end - start <= 1 { return end + 1 - bytes.startIndex }
-            start = end + 1
+    private func countThroughEmptyLine(atMost countMax: Int) -> Int {
+        unsafe waiting.withUnsafeReadableBytes { bytes in
+            var start = 0
+            for end in 0..<min(countMax, bytes.count) {
+                guard unsafe bytes[end] == UInt8(ascii: "\n") else { continue }
+                if end - start <= 1 { return end + 1 }
+                start = end + 1
+            }
+            return countMax
         }
-        return bytes.count
     }
 
     private func parse(_ piece: ByteBuffer, _ context: ChannelHandlerContext) throws {
@@ -130,9 +148,17 @@ final class RequestReader: ChannelDuplexHandler {
             parser = HTTPRequestDecoder()
             parser?.decoderAdded(context: context)
         }
-        unfinished.writeImmutableBuffer(piece)
+        if unfinished.readableBytes > 0 {
+            unfinished.writeImmutableBuffer(piece)
+        } else {
+            unfinished = piece
+        }
         _ = try parser?.decode(context: context, buffer: &unfinished)
-        unfinished.discardReadBytes()
+        if unfinished.readableBytes > 0 {
+            unfinished.discardReadBytes()
+        } else {
+            unfinished = ByteBuffer()
+        }
         if case .chunks = demand {
             framingBytes = connection.demand == demand ? framingBytes + piece.readableBytes : 0
         }
@@ -140,7 +166,7 @@ final class RequestReader: ChannelDuplexHandler {
 
     private func dropNeedlessInput(_ context: ChannelHandlerContext) {
         let demand = connection.demand
-        if demand == .pause || demand == .discard { removeParser(context) }
+        if demand == .discard { removeParser(context) }
         if demand == .discard || waiting.readableBytes == 0 { waiting = ByteBuffer() }
     }
 

@@ -17,11 +17,23 @@ struct Transport {
 }
 
 /// The principal behind a request.
-struct Visitor: Sendable {
-    var name = ""
-    var rights = Rights()
+final class Visitor: Sendable {
+    let name: String
+    let rights: Rights
     /// The service token of the request; empty for none.
-    var token = Secret.empty
+    let token: Secret
+    /// The next end date of the token or of a right.
+    let validUntil: WallTime
+
+    init(
+        name: String = "", rights: Rights = Rights(), token: Secret = .empty,
+        validUntil: WallTime = .never
+    ) {
+        self.name = name
+        self.rights = rights
+        self.token = token
+        self.validUntil = validUntil
+    }
 }
 
 /// Decides whether a request may run. Any thread may use it.
@@ -45,6 +57,8 @@ package final class Gatekeeper: Sendable {
     private let hosts: [String]
     private let acceptsTokenAlone: Bool
     private let rules = Mutex<AccessRules?>(nil)
+    /// The number of calls of ``adopt(_:)``.
+    private let edition = Atomic(0)
     private let visits = Mutex<[Visit: Int]>([:])
 
     /// - Parameters:
@@ -58,7 +72,10 @@ package final class Gatekeeper: Sendable {
         self.acceptsTokenAlone = acceptsTokenAlone
     }
 
-    package func adopt(_ new: AccessRules) { rules.withLock { $0 = new } }
+    package func adopt(_ new: AccessRules) {
+        rules.withLock { $0 = new }
+        edition.add(1, ordering: .releasing)
+    }
 
     /// Removes and returns the visits since the last call, each with its number.
     package func takeVisits() -> [Visit: Int] { visits.withLock { exchange(&$0, with: [:]) } }
@@ -76,7 +93,28 @@ package final class Gatekeeper: Sendable {
         }
     }
 
-    /// Checks a request, and returns its principal.
+    /// Checks a request, unless the `last` admission of its connection still covers the request.
+    func admit(
+        _ headers: HTTPHeaders, needing need: Resource.Need, on transport: Transport,
+        at time: WallTime, after last: inout Admission?
+    ) throws(Response) -> Visitor {
+        let grounds = Admission.Grounds(headers, need, rules: edition.load(ordering: .acquiring))
+        if let last, last.covers(grounds, at: time), acceptsCertificate(of: transport, at: time) {
+            return last.visitor
+        }
+        let visitor = try admit(headers, needing: need, on: transport, at: time)
+        last = Admission(of: visitor, on: grounds)
+        return visitor
+    }
+
+    private func acceptsCertificate(of transport: Transport, at time: WallTime) -> Bool {
+        guard let peer = transport.peer, let credentials else { return true }
+        guard let rules = rules.withLock({ $0 }) else { return false }
+        return peer.problem(at: time, credentials().authorities, rules) == nil
+    }
+
+    /// Checks a request, and returns its principal. ``Admission/Grounds`` must contain each header
+    /// that this function reads.
     ///
     /// - Throws: the answer for a request that may not run.
     func admit(
@@ -126,7 +164,8 @@ package final class Gatekeeper: Sendable {
         }
         if let problem = principal.problem { throw deny(.unauthorized, problem, transport) }
         return Visitor(
-            name: principal.name, rights: principal.rights, token: token.map(Secret.init) ?? .empty)
+            name: principal.name, rights: principal.rights, token: token.map(Secret.init) ?? .empty,
+            validUntil: principal.validUntil)
     }
 
     private static let tokenNeeded =

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonText
 
 /// The path and the query of a request.
 ///
@@ -12,13 +13,17 @@ struct RequestTarget: Sendable {
     private let query: Substring
 
     init(_ uri: String) {
-        let parts = uri.utf8.split(
-            separator: UInt8(ascii: "?"), maxSplits: 1, omittingEmptySubsequences: false)
-        (authority, path) = Self.splitAuthority(from: parts[0])
-        query = parts.count > 1 ? Substring(parts[1]) : ""
+        let text = uri[...].utf8
+        let end = uri.utf8.firstIndex(of: UInt8(ascii: "?")) ?? text.endIndex
+        (authority, path) = Self.splitAuthority(from: text[..<end])
+        query = end < text.endIndex ? Substring(text[end...].dropFirst()) : ""
     }
 
+    /// Whether the target has any parameter.
+    var hasQuery: Bool { !query.isEmpty }
+
     private static func splitAuthority(from text: Substring.UTF8View) -> (Substring?, Substring) {
+        if text.first == UInt8(ascii: "/") { return (nil, Substring(text)) }
         let start = String(decoding: text.prefix(8), as: UTF8.self).lowercased()
         guard let scheme = ["http://", "https://"].first(where: start.hasPrefix) else {
             return (nil, Substring(text))
@@ -51,8 +56,26 @@ struct RequestTarget: Sendable {
         return found
     }
 
+    /// Returns the parameters, and `timeoutMs`, as members of a JSON request.
+    func members(allowing names: [String]) throws(Response) -> [JSON.Member] {
+        try parameters(allowing: names + ["timeoutMs"]).map { name, value in
+            let text = value.text ?? ""
+            return switch name {
+            case "key", "prefix", "from", "to": JSON.Member(name, bytes: value)
+            case "limit", "timeoutMs", "leaseMs", "waitMs": JSON.Member(name, .number(text))
+            case "staleMs": JSON.Member("staleWithinMs", .number(text))
+            case "reverse", "inOrder": JSON.Member(name, Bool(text).map(JSON.bool) ?? .string(text))
+            // Base64 has no spaces, so a space was a plus sign without its escape.
+            case "after", "page":
+                JSON.Member(name, .string(String(text.map { $0 == " " ? "+" : $0 })))
+            default: JSON.Member(name, .string(text))
+            }
+        }
+    }
+
     /// Replaces each escape `%XX` by its byte.
-    static func decode(_ text: some Sequence<UInt8>) throws(Response) -> Bytes {
+    static func decode(_ text: ArraySlice<UInt8>) throws(Response) -> Bytes {
+        guard text.contains(UInt8(ascii: "%")) else { return Bytes(Array(text)) }
         var (bytes, rest) = ([UInt8](), text.makeIterator())
         func digit() -> Int? { rest.next().flatMap { Character(Unicode.Scalar($0)).hexDigitValue } }
         while let byte = rest.next() {

@@ -11,6 +11,8 @@ enum Resource: Hashable, Sendable {
     case key(keyspace: String, Bytes)
     case scan(keyspace: String)
     case operation
+    case watch(keyspace: String)
+    case lock(keyspace: String, Bytes)
 
     /// A path that shows the state of the node or of the cluster.
     enum Observation: String, CaseIterable, Sendable {
@@ -57,31 +59,51 @@ enum Resource: Hashable, Sendable {
     }
 
     private static func find(_ path: Substring) throws(Response) -> Resource? {
+        let bytes = Array(String(path).utf8)
+        if let (keyspace, key) = try split(bytes, after: "/v1/kv/") {
+            guard let key else { return .scan(keyspace: keyspace) }
+            guard !key.isEmpty else {
+                throw .malformed("the path needs a key: send requests for the empty key to /v1/op")
+            }
+            return .key(keyspace: keyspace, key)
+        }
         if let resource = fixed[path] { return resource }
-        if let observation = Observation(rawValue: String(path)) {
-            return .observation(observation)
+        if let (keyspace, key) = try split(bytes, after: "/v1/watch/") {
+            guard key == nil else { throw .malformed("use /v1/watch/KEYSPACE?key=KEY") }
+            return .watch(keyspace: keyspace)
         }
-        let parts = path.utf8.split(
-            separator: UInt8(ascii: "/"), maxSplits: 4, omittingEmptySubsequences: false
-        ).map(Substring.init)
-        if parts.count == 3, parts.starts(with: ["", "console"]) {
-            return SiteFile.exists(String(parts[2])) ? .file(name: String(parts[2])) : nil
+        if let (keyspace, key) = try split(bytes, after: "/v1/lock/") {
+            guard let key, !key.isEmpty else {
+                throw .malformed("the path needs a key: /v1/lock/KEYSPACE/KEY")
+            }
+            return .lock(keyspace: keyspace, key)
         }
-        guard parts.count > 3, parts.starts(with: ["", "v1", "kv"]) else { return nil }
-        guard let keyspace = try RequestTarget.decode(parts[3].utf8).text, !keyspace.isEmpty else {
-            throw .malformed("the path needs the name of a keyspace: /v1/kv/KEYSPACE/KEY")
+        if path.hasPrefix("/console/") {
+            let name = String(path.dropFirst("/console/".count))
+            return SiteFile.exists(name) ? .file(name: name) : nil
         }
-        guard parts.count == 5 else { return .scan(keyspace: keyspace) }
-        guard !parts[4].isEmpty else {
-            throw .malformed("the path needs a key: send requests for the empty key to /v1/op")
+        return Observation(rawValue: String(path)).map(Resource.observation)
+    }
+
+    /// Reads `KEYSPACE` or `KEYSPACE/KEY` after `start`. Returns nil if the path has another start.
+    private static func split(_ path: [UInt8], after start: String) throws(Response)
+        -> (String, Bytes?)?
+    {
+        guard path.starts(with: start.utf8) else { return nil }
+        let rest = path[start.utf8.count...]
+        let end = rest.firstIndex(of: UInt8(ascii: "/")) ?? path.count
+        guard let keyspace = try RequestTarget.decode(rest[..<end]).text, !keyspace.isEmpty else {
+            throw .malformed("the path needs the name of a keyspace: \(start)KEYSPACE")
         }
-        return .key(keyspace: keyspace, try RequestTarget.decode(parts[4].utf8))
+        return (keyspace, end < path.count ? try RequestTarget.decode(rest[(end + 1)...]) : nil)
     }
 
     private var methods: [HTTPMethod] {
         switch self {
         case .key: [.GET, .HEAD, .PUT, .DELETE]
         case .operation: [.POST]
+        case .watch: [.GET]
+        case .lock: [.POST, .PUT, .DELETE]
         default: [.GET, .HEAD]
         }
     }
@@ -91,14 +113,17 @@ enum Resource: Hashable, Sendable {
         case .live, .ready: .nothing
         case .file, .redirection: .transport
         case .observation: .duty
-        case .key, .scan, .operation: .token
+        case .key, .scan, .operation, .watch, .lock: .token
         }
     }
 
     /// Returns the largest body of a request, in bytes. The largest transaction has a third more
     /// bytes in base64.
     func bodyBytesMax(for method: HTTPMethod) -> Int {
-        if self == .operation { return Limits.transactionBytesMax * 3 / 2 }
-        return method == .PUT ? Limits.valueBytesMax : 0
+        switch (self, method) {
+        case (.operation, _): Limits.transactionBytesMax * 3 / 2
+        case (.key, .PUT): Limits.valueBytesMax
+        default: 0
+        }
     }
 }

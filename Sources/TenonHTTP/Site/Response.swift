@@ -1,19 +1,29 @@
-import NIOCore
 import NIOHTTP1
 import TenonClient
+import TenonCore
 import TenonRequests
 import TenonText
 
 /// An answer to an HTTP request. A failure is an answer, too, so it can be thrown.
 struct Response: Error, Sendable {
     var status: HTTPResponseStatus
-    var headers: HTTPHeaders
-    var body: ByteBuffer
+    /// The header `Content-Type`.
+    let type: String
+    let body: Bytes
+    /// The version for the header `ETag`.
+    var version: Version?
+    /// The further headers. They never contain text of a request.
+    private(set) var headers = HTTPHeaders()
+
+    init(_ status: HTTPResponseStatus = .ok, type: String, body: Bytes, version: Version? = nil) {
+        self.status = status
+        self.type = type
+        self.body = body
+        self.version = version
+    }
 
     init(_ status: HTTPResponseStatus = .ok, type: String, _ bytes: some Sequence<UInt8>) {
-        self.status = status
-        headers = ["Content-Type": type]
-        body = ByteBuffer(bytes: bytes)
+        self.init(status, type: type, body: Bytes(Array(bytes)))
     }
 
     init(_ status: HTTPResponseStatus = .ok, json: JSON) {
@@ -61,6 +71,7 @@ struct Response: Error, Sendable {
 
     /// Returns this answer with another header.
     func with(_ name: String, _ value: String) -> Response {
+        precondition(value.utf8.allSatisfy { $0 >= 0x20 }, "the header \(name) has a control byte")
         var response = self
         response.headers.add(name: name, value: value)
         return response
@@ -73,7 +84,7 @@ extension TenonError {
         if kind == .sessionExpired { return .conflict }
         if outcome == .unknown { return kind == .invalid ? .conflict : .gatewayTimeout }
         return switch kind {
-        case .conditionFailed: .preconditionFailed
+        case .conditionFailed, .lockLost: .preconditionFailed
         case .denied: .forbidden
         case .historyGone: .gone
         case .tooLarge: .payloadTooLarge

@@ -6,12 +6,30 @@ import TenonText
 import TenonWire
 
 /// A request whose head has passed all checks.
-struct AdmittedRequest: Sendable {
+final class AdmittedRequest: Sendable {
     let head: HTTPRequestHead
     let target: RequestTarget
     let resource: Resource
     let visitor: Visitor
-    var body: [UInt8] = []
+    let body: [UInt8]
+
+    init(
+        head: HTTPRequestHead, target: RequestTarget, resource: Resource, visitor: Visitor,
+        body: [UInt8] = []
+    ) {
+        self.head = head
+        self.target = target
+        self.resource = resource
+        self.visitor = visitor
+        self.body = body
+    }
+
+    /// Returns the request with its complete body.
+    func with(_ body: [UInt8]) -> AdmittedRequest {
+        guard !body.isEmpty else { return self }
+        return AdmittedRequest(
+            head: head, target: target, resource: resource, visitor: visitor, body: body)
+    }
 }
 
 /// Answers the requests to a node's HTTP address.
@@ -23,16 +41,17 @@ struct Site: Sendable {
     /// Checks the head of a request.
     ///
     /// - Throws: the answer for a request that may not run. Its body need not be read.
-    func admit(_ head: HTTPRequestHead, on transport: Transport) throws(Response) -> AdmittedRequest
+    func admit(_ head: HTTPRequestHead, on transport: Transport, after last: inout Admission?)
+        throws(Response) -> AdmittedRequest
     {
         let target = RequestTarget(head.uri)
         let resource = try Resource(head.method, path: target.path)
         var headers = head.headers
         if let host = target.authority { headers.replaceOrAdd(name: "Host", value: String(host)) }
         let visitor = try gatekeeper.admit(
-            headers, needing: resource.need, on: transport, at: observer.time)
+            headers, needing: resource.need, on: transport, at: observer.time, after: &last)
         try Self.requireWholeBody(headers)
-        if resource == .operation {
+        if case .operation = resource {
             let type = head.headers.first(name: "Content-Type")?.prefix { $0 != ";" && $0 != " " }
             // A form on a web page can send other types without the browser asking first.
             guard type?.lowercased() == Response.jsonType else {
@@ -68,7 +87,7 @@ struct Site: Sendable {
         case .ready: readiness(observer.unreadyReasons)
         case .file(let name): SiteFile.response(name)
         case .redirection(let path): Response(.found, type: "text/plain", []).with("Location", path)
-        case .observation, .key, .scan, .operation: nil
+        case .observation, .key, .scan, .operation, .watch, .lock: nil
         }
     }
 
@@ -78,11 +97,12 @@ struct Site: Sendable {
     }
 
     /// Returns the answer to a request without an immediate answer.
-    @concurrent
-    func answer(_ request: AdmittedRequest) async -> Response {
+    ///
+    /// - Parameter stream: takes the events of a watch; nil for all other requests.
+    func answer(_ request: AdmittedRequest, into stream: EventStream? = nil) async -> Response {
         do {
             guard case .observation(let observation) = request.resource else {
-                return try await gateway.answer(request, at: observer.time)
+                return try await gateway.answer(request, into: stream, at: observer.time)
             }
             return try await answer(observation, request) ?? .starting
         } catch {
