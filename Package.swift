@@ -163,6 +163,7 @@ let package = Package(
             dependencies: [
                 "TenonSecurity", "TenonText", "TenonCore", "TenonDispatch", "TenonWire",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
+                .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ], swiftSettings: strict),
@@ -269,6 +270,7 @@ let package = Package(
             dependencies: [
                 "TenonClient", "TenonCore", "TenonDispatch", "TenonWire",
                 .product(name: "CoreMetrics", package: "swift-metrics"),
+                .product(name: "Logging", package: "swift-log"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
             ], swiftSettings: strict),

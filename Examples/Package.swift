@@ -4,7 +4,7 @@ import PackageDescription
 let package = Package(
     name: "Examples",
     dependencies: [
-        // Outside this repository: .package(path: "../tenon")
+        // Outside this repository: .package(url: "https://…/tenon.git", branch: "main")
         .package(name: "tenon", path: "..")
     ],
     targets: [

@@ -1,3 +1,6 @@
+public import Logging
+public import NIOCore
+internal import NIOPosix
 internal import TenonWire
 package import TenonCore
 
@@ -23,6 +26,14 @@ extension TenonClient {
         /// The largest total size of the keys and values of concurrent calls, in bytes. More calls
         /// fail as `overloaded`.
         public var bytesInFlightMax = 256 << 20
+
+        /// The threads of your program; nil for a thread of the client's own.
+        ///
+        /// The client uses one event loop of the group, which must come from NIOPosix. Await all
+        /// calls and ``TenonClient/TenonClient/shutdown()`` before you shut the group down.
+        public var eventLoopGroup: (any EventLoopGroup)?
+        /// The logger for changes of connections; nil for no log. It gets no keys, values or tokens.
+        public var logger: Logger?
 
         /// The folder with `client.pem`, `client.key` and `ca.pem`. If nil, the client uses the
         /// folder in the environment variable `TENON_CERTS`, or else `./.tenon/certs/admin`.
@@ -65,6 +76,11 @@ extension TenonClient {
                 "\(bytesInFlightMax)")
             try Configuration.check(
                 token.revealed.count <= ClientHello.tokenBytesMax, "token", "\(token)")
+            if let eventLoopGroup, ClientBootstrap(validatingGroup: eventLoopGroup) == nil {
+                throw TenonError(
+                    .invalid, .notApplied,
+                    "the setting eventLoopGroup has no sockets: give a MultiThreadedEventLoopGroup")
+            }
             _ = try parsedLocality()
         }
 

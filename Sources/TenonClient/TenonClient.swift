@@ -99,6 +99,7 @@ public final class TenonClient: Sendable {
         self.configuration = configuration
         timeout = TimeSpan(configuration.timeout)
         let certificates = try configuration.certificateFolder.map(ClientCertificates.init)
+        let shared = shared ?? configuration.eventLoopGroup?.next()
         isLoopBorrowed = shared == nil
         var random = SystemRandomNumberGenerator()
         loop = try ClientLoop(
@@ -117,12 +118,16 @@ public final class TenonClient: Sendable {
 
     /// Closes the client. Calls that are still running fail with ``TenonError/Kind/unavailable``.
     /// A second call has no effect. The thread of the client stays, and serves the next new client.
+    ///
+    /// With ``Configuration/eventLoopGroup``, the call also waits for connections that are being
+    /// opened, at most for ``Configuration/connectTimeout``. Then the group can stop.
     public func shutdown() async {
         let task = ending.withLock { ending in
             let task =
                 ending
-                ?? Task { [loop, isLoopBorrowed] in
+                ?? Task { [loop, isLoopBorrowed, configuration] in
                     await loop.shutdown()
+                    if configuration.eventLoopGroup != nil { await loop.attempts.waitForAll() }
                     if isLoopBorrowed { ClientThreads.giveBack(loop.eventLoop) }
                 }
             ending = task

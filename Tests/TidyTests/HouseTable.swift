@@ -84,7 +84,7 @@ enum HouseTable {
         "TenonClient": Row(
             targets: [
                 "TenonSecurity", "TenonText", "TenonCore", "TenonDispatch", "TenonWire",
-            ], products: ["NIOCore", "NIOPosix", "CoreMetrics"],
+            ], products: ["NIOCore", "NIOPosix", "CoreMetrics", "Logging"],
             toolchain: ["Glibc", "Synchronization", "FoundationEssentials"]),
         "TenonLocalCluster": Row(
             targets: [

@@ -1,5 +1,6 @@
 internal import FoundationEssentials
 internal import NIOCore
+internal import Synchronization
 package import TenonSecurity
 
 extension TenonClient.Configuration {
@@ -28,6 +29,7 @@ final class ClientCertificates: @unchecked Sendable {
     private let folder: CertificateFolder
     private(set) var credentials: Credentials
     private var isReading = false
+    private let isClosed = Mutex(false)
     /// The result of the next read; nil if no caller waits for it.
     private var nextRead: EventLoopPromise<Void>?
 
@@ -56,16 +58,21 @@ final class ClientCertificates: @unchecked Sendable {
         let done = loop.makePromise(of: Void.self)
         nextRead = done
         let timer = loop.scheduleTask(in: Self.patience) { done.succeed() }
+        // An event loop that stops fails its timers.
+        timer.futureResult.whenFailure { _ in done.succeed() }
         readIfWanted(on: loop, changed)
         return done.futureResult.always { _ in timer.cancel() }
     }
+
+    /// Keeps the reading thread away from the event loop, whose owner may now stop it.
+    func close() { isClosed.withLock { $0 = true } }
 
     private func readIfWanted(on loop: any EventLoop, _ changed: @escaping @Sendable () -> Void) {
         guard !isReading, let done = nextRead else { return }
         nextRead = nil
         isReading = OwnThread.start { [self] in
             let found = try? folder.load()
-            loop.execute { [self] in
+            let finish: @Sendable () -> Void = { [self] in
                 isReading = false
                 if let found, !found.equals(credentials) {
                     credentials = found
@@ -74,6 +81,7 @@ final class ClientCertificates: @unchecked Sendable {
                 done.succeed()
                 readIfWanted(on: loop, changed)
             }
+            isClosed.withLock { if !$0 { loop.execute(finish) } }
         }
     }
 }

@@ -20,6 +20,7 @@ final class ClientLoop: @unchecked Sendable {
     private static let writersPerSend = 128
 
     let eventLoop: any EventLoop
+    let attempts = ConnectionAttempts()
     private let inbox: Inbox
     private let published = Mutex<Directory?>(nil)
     private let publishedClock = Mutex(ClusterClock())
@@ -34,6 +35,7 @@ final class ClientLoop: @unchecked Sendable {
     private var timer: Scheduled<Void>?
     private var timerAt = Instant.distantFuture
     private var isShutDown = false
+    private var log: ConnectionLog
     /// Nil for a client without TLS.
     private let certificates: ClientCertificates?
 
@@ -66,6 +68,7 @@ final class ClientLoop: @unchecked Sendable {
         settings.usesTLS = certificates != nil
         settings.token = configuration.token
         self.certificates = certificates
+        log = ConnectionLog(configuration.logger)
 
         certificateTime = configuration.certificateTime ?? { .now }
         dispatch = Dispatch(endpoints: endpoints.map(\.address), settings: settings, seed: seed)
@@ -122,6 +125,7 @@ final class ClientLoop: @unchecked Sendable {
                 self.drain()
                 self.isShutDown = true
                 self.timer?.cancel()
+                self.certificates?.close()
                 self.dispatch.shutdown()
                 self.act(ClientLoop.now)
                 done.resume()
@@ -169,6 +173,9 @@ final class ClientLoop: @unchecked Sendable {
 
     /// Handles the end of a link's connection.
     func disconnected(_ link: Int, incarnation: Int, _ problem: String, isDenial: Bool = false) {
+        if !isShutDown, dispatch.links[link].incarnation == incarnation {
+            log.failed(link, to: dispatch.links[link].endpoint, problem, isDenial: isDenial)
+        }
         let report: @Sendable () -> Void = { [self] in
             let now = ClientLoop.now
             dispatch.disconnected(
@@ -261,6 +268,7 @@ final class ClientLoop: @unchecked Sendable {
         let endpoint = dispatch.links[link].endpoint
         let incarnation = dispatch.links[link].incarnation
         let timeout = TimeAmount.nanoseconds(Int64(connectTimeout.nanoseconds))
+        attempts.begin()
         ClientBootstrap(group: eventLoop)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             // If the node's host vanishes, the kernel closes the idle connection after 25 s.
@@ -301,6 +309,7 @@ final class ClientLoop: @unchecked Sendable {
     private func connected(
         _ link: Int, _ incarnation: Int, _ result: Result<any Channel, any Error>
     ) {
+        defer { attempts.end() }
         switch result {
         case .success(let channel):
             guard !isShutDown, dispatch.links[link].incarnation == incarnation else {
@@ -313,6 +322,7 @@ final class ClientLoop: @unchecked Sendable {
                 return channel.close(promise: nil)
             }
             channels[link] = channel
+            log.opened(link, to: dispatch.links[link].endpoint)
             let now = ClientLoop.now
             dispatch.connected(link, incarnation: incarnation, at: now)
             act(now)
