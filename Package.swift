@@ -126,6 +126,8 @@ let package = Package(
             name: "TenonOperations",
             dependencies: ["TenonClient", "TenonText", "TenonPlacement", "TenonWire", "TenonCore"],
             swiftSettings: strict),
+        .target(
+            name: "TenonTransfer", dependencies: ["TenonText", "TenonCore"], swiftSettings: strict),
         .systemLibrary(name: "CExpat", pkgConfig: "expat", providers: [.apt(["libexpat1-dev"])]),
         .target(
             name: "TenonBackup",
@@ -188,7 +190,7 @@ let package = Package(
                 "TenonAudit", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonRequests",
                 "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
                 "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
-                "TenonChecker", "TenonCore",
+                "TenonChecker", "TenonTransfer", "TenonCore",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
                 .product(name: "Logging", package: "swift-log"),
@@ -238,6 +240,9 @@ let package = Package(
             swiftSettings: strict),
         .testTarget(
             name: "TenonTextTests", dependencies: ["TenonText", "TenonCore"],
+            swiftSettings: strict),
+        .testTarget(
+            name: "TenonTransferTests", dependencies: ["TenonTransfer", "TenonText", "TenonCore"],
             swiftSettings: strict),
         .testTarget(
             name: "TenonHistoryTests", dependencies: ["TenonHistory", "TenonChecker", "TenonCore"],

@@ -59,6 +59,7 @@ enum HouseTable {
         "TenonOperations": Row(
             targets: ["TenonClient", "TenonText", "TenonPlacement", "TenonWire", "TenonCore"],
             toolchain: ["Synchronization"]),
+        "TenonTransfer": Row(targets: ["TenonText", "TenonCore"]),
         "CExpat": Row(targets: [], toolchain: []),
         "TenonBackup": Row(
             targets: [
@@ -105,7 +106,7 @@ enum HouseTable {
                 "TenonAudit", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonRequests",
                 "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
                 "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
-                "TenonChecker", "TenonCore",
+                "TenonChecker", "TenonTransfer", "TenonCore",
             ],
             products: ["ArgumentParser", "Histogram", "Logging", "UnixSignals"],
             toolchain: ["Glibc", "Synchronization", "Foundation", "Dispatch"]),

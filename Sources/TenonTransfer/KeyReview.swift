@@ -1,0 +1,31 @@
+internal import TenonCore
+
+/// Warns of keys that the user has probably not meant.
+struct KeyReview {
+    /// The number of first keys that are remembered, to notice a column that is not unique.
+    private static let keysMax = 4_096
+    /// The longest key that is remembered, in bytes.
+    private static let keyBytesMax = 256
+    private static let invisible: [Unicode.Scalar] = ["\0", "\u{A0}", "\u{200B}", "\u{FEFF}"]
+
+    private var lines: [Bytes: Int] = [:]
+
+    /// Examines the key of the next record.
+    mutating func review(_ key: Bytes, line: Int, _ findings: inout Findings) {
+        let text = key.array.lossyText
+        if let earlier = lines[key] {
+            findings.warn(
+                .repeatedKey, line: line,
+                "the key \(text.cited) is also in line \(earlier), and the later record wins; "
+                    + "--key chooses another column")
+        } else if lines.count < Self.keysMax, key.count <= Self.keyBytesMax {
+            lines[key] = line
+        }
+        if let scalar = text.unicodeScalars.first(where: Self.invisible.contains) {
+            findings.warn(
+                .invisible, line: line,
+                "the key is stored with the invisible character \(scalar.escaped(asASCII: true)); "
+                    + "remove it, or check the --encoding")
+        }
+    }
+}

@@ -1,0 +1,43 @@
+/// The user's statements about a file. The reader infers each option that is nil.
+package struct ReadOptions: Sendable {
+    /// The meaning of quotes and backslashes in a table.
+    package enum Dialect: String, CaseIterable, Sendable {
+        /// The TSV of `tenon export`: backslashes escape, and only a line feed ends a line.
+        case export
+        /// Quotes enclose cells as in RFC 4180, and backslashes are text.
+        case quoted
+        /// Quotes and backslashes are text.
+        case plain
+    }
+
+    /// The path of the file. Its extension hints at the format.
+    package var path = ""
+    package var format: TransferFormat?
+    /// A name that iconv knows. A byte order mark takes precedence.
+    package var encoding: String?
+    package var dialect: Dialect?
+    package var delimiter: UInt8?
+    /// The name of the column with the keys, or its number from 1.
+    package var key: String?
+    /// The name of the column with the values, or its number from 1.
+    package var value: String?
+    package var hasHeader: Bool?
+    /// Whether spaces around unquoted cells are removed.
+    package var trims: Bool?
+    /// The number of lines at the start that are ignored.
+    package var skippedLines = 0
+    package var keepsLifetimes = true
+
+    package init() {}
+
+    /// The named format, or else the format of the file's extension.
+    var likelyFormat: TransferFormat? {
+        format ?? path.split(separator: ".").last.flatMap { TransferFormat(name: String($0)) }
+    }
+
+    /// Whether an option has a meaning only for tables.
+    var describesTable: Bool { delimiter != nil || hasHeader == true || trims == true }
+
+    /// Whether the records have the columns of an export, so that `expiresAt` is a lifetime.
+    var usesOwnColumns: Bool { key == nil && value == nil || key == "key" && value == "value" }
+}

@@ -1,0 +1,98 @@
+package import TenonText
+
+/// Reads the records of a file from a stream of bytes.
+///
+///     var reader = RecordReader(options)
+///     for piece in pieces { handle(try reader.read(piece)) }
+///     handle(try reader.read([]))
+package struct RecordReader {
+    /// The largest text of a record, in bytes. The largest value fits, even as `\u00XX` escapes.
+    static let recordBytesMax = 64 << 20
+    /// The size of the *sample*, in bytes: the start of a file that decides how the file is read.
+    static let sampleBytes = 64 << 10
+
+    private static let foreignFiles: [(start: [UInt8], problem: String)] = [
+        ([0x1F, 0x8B], "the file is compressed: use `zcat FILE | tenon import -`"),
+        ([0x50, 0x4B, 3, 4], "the file is a workbook or a ZIP archive: save the table as CSV"),
+        ([0xD0, 0xCF, 0x11, 0xE0], "the file is a workbook: save the table as CSV"),
+    ]
+
+    private let options: ReadOptions
+    /// The bytes that have arrived before the choice of a parser.
+    private var start: [UInt8] = []
+    private var sampleEnd = SampleEnd()
+    private var decoder: TextDecoder?
+    private var parser: (any RecordParser)?
+    private var findings = Findings()
+
+    package init(_ options: ReadOptions) { self.options = options }
+
+    /// Reads the next piece. An empty piece marks the end of the file.
+    ///
+    /// - Throws: ``InputError`` if the rest of the file cannot be read.
+    package mutating func read(_ piece: [UInt8]) throws(InputError) -> [Finding] {
+        let isLast = piece.isEmpty
+        var rest = piece
+        if parser == nil {
+            start += piece
+            let found = sampleEnd.find(in: start, isTSV: options.likelyFormat == .tsv)
+            guard let end = found ?? (isLast ? start.count : nil) else { return [] }
+            rest = Array(start[end...])
+            let text = try chooseParser(for: Array(exchange(&start, with: [])[..<end]))
+            try parser?.read(text, isLast: false, into: &findings)
+        }
+        let text = decoder?.decode(rest, isLast: isLast) ?? rest
+        try parser?.read(text, isLast: isLast, into: &findings)
+        return findings.take()
+    }
+
+    /// Chooses the decoder and the parser, and returns the sample as the parser's input.
+    private mutating func chooseParser(for sample: [UInt8]) throws(InputError) -> [UInt8] {
+        let encoding = TextDecoder.encoding(of: sample, named: options.encoding)
+        // The first key of an export can look like the start of any other file.
+        let isExport = options.encoding == nil && TSVEvidence(sample, options).isDeclaredExport
+        if !isExport {
+            if let foreign = Self.foreignFiles.first(where: { sample.starts(with: $0.start) }) {
+                throw InputError(foreign.problem)
+            }
+            if let encoding { decoder = try TextDecoder(encoding: encoding) }
+        }
+        var text = decoder?.decode(sample, isLast: false) ?? sample
+        let hasMark = text.starts(with: TextDecoder.mark)
+        if hasMark, decoder != nil { text.removeFirst(TextDecoder.mark.count) }
+        if try TSVEvidence(text, options).choosesExport(isConverted: decoder != nil, &findings) {
+            parser = ExportedTSVParser(options)
+            return text
+        }
+        if hasMark, decoder == nil { text.removeFirst(TextDecoder.mark.count) }
+        if let json = try JSONRecordParser(sample: text, options) {
+            parser = json
+        } else {
+            parser = try TableParser(sample: text, options, &findings)
+        }
+        return text
+    }
+}
+
+/// The search for the end of the sample.
+private struct SampleEnd {
+    /// A single line is cut here. The longest line of a TSV export is shorter.
+    private static let bytesMax = 9 << 20
+
+    private var searched = RecordReader.sampleBytes
+
+    /// Returns the length of the sample; nil if more bytes are needed.
+    mutating func find(in start: [UInt8], isTSV: Bool) -> Int? {
+        guard start.count >= RecordReader.sampleBytes else { return nil }
+        // Only an export needs whole lines. Other files may have no line feed at all.
+        let tabs = start.prefix(RecordReader.sampleBytes).prefix { $0 != .lineFeed }
+            .count { $0 == .tab }
+        guard tabs <= TabSeparated.tabsMax, tabs > 0 || isTSV else {
+            return RecordReader.sampleBytes
+        }
+        let bounded = start.prefix(Self.bytesMax)
+        if let end = bounded.dropFirst(searched).firstIndex(of: .lineFeed) { return end + 1 }
+        searched = start.count
+        return bounded.count == Self.bytesMax ? bounded.count : nil
+    }
+}

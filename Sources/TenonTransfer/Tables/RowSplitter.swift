@@ -1,0 +1,121 @@
+internal import TenonText
+
+/// A row of a table.
+struct Row {
+    var cells: [[UInt8]] = []
+    /// The line in which the row begins.
+    var line = 1
+    var hasQuotedCell = false
+    /// Whether an unquoted cell begins or ends with a space.
+    var hasPaddedCell = false
+    /// Whether text follows the closing quote of a cell.
+    var hasStrayQuote = false
+
+    /// The number of cells, without the blank cells at the end.
+    var width: Int { cells.lastIndex { !$0.isBlank }.map { $0 + 1 } ?? 0 }
+    /// The cells as names of columns.
+    var names: [String] { cells.prefix(width).map(\.trimmed.lossyText) }
+
+    /// Returns the index of the cell with this name. The letter case counts only if it decides.
+    func column(named name: String) -> Int? {
+        let names = names
+        return names.firstIndex(of: name)
+            ?? names.firstIndex { $0.lowercased() == name.lowercased() }
+    }
+}
+
+/// Cuts a stream into rows and cells. Source: RFC 4180, with any delimiter and any line end.
+struct RowSplitter {
+    /// The largest number of cells in a row, as in a spreadsheet.
+    private static let cellsMax = 16_384
+
+    private enum Place {
+        /// The cell has only spaces so far.
+        case cellStart
+        case unquoted
+        case quoted
+        /// The last quote either closes the cell, or is the first of a pair.
+        case afterQuote
+        case closed
+    }
+
+    private let delimiter: UInt8
+    private let options: ReadOptions
+    private var counter = LineCounter()
+    private var place = Place.cellStart
+    private var cell: [UInt8] = []
+    private var row = Row()
+    private var rowBytes = 0
+
+    init(delimiter: UInt8, _ options: ReadOptions) {
+        self.delimiter = delimiter
+        self.options = options
+    }
+
+    /// Returns the rows that end in this piece, without empty lines. Stops after `rowsMax` rows.
+    mutating func split(_ piece: [UInt8], isLast: Bool, rowsMax: Int = .max) throws(InputError)
+        -> [Row]
+    {
+        var rows: [Row] = []
+        for byte in piece {
+            let line = counter.count(byte)
+            if rowBytes == 0 {
+                if byte.isLineEnd || line <= options.skippedLines { continue }
+                guard rows.count < rowsMax else { break }
+                row.line = line
+            }
+            rowBytes += 1
+            if place == .quoted {
+                if byte == .quote { place = .afterQuote } else { cell.append(byte) }
+            } else if byte == delimiter {
+                try endCell()
+            } else if byte.isLineEnd {
+                rows.append(try endRow())
+            } else {
+                takeOutsideQuotes(byte)
+            }
+        }
+        try InputError.checkLength(rowBytes, line: row.line)
+        if isLast, rowBytes > 0 { rows.append(try endRow()) }
+        return rows
+    }
+
+    private mutating func takeOutsideQuotes(_ byte: UInt8) {
+        switch place {
+        case .cellStart where byte == .quote && options.dialect != .plain:
+            (cell, place, row.hasQuotedCell) = ([], .quoted, true)
+        case .afterQuote where byte == .quote:
+            cell.append(byte)
+            place = .quoted
+        case .afterQuote, .closed:
+            if byte != .space { row.hasStrayQuote = true }
+            place = .closed
+        default:
+            cell.append(byte)
+            if byte != .space { place = .unquoted }
+        }
+    }
+
+    private mutating func endCell() throws(InputError) {
+        guard row.cells.count < Self.cellsMax else {
+            throw InputError(
+                line: row.line, "the row has over \(Self.cellsMax) cells: name the --format")
+        }
+        if place == .cellStart || place == .unquoted, cell.first == .space || cell.last == .space {
+            row.hasPaddedCell = true
+            if options.trims == true { cell = Array(cell.trimmed) }
+        }
+        row.cells.append(exchange(&cell, with: []))
+        place = .cellStart
+    }
+
+    private mutating func endRow() throws(InputError) -> Row {
+        guard place != .quoted else {
+            throw InputError(
+                line: row.line, "a quote is never closed (--dialect plain reads quotes as text)")
+        }
+        try endCell()
+        rowBytes = 0
+        return exchange(&row, with: Row())
+    }
+}

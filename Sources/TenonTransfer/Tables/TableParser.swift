@@ -1,0 +1,128 @@
+internal import TenonCore
+internal import TenonText
+
+/// Reads the CSV and the TSV of people, spreadsheets and databases.
+struct TableParser: RecordParser {
+    private static let totals: Set<String> = [
+        "total", "totals", "total:", "subtotal", "grand total", "sum", "summe", "合计", "总计", "合計",
+    ]
+
+    private let options: ReadOptions
+    private var splitter: RowSplitter
+    private let header: Row?
+    /// Nil if the sample has no complete row.
+    private let columns: Columns?
+    /// Whether quotes and backslashes can have another meaning, because TSV has no standard.
+    private let doubtsDialect: Bool
+    private var keys = KeyReview()
+
+    init(sample text: [UInt8], _ given: ReadOptions, _ findings: inout Findings) throws(InputError)
+    {
+        var options = given
+        // Excel reads the delimiter from such a first line.
+        if text.starts(with: "sep=".utf8), text.count > 5, text[5].isLineEnd {
+            options.delimiter = given.delimiter ?? text[4]
+            options.skippedLines = max(1, given.skippedLines)
+        }
+        // The values of an export can contain whole tables with other delimiters.
+        if text.starts(with: ExportedCSV.opening.dropFirst(TextDecoder.mark.count)) {
+            options.delimiter = given.delimiter ?? .comma
+        }
+        let sample = try TableSample(text, options)
+        let top = sample.namedHeader(options) ?? sample.rows.first { $0.width > 1 }
+        if let top, !top.cells.allSatisfy(\.isUTF8) {
+            throw InputError(line: top.line, InputError.notText.description)
+        }
+        let header = try sample.header(options)
+        if let header, header.width > 1, header.cells.dropFirst().allSatisfy({ $0.first == .space })
+        {
+            options.trims = given.trims ?? true
+        }
+        if let first = header ?? top ?? sample.rows.first {
+            columns = try Columns(first: first, isHeader: header != nil, options)
+        } else {
+            columns = nil
+        }
+        self.options = options
+        self.header = header
+        splitter = RowSplitter(delimiter: sample.delimiter, options)
+        doubtsDialect = sample.delimiter == .tab && options.dialect == nil
+        review(sample, &findings)
+    }
+
+    mutating func read(_ text: [UInt8], isLast: Bool, into findings: inout Findings)
+        throws(InputError)
+    {
+        for row in try splitter.split(text, isLast: isLast) where row.line > header?.line ?? 0 {
+            guard row.width > 0 || row.hasStrayQuote else { continue }
+            guard let columns else {
+                throw InputError(
+                    line: row.line,
+                    "no row ends within the first \(RecordReader.sampleBytes) bytes: "
+                        + "begin the file with a header")
+            }
+            guard row.cells != header?.cells else {
+                findings.warn(.repeatedHeader, line: row.line, "the repeated header is skipped")
+                continue
+            }
+            findings.add(line: row.line) { findings in
+                let record = try columns.record(of: row)
+                guard !columns.isExport else { return record }
+                review(row, &findings)
+                keys.review(record.key, line: row.line, &findings)
+                return record
+            }
+        }
+    }
+
+    private func review(_ sample: TableSample, _ findings: inout Findings) {
+        guard let header else {
+            if options.hasHeader == nil { sample.reviewWithoutHeader(&findings) }
+            return
+        }
+        if sample.rows[0].line < header.line {
+            findings.warn(
+                .title, line: header.line,
+                "this row is the header, and the title above it is skipped; "
+                    + "confirm with --skip-lines \(header.line - 1), or use --no-header")
+        }
+        if let name = columns?.unused { findings.warnOfUnused(name, line: header.line) }
+        let body = TableSample(rows: sample.rows.filter { $0.line > header.line })
+        if body.rows.count > 2, body.beginsWithLabels, options.hasHeader == nil,
+            columns?.isExport == false
+        {
+            findings.warn(
+                .header, line: body.rows[0].line,
+                "the row is read as a record, but has a word where the next rows have numbers; "
+                    + "confirm with --header, or remove a row of units")
+        }
+    }
+
+    private func review(_ row: Row, _ findings: inout Findings) {
+        if row.hasPaddedCell, options.trims == nil {
+            findings.warn(
+                .spaces, line: row.line, "spaces around a cell are kept; use --trim or --no-trim")
+        }
+        if Self.totals.contains(row.cells[0].prefix(16).lossyText.lowercased()) {
+            findings.warn(
+                .total, line: row.line,
+                "the row is stored, but looks like a total; if it is one, remove it")
+        }
+        guard doubtsDialect else { return }
+        if row.hasQuotedCell {
+            findings.warn(
+                .quotes, line: row.line,
+                "quotes around cells are removed; confirm with --dialect quoted, "
+                    + "or use --dialect plain")
+        }
+        let mayEscape = { (cell: [UInt8]) in
+            cell.contains(.backslash) && TabSeparated.unescape(cell[...]) != nil
+        }
+        if header == nil, row.cells.contains(where: mayEscape) {
+            findings.warn(
+                .backslash, line: row.line,
+                "backslashes are stored as text; confirm with --dialect quoted, "
+                    + "or read escapes with --dialect export")
+        }
+    }
+}
