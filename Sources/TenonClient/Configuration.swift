@@ -36,7 +36,8 @@ extension TenonClient {
         public var logger: Logger?
 
         /// The folder with `client.pem`, `client.key` and `ca.pem`. If nil, the client uses the
-        /// folder in the environment variable `TENON_CERTS`, or else `./.tenon/certs/admin`.
+        /// folder in the environment variable `TENON_CERTS`. Without both, a client with only
+        /// loopback endpoints acts as `admin` of this user's cluster from `tenon cluster start`.
         ///
         /// The client checks the files every 10 s, so a new certificate needs no restart.
         public var certificates: String?

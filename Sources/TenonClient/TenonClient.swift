@@ -98,7 +98,8 @@ public final class TenonClient: Sendable {
         self.endpoints = endpoints
         self.configuration = configuration
         timeout = TimeSpan(configuration.timeout)
-        let certificates = try configuration.certificateFolder.map(ClientCertificates.init)
+        let folder = configuration.certificateFolder(for: endpoints)
+        let certificates = try folder.map(ClientCertificates.init)
         let shared = shared ?? configuration.eventLoopGroup?.next()
         isLoopBorrowed = shared == nil
         var random = SystemRandomNumberGenerator()

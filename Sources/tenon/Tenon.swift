@@ -53,12 +53,11 @@ struct Tenon: AsyncParsableCommand {
         discussion: """
             EXAMPLE
               tenon cluster start
-              export TENON_ENDPOINTS=127.0.0.1:7501,127.0.0.1:7502,127.0.0.1:7503
               tenon put alice 100 && tenon get alice
 
-            Commands that talk to a cluster take its addresses from --endpoints or from \
-            TENON_ENDPOINTS. They take their certificates from --certs, from TENON_CERTS, or from \
-            ./.tenon/certs/admin.
+            Commands that talk to a cluster take its addresses from --endpoints, from \
+            TENON_ENDPOINTS, or from ./.tenon. They take their certificates from --certs or from \
+            TENON_CERTS. They find the certificates of your own local cluster by themselves.
 
             EXIT CODES
               0   success
@@ -73,7 +72,7 @@ struct Tenon: AsyncParsableCommand {
             CommandGroup(
                 name: "Data",
                 subcommands: [
-                    Put.self, Get.self, Delete.self, ScanCommand.self, WatchCommand.self,
+                    Put.self, Get.self, Delete.self, Add.self, ScanCommand.self, WatchCommand.self,
                     HistoryCommand.self, LockCommand.self, Import.self, Export.self, Pipe.self,
                 ]),
             CommandGroup(

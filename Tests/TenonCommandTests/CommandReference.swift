@@ -52,9 +52,9 @@ struct CommandReference {
 
             | Option | Meaning |
             |---|---|
-            | `--endpoints <host:port,…>` | Addresses of one or more nodes. Default: `TENON_ENDPOINTS`. |
+            | `--endpoints <host:port,…>` | Addresses of one or more nodes. Default: `TENON_ENDPOINTS`, or the cluster in `./.tenon`. |
             | `--timeout <time>` | The longest time for a request: 500ms, 5s, 2m. |
-            | `--certs <dir>` | The folder with the client's certificates. Default: `TENON_CERTS`, or `./.tenon/certs/admin`. |
+            | `--certs <dir>` | The folder with the client's certificates. Default: `TENON_CERTS`, or those of your own local cluster. |
             | `--insecure` | Connect without TLS, to nodes on this machine that run with `tenon serve --insecure`. |
 
             """ + Self.sections(of: tool.command, after: []).joined()

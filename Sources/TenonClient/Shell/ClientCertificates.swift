@@ -4,16 +4,12 @@ internal import Synchronization
 package import TenonSecurity
 
 extension TenonClient.Configuration {
-    /// The folder of the client `admin` after `tenon cluster start`.
-    private static let localFolder = "./.tenon/certs/admin"
-
-    /// The folder with the client's certificates; nil if the client uses no TLS.
-    package var certificateFolder: CertificateFolder? {
+    /// Returns the folder with the certificates for `endpoints`; nil if the client uses no TLS.
+    package func certificateFolder(for endpoints: [Endpoint]) -> CertificateFolder? {
         guard !isInsecure else { return nil }
         let named = certificates ?? ProcessInfo.processInfo.environment["TENON_CERTS"]
         if let named, !named.isEmpty { return CertificateFolder(named) }
-        let local = CertificateFolder(Self.localFolder, of: .client)
-        return local.exists ? local : nil
+        return OwnCluster.find(at: endpoints)?.certificates
     }
 }
 

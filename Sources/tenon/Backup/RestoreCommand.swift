@@ -63,7 +63,7 @@ struct RestoreCommand: AsyncParsableCommand {
     /// Returns the identity that the nodes see.
     private func credential() throws -> Credential {
         var credential = Credential.insecure
-        if let certificate = try connection.identity.certificateFolder?.load().certificate,
+        if let certificate = try connection.foundCertificates?.load().certificate,
             let holder = certificate.holder
         {
             credential = Credential(

@@ -2,13 +2,15 @@ import TenonSecurity
 import ArgumentParser
 import Foundation
 import TenonClient
+import TenonLocalCluster
 import TenonText
 
 /// The cluster that a client command talks to.
 struct ConnectionOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
-            "Addresses of one or more nodes, such as [::1]:7501 (default: TENON_ENDPOINTS).",
+            "Addresses of one or more nodes, such as [::1]:7501 "
+                + "(default: TENON_ENDPOINTS, or the cluster in ./.tenon).",
             valueName: "host:port,…"))
     var endpoints: String?
 
@@ -34,9 +36,14 @@ struct ConnectionOptions: ParsableArguments {
         return configuration
     }
 
+    /// The folder with the client's certificates; nil if the client uses no TLS.
+    var foundCertificates: CertificateFolder? {
+        identity.certificateFolder(for: (try? parsedEndpoints()) ?? [])
+    }
+
     /// Returns the folder with the client's certificates.
     func certificateFolder() throws(InputError) -> CertificateFolder {
-        guard let folder = identity.certificateFolder else {
+        guard let folder = foundCertificates else {
             throw InputError("no certificates are named: use --certs DIR or set TENON_CERTS")
         }
         return folder
@@ -49,12 +56,29 @@ struct ConnectionOptions: ParsableArguments {
         endpoints ?? ProcessInfo.processInfo.environment["TENON_ENDPOINTS"] ?? ""
     }
 
-    /// The endpoints of `--endpoints`, or else of TENON_ENDPOINTS.
-    private func parsedEndpoints() throws -> [Endpoint] {
-        guard hasEndpoints else {
+    /// Returns the endpoints of the running nodes of the cluster in the current folder. Another
+    /// cluster may have taken the port of a stopped node.
+    private static func localEndpoints() throws -> [Endpoint] {
+        let remedy = "use --endpoints HOST:PORT,… or set TENON_ENDPOINTS"
+        guard let own = OwnCluster.here, let cluster = try? LocalCluster.open(directory: own.path)
+        else {
             throw ValidationError(
-                "No cluster is named: use --endpoints HOST:PORT,… or set TENON_ENDPOINTS.")
+                "No cluster is named, and ./.tenon has no cluster that only you control: \(remedy)."
+            )
         }
+        let running = cluster.layout.nodes.filter { cluster.process(of: $0) != nil }
+        let endpoints = running.compactMap { try? Endpoint($0.address) }.filter(\.isLoopback)
+        guard !endpoints.isEmpty else {
+            throw ValidationError(
+                "The cluster in ./.tenon is stopped: run `tenon cluster start`, or \(remedy).")
+        }
+        return endpoints
+    }
+
+    /// The endpoints of `--endpoints`, of TENON_ENDPOINTS, or of the cluster in the current folder.
+    private func parsedEndpoints() throws -> [Endpoint] {
+        // An empty option comes from an unset variable of a script, which means another cluster.
+        guard hasEndpoints || endpoints != nil else { return try Self.localEndpoints() }
         do {
             return try Endpoint.list(endpointText)
         } catch let error as TenonError {

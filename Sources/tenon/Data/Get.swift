@@ -80,12 +80,16 @@ struct Get: AsyncParsableCommand {
 
 struct Delete: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        abstract: "Delete a key.",
+        abstract: "Delete a key, or all keys with a prefix.",
         discussion: """
             The exit code is 1 if the key has no value, or if a condition does not hold.
 
-            EXAMPLE
+            With --prefix, each tablet deletes its keys in one atomic write. The command then \
+            succeeds even if there are no such keys.
+
+            EXAMPLES
               tenon delete alice --if-version 115318341632000000
+              tenon delete --prefix session/
             """)
 
     @OptionGroup var options: KeyspaceOptions
@@ -93,11 +97,38 @@ struct Delete: AsyncParsableCommand {
     @OptionGroup var condition: ConditionOptions
     @Flag(help: "Print JSON.")
     var json = false
+    @Option(help: "Delete all keys with this prefix.")
+    var prefix: String?
     @Argument(help: "The key.")
-    var key: String
+    var key: String?
+
+    func validate() throws {
+        guard (key == nil) != (prefix == nil) else {
+            throw ValidationError("Give either a key or --prefix.")
+        }
+        guard prefix != "" else {
+            throw ValidationError("--prefix is empty, and would delete all keys: give a prefix.")
+        }
+        guard try prefix == nil || condition.condition(form) == .none else {
+            throw ValidationError("A condition needs a key: omit it, or omit --prefix.")
+        }
+    }
 
     func run() async throws {
-        let key = try form.bytes(of: key, "key")
+        if let key { try await delete(try form.bytes(of: key, "key")) }
+        if let prefix { try await delete(prefix: try form.bytes(of: prefix, "prefix")) }
+    }
+
+    private func delete(prefix: Bytes) async throws {
+        try await options.withKeyspace { keyspace in
+            try await printing(json: json) {
+                let deleted = try await keyspace.deleteRange(prefix: prefix)
+                return (AnswerJSON.deletedRange(deleted), "version \(deleted.version)")
+            }
+        }
+    }
+
+    private func delete(_ key: Bytes) async throws {
         let condition = try condition.condition(form)
         try await options.withKeyspace { keyspace in
             var isFound = false

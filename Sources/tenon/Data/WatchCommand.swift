@@ -3,6 +3,7 @@ import TenonClient
 import TenonCore
 import TenonRequests
 import TenonText
+import TenonTransfer
 
 struct WatchCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

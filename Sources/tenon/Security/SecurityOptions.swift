@@ -10,7 +10,6 @@ import TenonWire
 /// The folder of the certificate authority.
 struct AuthorityOptions: ParsableArguments {
     private static let ownFolder = "./tenon-ca"
-    private static let localClusterFolder = "./.tenon/certs"
 
     @Option(
         help: ArgumentHelp(
@@ -25,7 +24,8 @@ struct AuthorityOptions: ParsableArguments {
 
     /// The named CA, or else the first CA that exists.
     var existing: Authority {
-        let local = Authority(Self.localClusterFolder)
+        guard let cluster = OwnCluster.here else { return new }
+        let local = Authority(cluster.path + "/certs")
         return named == nil && !new.exists && local.exists ? local : new
     }
 }

@@ -70,13 +70,18 @@ struct InputLines {
             searched -= start
             start = 0
         }
+        let piece = try await nextPiece()
+        isAtEnd = piece.isEmpty
+        buffer += piece
+    }
+
+    /// Returns the next bytes, for a caller that does not use ``next()``; empty at the end.
+    func nextPiece() async throws(InputError) -> [UInt8] {
         let descriptor = self.descriptor
         let result = await withCheckedContinuation { (done: CheckedContinuation<Piece, Never>) in
             queue.async { done.resume(returning: InputLines.read(descriptor)) }
         }
-        let piece = try result.get()
-        isAtEnd = piece.isEmpty
-        buffer += piece
+        return try result.get()
     }
 
     /// The bytes of a read; empty at the end.

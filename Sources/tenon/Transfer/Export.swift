@@ -2,6 +2,7 @@ import ArgumentParser
 import TenonClient
 import TenonCore
 import TenonText
+import TenonTransfer
 
 struct Export: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
@@ -11,13 +12,20 @@ struct Export: AsyncParsableCommand {
             in the order of their keys. An export may take up to the nodes' --scan-retention, an \
             hour by default.
 
-            EXAMPLE
-              tenon export --format tsv > accounts.tsv
+            Each format holds all bytes, and the end of each lifetime as expiresAt. CSV is for \
+            spreadsheets: an apostrophe precedes each cell that could run as a formula. \
+            `tenon import` removes it.
+
+            EXAMPLES
+              tenon export > accounts.ndjson
+              tenon export --format csv --prefix account/ > accounts.csv
             """)
 
     @OptionGroup var options: KeyspaceOptions
-    @Option(help: "tsv: key<TAB>value. ndjson: {\"key\":…,\"value\":…}, or key64 and value64.")
-    var format: TransferFormat
+    @Option(help: "The format. ndjson is JSON Lines, and json is an array.")
+    var format = TransferFormat.ndjson
+    @Flag(help: "Omit the lifetimes.")
+    var noLifetimes = false
     @Option(help: "Export only keys with this prefix.")
     var prefix: String?
     @Option(
@@ -45,15 +53,22 @@ struct Export: AsyncParsableCommand {
                 let seconds = JSON.decimal(watch.seconds, digits: 3).text
                 Console.note("read \(read) written \(read) skipped 0 refused 0 seconds \(seconds)")
             }
+            var writer = RecordWriter(format)
+            var lifetimes =
+                noLifetimes ? nil : ExportLifetimes(of: range, at: version, in: keyspace)
+            try await output.write(writer.opening)
             for try await page in keyspace.scan(range, at: version).pages {
                 var lines: [UInt8] = []
                 for item in page.items {
-                    try format.write(key: item.key, value: item.value.bytes, to: &lines)
+                    var record = TransferRecord(key: item.key, value: item.value.bytes)
+                    record.expiresAt = try await lifetimes?.expiry(of: item)
+                    writer.write(record, to: &lines)
                 }
                 try await output.write(lines)
                 read += page.items.count
                 Console.progress("\(read) records")
             }
+            try await output.write(writer.closing)
             try await output.flush()
         }
     }

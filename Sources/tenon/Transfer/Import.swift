@@ -2,11 +2,15 @@ import ArgumentParser
 import TenonClient
 import TenonCore
 import TenonText
+import TenonTransfer
 
 struct Import: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "Write the records of a file to a keyspace.",
         discussion: """
+            The command reads CSV, TSV, JSON Lines and JSON arrays. If a file can have two \
+            meanings, a warning or an error names the line and the option that decides.
+
             If a key occurs twice, the later line wins. The last line on standard error counts the \
             records. If a tablet loses its leader, the import waits for the next leader, at most \
             for --timeout.
@@ -15,13 +19,15 @@ struct Import: AsyncParsableCommand {
             otherwise 2.
 
             EXAMPLES
-              tenon import accounts.tsv --format tsv
-              tenon export --format ndjson | tenon import - --format ndjson --endpoints other:7501
+              tenon import accounts.csv --key id --dry-run
+              tenon import accounts.csv --key id --value balance --encoding gb18030
+              tenon export | tenon import - --endpoints other:7501
             """)
 
     @OptionGroup var options: KeyspaceOptions
-    @Option(help: "tsv: key<TAB>value. ndjson: {\"key\":…,\"value\":…}, or key64 and value64.")
-    var format: TransferFormat
+    @OptionGroup var form: FileOptions
+    @Flag(help: "Check the whole file, and print the first ten records. This needs no cluster.")
+    var dryRun = false
     @Flag(help: "Skip lines that are invalid or too large, and continue.")
     var skipBad = false
     @Option(help: "The largest number of records in flight.")
@@ -35,18 +41,22 @@ struct Import: AsyncParsableCommand {
         }
     }
 
+    /// The number of records that a dry run prints.
+    private static let shownMax = 10
+
     func run() async throws {
+        if dryRun { return try await reportingErrors(isOrder: false) { try await check() } }
         try await options.withKeyspace(defaultTimeout: .seconds(30)) { keyspace in
             var job = ImportJob(
-                keyspace: keyspace, format: format, skipsBad: skipBad, inFlightMax: inFlight)
-            let lines = try InputLines(path: file)
+                try ImportSource(form.reading(file), skipsBad: skipBad), keyspace: keyspace,
+                skipsBad: skipBad, inFlightMax: inFlight)
             // This read fails if the keyspace does not exist. Without the read, --skip-bad would
             // skip every record as invalid.
             _ = try await keyspace.read(Bytes(), staleness: .any)
             let watch = Stopwatch()
-            defer { ImportJob.report(job.counts, seconds: watch.seconds) }
+            defer { job.report(seconds: watch.seconds) }
             do {
-                try await reportingErrors(isOrder: false) { try await job.run(lines) }
+                try await reportingErrors(isOrder: false) { try await job.run() }
             } catch {
                 guard job.mayHaveWritten else { throw error }
                 // Exit code 2 would mean that the import has changed nothing.
@@ -54,19 +64,37 @@ struct Import: AsyncParsableCommand {
             }
         }
     }
+
+    private func check() async throws {
+        var source = try ImportSource(form.reading(file), skipsBad: skipBad)
+        var (writer, valid) = (RecordWriter(.ndjson), 0)
+        let output = OutputStream()
+        while let record = try await source.next() {
+            guard record.key.count <= Limits.keyBytesMax, record.value.count <= Limits.valueBytesMax
+            else {
+                try source.reject(
+                    line: record.line,
+                    "the key has over \(Limits.keyBytesMax) bytes, "
+                        + "or the value over \(Limits.valueBytesMax)")
+                continue
+            }
+            valid += 1
+            if valid % 16_384 == 0 { Console.progress("\(source.read) read") }
+            guard valid <= Import.shownMax else { continue }
+            var line: [UInt8] = []
+            writer.write(
+                TransferRecord(key: record.key, value: record.value, expiresAt: record.expiresAt),
+                to: &line)
+            try await output.write(line)
+            try await output.flush()
+        }
+        Console.progressEnded()
+        Console.note("dry run: read \(source.read) valid \(valid) skipped \(source.skipped)")
+    }
 }
 
 /// An import in progress. Several batches of records are written at the same time.
 struct ImportJob {
-    /// The number of lines by result. After an error, `read` can exceed the sum of the other
-    /// numbers, because some records then were not sent or have an unknown result.
-    struct Counts: Sendable {
-        var read = 0
-        var written = 0
-        var skipped = 0
-        var refused = 0
-    }
-
     private typealias Record = ImportBatch.Record
 
     /// The result of a batch.
@@ -83,9 +111,10 @@ struct ImportJob {
     private static let batchesInFlight = 8
 
     let keyspace: Keyspace
-    let format: TransferFormat
     let skipsBad: Bool
-    private(set) var counts = Counts()
+    private var source: ImportSource
+    private var written = 0
+    private var refused = 0
     /// Whether a record is written, or has an unknown result.
     private(set) var mayHaveWritten = false
     /// The records of the next batch.
@@ -95,9 +124,9 @@ struct ImportJob {
     private var keysInFlight: Set<Bytes> = []
     private var running = 0
 
-    init(keyspace: Keyspace, format: TransferFormat, skipsBad: Bool, inFlightMax: Int) {
+    init(_ source: ImportSource, keyspace: Keyspace, skipsBad: Bool, inFlightMax: Int) {
         self.keyspace = keyspace
-        self.format = format
+        self.source = source
         self.skipsBad = skipsBad
         batch = ImportBatch(recordsMax: max(1, inFlightMax / ImportJob.batchesInFlight))
     }
@@ -105,16 +134,13 @@ struct ImportJob {
     /// Writes all records. After the first error, no further batch starts. With ``skipsBad``,
     /// errors of single records do not stop the import. Batches in flight end before the call
     /// returns, and can write records of later lines.
-    mutating func run(_ lines: consuming InputLines) async throws {
-        var lines = lines
+    mutating func run() async throws {
         let watch = Stopwatch()
         let puts = await withTaskGroup(of: Ended.self) { group -> Result<Void, any Error> in
             do {
-                while let line = try await lines.next() {
-                    counts.read += 1
-                    guard let record = try record(of: line, lines.lineNumber) else { continue }
+                while let record = try await source.next() {
                     try await add(record, &group)
-                    if counts.read % 1_024 == 0 { show(watch) }
+                    if source.read % 1_024 == 0 { show(watch) }
                 }
                 try await startBatch(&group)
                 try await drain(&group)
@@ -127,22 +153,6 @@ struct ImportJob {
         }
         Console.progressEnded()
         try puts.get()
-    }
-
-    private mutating func record(
-        of line: ArraySlice<UInt8>, _ number: Int
-    ) throws(InputError) -> Record? {
-        do throws(InputError) {
-            let record = try format.record(of: line)
-            return Record(key: record.key, value: record.value, line: number)
-        } catch {
-            guard skipsBad else {
-                throw InputError("line \(number): \(error); use --skip-bad to skip such lines")
-            }
-            Console.note("line \(number) skipped: \(error)")
-            counts.skipped += 1
-            return nil
-        }
     }
 
     /// Adds a record to the next batch. A full batch starts first.
@@ -167,13 +177,13 @@ struct ImportJob {
     private static func put(_ records: [Record], _ keyspace: Keyspace) async -> Ended {
         var ended = Ended(records: records)
         do throws(TenonError) {
-            try await keyspace.putMany(records.map { ($0.key, $0.value) })
+            try await write(records, keyspace)
             ended.written = records.count
         } catch  where error.isOfARecord {
             // Separate writes show which record caused the error.
             for record in records {
                 do throws(TenonError) {
-                    try await keyspace.write(record.key, record.value)
+                    try await write([record], keyspace)
                     ended.written += 1
                 } catch {
                     ended.failures.append((record.line, error))
@@ -186,14 +196,23 @@ struct ImportJob {
         return ended
     }
 
+    private static func write(_ records: [Record], _ keyspace: Keyspace) async throws(TenonError) {
+        let now = WallTime.now
+        var lifetimes: [Int: TimeSpan] = [:]
+        for (place, record) in records.enumerated() {
+            if let lifetime = record.lifetime(at: now) { lifetimes[place] = lifetime }
+        }
+        try await keyspace.putMany(records.map { ($0.key, $0.value) }, lifetimes: lifetimes)
+    }
+
     /// Counts the result of a batch.
     ///
     /// - Throws: the first error that the import must not skip.
     private mutating func take(_ ended: Ended) throws {
         running -= 1
         keysInFlight.subtract(ended.records.lazy.map(\.key))
-        counts.written += ended.written
-        counts.refused += ended.failures.count
+        written += ended.written
+        refused += ended.failures.count
         if ended.written > 0 || ended.failures.contains(where: { $0.error.outcome == .unknown }) {
             mayHaveWritten = true
         }
@@ -212,15 +231,16 @@ struct ImportJob {
     }
 
     private func show(_ watch: Stopwatch) {
-        let rate = Int(Double(counts.read) / max(watch.seconds, 0.001))
-        Console.progress("\(counts.read) read, \(counts.written) written, \(rate)/s")
+        let rate = Int(Double(source.read) / max(watch.seconds, 0.001))
+        Console.progress("\(source.read) read, \(written) written, \(rate)/s")
     }
 
-    /// Writes the last line of an import, with all counts.
-    static func report(_ counts: Counts, seconds: Double) {
+    /// Writes the last line of an import. After an error, `read` can exceed the sum of the other
+    /// numbers, because some records then were not sent or have an unknown result.
+    func report(seconds: Double) {
         Console.note(
-            "read \(counts.read) written \(counts.written) skipped \(counts.skipped) "
-                + "refused \(counts.refused) seconds \(JSON.decimal(seconds, digits: 3).text)")
+            "read \(source.read) written \(written) skipped \(source.skipped) "
+                + "refused \(refused) seconds \(JSON.decimal(seconds, digits: 3).text)")
     }
 }
 

@@ -11,8 +11,16 @@ struct ImportBatch {
         let key: Bytes
         let value: Bytes
         let line: Int
+        var expiresAt: WallTime?
 
         var byteCount: Int { key.count + value.count }
+
+        /// Returns the rest of the lifetime, within the limits of a write; nil if there is none.
+        func lifetime(at now: WallTime) -> TimeSpan? {
+            guard let expiresAt else { return nil }
+            let left = Int(expiresAt.milliseconds) - Int(now.milliseconds)
+            return .milliseconds(min(max(1, left), Limits.lifetimeMax.wholeMilliseconds))
+        }
     }
 
     /// The largest size of the keys and values, in bytes. A larger record gets a batch of its own.

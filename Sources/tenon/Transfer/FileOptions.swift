@@ -1,0 +1,69 @@
+import ArgumentParser
+import TenonTransfer
+
+extension TransferFormat: ExpressibleByArgument {
+    package init?(argument: String) { self.init(name: argument) }
+}
+
+extension ReadOptions.Dialect: ExpressibleByArgument {}
+
+/// The options that describe the file of an import.
+struct FileOptions: ParsableArguments {
+    @Option(help: "The format (default: by the file's name and content). ndjson is JSON Lines.")
+    var format: TransferFormat?
+    @Option(
+        help: ArgumentHelp(
+            "The column with the keys: its name, or its number.", valueName: "column"))
+    var key: String?
+    @Option(
+        help: ArgumentHelp(
+            "The column with the values. With --key alone, each row becomes a JSON object.",
+            valueName: "column"))
+    var value: String?
+    @Option(help: "The encoding, such as gb18030 or windows-1252 (default: UTF-8 or UTF-16).")
+    var encoding: String?
+    @Option(help: "The character between cells, or `tab` (default: comma, semicolon, tab or |).")
+    var delimiter: String?
+    @Option(
+        help: """
+            export: backslashes escape, as in a TSV export. quoted: quotes enclose cells. \
+            plain: both are text.
+            """)
+    var dialect: ReadOptions.Dialect?
+    @Flag(inversion: .prefixedNo, help: "State whether the table has a header.")
+    var header: Bool?
+    @Flag(inversion: .prefixedNo, help: "Remove or keep the spaces around cells without quotes.")
+    var trim: Bool?
+    @Option(help: ArgumentHelp("Ignore the first lines, such as a title.", valueName: "n"))
+    var skipLines = 0
+    @Flag(help: "Ignore expiresAt, so that no value expires.")
+    var noLifetimes = false
+
+    private var delimiterBytes: [UInt8]? {
+        delimiter.map { Array((["tab", "\\t"].contains($0) ? "\t" : $0).utf8) }
+    }
+
+    func validate() throws {
+        if let bytes = delimiterBytes, bytes.count != 1 || "\"\r\n".utf8.contains(bytes[0]) {
+            throw ValidationError("--delimiter must be `tab`, or one ASCII character but a quote.")
+        }
+        guard skipLines >= 0 else { throw ValidationError("--skip-lines must be at least 0.") }
+        let hasColumns = key != nil || value != nil || delimiter != nil || header == true
+        guard dialect != .export || format ?? .tsv == .tsv && !hasColumns && trim != true else {
+            throw ValidationError(
+                "Use --dialect export only for TSV, and without --key, --value, --delimiter, "
+                    + "--header and --trim.")
+        }
+    }
+
+    /// Returns the options for the reader of the file at `path`.
+    func reading(_ path: String) -> ReadOptions {
+        var options = ReadOptions()
+        (options.path, options.format, options.encoding) = (path, format, encoding)
+        (options.dialect, options.delimiter) = (dialect, delimiterBytes?.first)
+        (options.key, options.value, options.hasHeader) = (key, value, header)
+        (options.trims, options.skippedLines) = (trim, skipLines)
+        options.keepsLifetimes = !noLifetimes
+        return options
+    }
+}
