@@ -6,7 +6,10 @@ package import TenonCore
 /// Source: LZ4 block format description, github.com/lz4/lz4.
 package enum LZ4 {
     /// Returns the compressed bytes, or nil if compression saves less than an eighth.
-    package static func compress(_ bytes: [UInt8]) -> [UInt8]? {
+    package static func compress(_ bytes: [UInt8]) -> [UInt8]? { compress(slice: Bytes(bytes)) }
+
+    /// Compresses a part of a buffer without a copy.
+    package static func compress(slice bytes: Bytes) -> [UInt8]? {
         guard bytes.count > 16, bytes.count < Int(Int32.max) / 2 else { return nil }
         let room = bytes.count - bytes.count / 8
         let compressed = unsafe [UInt8](unsafeUninitializedCapacity: room) { target, count in

@@ -19,9 +19,10 @@ package enum DecodingError: Error, Equatable, Sendable {
 /// paths of the store.
 @usableFromInline
 package struct ByteReader: Sendable {
-    private let bytes: [UInt8]
-    private var offset: Int
-    private let end: Int
+    // The readers of numbers are inlinable, because a call costs more than the read.
+    @usableFromInline let bytes: [UInt8]
+    @usableFromInline var offset: Int
+    @usableFromInline let end: Int
 
     package init(_ bytes: [UInt8]) {
         self.bytes = bytes
@@ -50,6 +51,7 @@ package struct ByteReader: Sendable {
     package var position: Int { offset }
     package var isAtEnd: Bool { offset == end }
 
+    @inlinable
     package mutating func integer<Integer: FixedWidthInteger & BitwiseCopyable>(
         _ type: Integer.Type
     ) throws(DecodingError) -> Integer {
@@ -63,13 +65,17 @@ package struct ByteReader: Sendable {
             })
     }
 
+    @inlinable
     package mutating func uint8() throws(DecodingError) -> UInt8 {
         guard offset < end else { throw .truncated }
         offset += 1
         return bytes[offset - 1]
     }
+    @inlinable
     package mutating func uint16() throws(DecodingError) -> UInt16 { try integer(UInt16.self) }
+    @inlinable
     package mutating func uint32() throws(DecodingError) -> UInt32 { try integer(UInt32.self) }
+    @inlinable
     package mutating func uint64() throws(DecodingError) -> UInt64 { try integer(UInt64.self) }
 
     /// Reads a byte that must be 0 or 1.
@@ -84,19 +90,7 @@ package struct ByteReader: Sendable {
     package mutating func identifier<Identifier: NumericIdentifier>(
         _ type: Identifier.Type
     ) throws(DecodingError) -> Identifier where Identifier.RawValue: BitwiseCopyable {
-        Identifier(.init(try unsigned(width: MemoryLayout<Identifier.RawValue>.size)))
-    }
-
-    /// Reads a number of 1, 2, 4 or 8 bytes.
-    @usableFromInline
-    mutating func unsigned(width: Int) throws(DecodingError) -> UInt64 {
-        switch width {
-        case 1: UInt64(try uint8())
-        case 2: UInt64(try uint16())
-        case 4: UInt64(try uint32())
-        case 8: try uint64()
-        default: preconditionFailure("a number of \(width) B")
-        }
+        Identifier(try integer(Identifier.RawValue.self))
     }
 
     package mutating func identifier<Identifier: RandomIdentifier>(
@@ -107,6 +101,7 @@ package struct ByteReader: Sendable {
     }
 
     /// Returns the next `count` bytes, which share the underlying buffer.
+    @inline(__always)
     package mutating func bytes(_ count: Int) throws(DecodingError) -> Bytes {
         guard count >= 0, end - offset >= count else { throw .truncated }
         offset += count
@@ -115,6 +110,7 @@ package struct ByteReader: Sendable {
 
     /// Reads a 32-bit length and that many bytes. Throws if the length exceeds `bound` or the
     /// unread bytes.
+    @inline(__always)
     package mutating func lengthPrefixedBytes(
         _ field: String, atMost bound: Int
     ) throws(DecodingError) -> Bytes {

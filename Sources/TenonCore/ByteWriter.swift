@@ -15,9 +15,28 @@ package struct ByteWriter: Sendable {
     package var count: Int { bytes.count }
     package var isEmpty: Bool { bytes.isEmpty }
 
+    /// The smallest allocation. A smaller buffer would move several times for the first fields.
+    private static let firstCapacity = 96
+
+    /// Makes space for `count` bytes in all.
+    package mutating func reserve(_ count: Int) { bytes.reserveCapacity(count) }
+
+    /// Appends `count` bytes, all of which `fill` must write. This takes half the instructions of
+    /// `Array.append(contentsOf:)`.
+    @inline(__always)
+    private mutating func append(count: Int, _ fill: (UnsafeMutableRawBufferPointer) -> Void) {
+        if bytes.isEmpty { bytes.reserveCapacity(max(count, Self.firstCapacity)) }
+        bytes.append(addingCapacity: count) { space in
+            unsafe space.withUnsafeMutableBufferPointer { buffer, written in
+                unsafe fill(UnsafeMutableRawBufferPointer(buffer))
+                written = count
+            }
+        }
+    }
+
     package mutating func integer<Integer: FixedWidthInteger & BitwiseCopyable>(_ value: Integer) {
-        unsafe Swift.withUnsafeBytes(of: value.littleEndian) {
-            unsafe bytes.append(contentsOf: $0)
+        unsafe append(count: MemoryLayout<Integer>.size) {
+            unsafe $0.storeBytes(of: value.littleEndian, as: Integer.self)
         }
     }
 
@@ -34,11 +53,15 @@ package struct ByteWriter: Sendable {
         unsigned(UInt64(value.rawValue), width: MemoryLayout<Identifier.RawValue>.size)
     }
 
-    /// Appends the lowest `width` bytes of `value`.
+    /// Appends the lowest 1, 2, 4 or 8 bytes of `value`.
     @usableFromInline
     mutating func unsigned(_ value: UInt64, width: Int) {
-        unsafe Swift.withUnsafeBytes(of: value.littleEndian) {
-            unsafe bytes.append(contentsOf: UnsafeRawBufferPointer(rebasing: $0[..<width]))
+        switch width {
+        case 8: uint64(value)
+        case 4: uint32(UInt32(truncatingIfNeeded: value))
+        case 2: uint16(UInt16(truncatingIfNeeded: value))
+        case 1: uint8(UInt8(truncatingIfNeeded: value))
+        default: preconditionFailure("a number of \(width) B")
         }
     }
 
@@ -48,7 +71,10 @@ package struct ByteWriter: Sendable {
     }
 
     package mutating func raw(_ value: Bytes) {
-        unsafe value.withUnsafeBytes { unsafe bytes.append(contentsOf: $0) }
+        guard !value.isEmpty else { return }
+        unsafe value.withUnsafeBytes { source in
+            unsafe append(count: source.count) { unsafe $0.copyMemory(from: source) }
+        }
     }
     package mutating func raw(_ value: [UInt8]) { bytes.append(contentsOf: value) }
 
@@ -105,7 +131,7 @@ package struct ByteWriter: Sendable {
         precondition(
             offset >= 0 && offset + replacement.count <= bytes.count,
             "replacing \(replacement.count) B at \(offset) of \(bytes.count) B")
-        for (step, byte) in replacement.enumerated() { bytes[offset + step] = byte }
+        bytes.replaceSubrange(offset..<offset + replacement.count, with: replacement)
     }
 
     /// Removes all bytes after the first `count`.

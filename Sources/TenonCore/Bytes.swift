@@ -79,7 +79,13 @@ public struct Bytes: Sendable {
 
     /// The bytes as text, or nil if they are not valid UTF-8.
     public var text: String? {
-        String(validating: storage[range], as: UTF8.self)
+        unsafe withUnsafeBytes { bytes in
+            // The check of the standard library is generic, and slow for short texts.
+            if unsafe bytes.allSatisfy({ $0 < 0x80 }) {
+                return unsafe String(decoding: bytes, as: UTF8.self)
+            }
+            return unsafe String(validating: bytes, as: UTF8.self)
+        }
     }
 
     /// Calls `body` with the bytes in memory. The pointer is valid only during the call.

@@ -79,19 +79,18 @@ package struct CommandBatch: Sendable {
 
 /// Builds the payload of an entry from the commands of one turn.
 package struct CommandBatchBuilder: Sendable {
-    private var writer: ByteWriter
+    /// Empty until the first command, because the log keeps the whole allocation of a payload.
+    private var writer = ByteWriter()
     package private(set) var count = 0
     /// The logic version that the entry will name.
     package var logicVersion: LogicVersion
 
     package init(logicVersion: LogicVersion = .first) {
         self.logicVersion = logicVersion
-        writer = ByteWriter(capacity: 4_096)
-        writer.zeros(CommandBatch.headerBytes)
     }
 
     package var isEmpty: Bool { count == 0 }
-    package var byteCount: Int { writer.count }
+    package var byteCount: Int { max(CommandBatch.headerBytes, writer.count) }
 
     /// Whether the entry has space for another command of `bytes`. An empty entry accepts any
     /// command.
@@ -103,18 +102,21 @@ package struct CommandBatchBuilder: Sendable {
     /// Appends an encoded command unchanged. Its number in the batch is the previous ``count``.
     package mutating func append(_ command: Bytes) {
         precondition(accepts(bytes: command.count), "an entry of \(count) commands is closed")
+        if isEmpty {
+            writer.reserve(CommandBatch.headerBytes + 4 + command.count)
+            writer.zeros(CommandBatch.headerBytes)
+        }
         writer.lengthPrefixed(command)
         count += 1
     }
 
-    /// Returns the finished payload. The commands get consecutive versions from `base` on.
-    package consuming func finish(base: Timestamp) -> [UInt8] {
-        var header = ByteWriter(capacity: CommandBatch.headerBytes)
-        header.identifier(logicVersion)
-        header.uint16(0)
-        header.uint32(UInt32(count))
-        header.identifier(base)
-        writer.replace(from: 0, with: header.bytes)
+    /// Removes and returns the payload. The commands get consecutive versions from `base` on.
+    package mutating func finish(base: Timestamp) -> [UInt8] {
+        if isEmpty { writer.zeros(CommandBatch.headerBytes) }
+        writer.patch(uint32: UInt32(logicVersion.rawValue), at: 0)
+        writer.patch(uint32: UInt32(count), at: 4)
+        writer.patch(uint64: base.rawValue, at: 8)
+        count = 0
         return writer.take()
     }
 }

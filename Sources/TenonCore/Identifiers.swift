@@ -16,6 +16,15 @@ extension NumericIdentifier {
     /// Compares the numbers.
     @inlinable
     public static func < (left: Self, right: Self) -> Bool { left.rawValue < right.rawValue }
+    // swift-format-ignore: NoLeadingUnderscores, AlwaysUseLowerCamelCase
+    /// The hash that sets and dictionaries use: a seeded multiplication instead of SipHash. The
+    /// cluster assigns these numbers, so no client can choose numbers that collide.
+    @inlinable
+    public func _rawHashValue(seed: Int) -> Int {
+        let word = UInt64(truncatingIfNeeded: rawValue) ^ UInt64(truncatingIfNeeded: seed)
+        let product = word.multipliedFullWidth(by: 0x9E37_79B9_7F4A_7C15)
+        return Int(truncatingIfNeeded: product.high ^ product.low)
+    }
     /// The number in decimal.
     public var description: String { String(rawValue) }
     /// The next number. Traps at the end of the number's range.
@@ -63,8 +72,8 @@ public struct TabletID: NumericIdentifier {
     package static let zero = LogIndex(0)
 
     /// The previous index. Traps at zero.
-    package var previous: LogIndex { LogIndex(rawValue - 1) }
-    package func advanced(by distance: Int) -> LogIndex {
+    @inlinable package var previous: LogIndex { LogIndex(rawValue - 1) }
+    @inlinable package func advanced(by distance: Int) -> LogIndex {
         LogIndex(UInt64(Int64(rawValue) + Int64(distance)))
     }
     /// Returns the number of steps from this index to `other`, which is negative if `other` is

@@ -12,7 +12,7 @@ package import TenonWire
 ///     controller.lead(in: term)                       // at each turn, while this node leads
 ///     controller.read(content, through: index)        // after each change of tablet 1
 ///     controller.take(report, knowing: version)       // as messages arrive
-///     if controller.isCurrent(writtenThrough: index) {
+///     if controller.stateIndex >= lastWrite {
 ///         for step in controller.nextSteps(…) { … }   // propose changes, send messages
 ///     }
 package struct DirectoryController {
@@ -31,7 +31,7 @@ package struct DirectoryController {
     /// The content of tablet 1 as this node last read it.
     package private(set) var state = DirectoryState()
     /// The last entry of tablet 1 that ``state`` contains.
-    private var stateIndex = LogIndex.zero
+    package private(set) var stateIndex = LogIndex.zero
     /// The entry of the last change that this controller proposed in ``term``. The next change
     /// waits until this entry is applied.
     private var proposedIndex = LogIndex.zero
@@ -162,9 +162,6 @@ package struct DirectoryController {
     }
 
     // MARK: Answers
-
-    /// Whether ``state`` contains all writes of tablet 1 up to `index`.
-    package func isCurrent(writtenThrough index: LogIndex) -> Bool { stateIndex >= index }
 
     /// Whether the last change of this controller is applied, so that another change may follow.
     package func mayChange(applied: LogIndex) -> Bool { proposedIndex <= applied }

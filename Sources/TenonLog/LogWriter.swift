@@ -127,7 +127,8 @@ struct LogWriter: Sendable {
         let bytes = buffer.count - headerBytes
         guard bytes >= compressionThresholdBytes else { return .none }
         let compressed =
-            compression.isWorthTrying ? LZ4.compress(Array(buffer.bytes[headerBytes...])) : nil
+            compression.isWorthTrying
+            ? LZ4.compress(slice: Bytes(buffer.bytes)[headerBytes..<buffer.count]) : nil
         compression.note(bytes: bytes, stored: compressed?.count ?? bytes)
         guard let compressed else { return .none }
         beginBatch()

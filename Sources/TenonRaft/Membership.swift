@@ -61,10 +61,8 @@ package struct Membership: Hashable, Sendable {
 
     /// Returns the node of a member, or nil if `replica` is not a member.
     package func node(of replica: ReplicaID) -> NodeID? {
-        for list in [incoming, outgoing, learners] {
-            if let member = list.first(where: { $0.replica == replica }) { return member.node }
-        }
-        return nil
+        func node(in list: [Member]) -> NodeID? { list.first { $0.replica == replica }?.node }
+        return node(in: incoming) ?? node(in: outgoing) ?? node(in: learners)
     }
 
     /// Whether `replica` is among the members.

@@ -37,6 +37,9 @@ extension Membership {
     func commitValue<Value: Comparable>(_ value: (ReplicaID) -> Value) -> Value? {
         let quorum = quorumValue(value)
         if isPlanted(.acknowledgedWithinSite) { return quorum }
+        if acknowledgement.rule == .majority, outgoingAcknowledgement.rule == .majority {
+            return quorum
+        }
         var reached = quorum
         for (voters, rule) in [
             (incoming, acknowledgement), (outgoing, outgoingAcknowledgement),
@@ -77,6 +80,11 @@ extension Membership {
     private static func majorityValue<Value: Comparable>(
         of voters: [Member], _ value: (ReplicaID) -> Value
     ) -> Value {
+        if voters.count == 3 {
+            // The median of the usual three voters needs no array.
+            let (first, second) = (value(voters[0].replica), value(voters[1].replica))
+            return max(min(first, second), min(max(first, second), value(voters[2].replica)))
+        }
         let falling = voters.map { value($0.replica) }.sorted(by: >)
         // Of n voters, n/2 + 1 have reached at least the value at offset n/2.
         return falling[voters.count / 2]

@@ -66,19 +66,32 @@ extension ByteWriter {
         _ kind: FrameKind, id: RequestID, _ write: (inout ByteWriter) -> Void
     ) -> Int? {
         let start = count
-        uint64(0)  // length and checksum, patched below
-        uint8(kind.rawValue)
-        identifier(id)
+        beginFrame(kind, id: id)
         write(&self)
         let counted = count - start - 4
         guard counted <= Limits.frameBytesMax + Frame.countedHeaderBytes else {
             truncate(to: start)
             return counted - Frame.countedHeaderBytes
         }
-        patch(uint32: UInt32(counted), at: start)
-        let checksum = CRC32C(bytes, in: start + 8..<count)
-        patch(uint32: checksum.rawValue, at: start + 4)
+        endFrame(from: start)
         return nil
+    }
+
+    /// Appends the header of a frame. The caller appends the body, and calls ``endFrame(from:)``.
+    package mutating func beginFrame(_ kind: FrameKind, id: RequestID = RequestID(0)) {
+        uint64(0)  // length and checksum
+        uint8(kind.rawValue)
+        identifier(id)
+    }
+
+    /// Completes the last frame, whose header begins at `start`.
+    package mutating func endFrame(from start: Int) {
+        let body = count - start - Frame.headerBytes
+        precondition(
+            body <= Limits.frameBytesMax, "a frame of \(body) B, over \(Limits.frameBytesMax)")
+        let checksum = CRC32C(bytes, in: start + 8..<count)
+        patch(uint32: UInt32(body + Frame.countedHeaderBytes), at: start)
+        patch(uint32: checksum.rawValue, at: start + 4)
     }
 }
 

@@ -18,6 +18,12 @@ struct BytesTests {
         }
     }
 
+    @Test("The cheap hash of identifiers spreads regular numbers", arguments: [1, 1_024, 1 << 32])
+    func identifierHashes(stride: UInt64) {
+        func bucket(_ key: some Hashable) -> Int { key._rawHashValue(seed: 12_345) & 2_047 }
+        #expect(Set((0..<1_000).map { bucket(TabletID($0 * stride)) }).count > 600)
+    }
+
     @Test("A slice equals and hashes as a buffer of its own")
     func slices() {
         let buffer = Bytes("hello world")

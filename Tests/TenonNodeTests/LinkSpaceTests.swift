@@ -22,13 +22,26 @@ import Testing
                 term: Term(1), body: .append(append)))
     }
 
+    /// Takes the frames, checks them, and returns the messages of each.
+    private func messages(in outbox: inout PeerOutbox) -> [[UInt8]] {
+        var decoder = FrameDecoder()
+        outbox.take(logPosition: 7) { decoder.append($0) }
+        var bodies: [[UInt8]] = []
+        while let frame = try? decoder.next() {
+            #expect(frame.kind == .peerMessages && frame.body[0..<8] == [7, 0, 0, 0, 0, 0, 0, 0])
+            bodies.append(frame.body[8..<frame.body.count].array)
+        }
+        #expect(decoder.pendingBytes == 0)
+        return bodies
+    }
+
     @Test func `messages close a frame's body, and a long message stands alone`() {
         var outbox = PeerOutbox()
         let sizes = Array(repeating: 300_000, count: 5) + [9_000_000, 10]
         let taken = sizes.map { outbox.append(put($0)) }
         #expect(!taken.contains(false))
         let bytes = outbox.bytes
-        let bodies = outbox.take()
+        let bodies = messages(in: &outbox)
         #expect(bodies.map { $0.count / 300_000 } == [4, 1, 30, 0])
         #expect(bodies.joined().count == bytes && outbox.isEmpty && outbox.bytes == 0)
     }
@@ -37,7 +50,8 @@ import Testing
         var outbox = PeerOutbox()
         let taken = [10, Limits.frameBytesMax, 20].map { outbox.append(put($0)) }
         #expect(taken == [true, false, true])
-        #expect(outbox.take().map(\.count).reduce(0, +) < 1_000)
+        let bodies = messages(in: &outbox)
+        #expect(bodies.count == 2 && bodies.map(\.count).reduce(0, +) < 1_000)
     }
 
     /// Two data tablets that one node leads, with the limits that a server has by default.

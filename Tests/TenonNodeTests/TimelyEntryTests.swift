@@ -7,9 +7,10 @@ import Testing
 
 @Suite struct TimelyEntryTests {
     private func entry(_ index: LogIndex, at version: Timestamp) -> Entry {
-        Entry(
+        var builder = CommandBatchBuilder()
+        return Entry(
             index: index, term: Term(9), kind: .commands,
-            payload: CommandBatchBuilder().finish(base: version))
+            payload: builder.finish(base: version))
     }
 
     @Test func `an entry after the highest version of all is checked`() throws {

@@ -28,7 +28,7 @@ extension Node {
         guard keyspace <= access.copy.rules.lastKeyspace || keyspace == .audit else {
             throw Tablet.rulesOutdated
         }
-        let mode = access.copy.rules.auditMode(of: keyspace)
+        let mode = access.copy.rules.audited.mode(of: keyspace)
         let isSystem = keyspace.isSystem || request.header.tablet == .directory
         if mode == .off, !isSystem, caller.principal.rights.allowsAllData { return }
         let operation = try request.body.decodedOperation()

@@ -41,7 +41,7 @@ extension Node {
 
     /// Whether the controller has read all writes that are applied to tablet 1 here.
     func isDirectoryRead(_ tablet: Tablet) -> Bool {
-        controller.isCurrent(writtenThrough: tablet.applying.lastWrite)
+        controller.stateIndex >= tablet.applying.lastWrite
     }
 
     /// Reads tablet 1 again after a write, a page in each turn.

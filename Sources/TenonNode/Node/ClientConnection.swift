@@ -13,6 +13,9 @@ final class ClientConnection {
     let meter: RequestMeter
     /// The frames of this turn for the client.
     private(set) var output = ByteWriter()
+    /// The first allocation of ``output``: the size of the previous output, within a bound.
+    private var expectedBytes = 0
+    private static let expectedBytesMax = 16 << 10
     /// The number of requests without an answer.
     private(set) var waiting = 0
     /// Bytes of the requests without an answer.
@@ -158,6 +161,7 @@ final class ClientConnection {
     private func append<Result>(_ write: (inout ByteWriter) -> Result) -> Bool {
         guard isOpen else { return false }
         let before = output.count
+        if before == 0 { output.reserve(expectedBytes) }
         _ = write(&output)
         memory.answerBytes += output.count - before
         return before == 0
@@ -168,6 +172,7 @@ final class ClientConnection {
     func takeOutput() -> [UInt8] {
         memory.answerBytes -= output.count
         handedBytes += UInt64(output.count)
+        expectedBytes = min(output.count, Self.expectedBytesMax)
         return output.take()
     }
 

@@ -30,7 +30,8 @@ struct ClientTable {
 
     /// Removes and returns the output of this turn.
     mutating func takeOutput() -> [(connection: ConnectionID, bytes: [UInt8])] {
+        guard !touched.isEmpty else { return [] }
         defer { touched.removeAll(keepingCapacity: true) }
-        return touched.filter(\.isOpen).map { ($0.id, $0.takeOutput()) }
+        return touched.compactMap { $0.isOpen ? ($0.id, $0.takeOutput()) : nil }
     }
 }

@@ -102,8 +102,8 @@ struct PeerLinks {
     /// Returns the bytes of entries that the link to a node accepts now. A link that is down
     /// accepts any number, because it drops them.
     func freeBytes(to node: NodeID) -> Int {
-        guard !isPlanted(.frameUnbounded), let link = self[node], link.isUp else { return .max }
-        return link.freeBytes
+        guard !isPlanted(.frameUnbounded), let place = index(of: node) else { return .max }
+        return links[place].isUp ? links[place].freeBytes : .max
     }
 
     /// Notes the number of bytes for a node that the server has not yet written to the socket.
@@ -150,8 +150,9 @@ struct PeerLinks {
     func lastFrame(_ message: NodeMessage, to node: NodeID, logPosition: UInt64) -> [UInt8]? {
         guard let link = self[node], link.isUp else { return nil }
         var outbox = PeerOutbox()
-        guard outbox.append(message), let body = outbox.take().first else { return nil }
-        return PeerLinks.frame(of: body, logPosition: logPosition)
+        var frame: [UInt8]?
+        if outbox.append(message) { outbox.take(logPosition: logPosition) { frame = $0 } }
+        return frame
     }
 
     /// Removes and returns the frames of this turn. Each frame begins with this node's durable log
@@ -163,22 +164,16 @@ struct PeerLinks {
                 links[place].isUp,
                 "\(links[place].outbox.bytes) B of messages wait for node \(links[place].node), "
                     + "whose link is down")
-            for body in links[place].outbox.take() {
-                let frame = PeerLinks.frame(of: body, logPosition: logPosition)
-                links[place].unwrittenBytes += frame.count
-                frames.append((links[place].node, .consensus, frame))
+            let node = links[place].node
+            var bytes = 0
+            frames.reserveCapacity(links.count)
+            links[place].outbox.take(logPosition: logPosition) { frame in
+                bytes += frame.count
+                frames.append((node, .consensus, frame))
             }
+            links[place].unwrittenBytes += bytes
         }
         return frames
-    }
-
-    private static func frame(of messages: [UInt8], logPosition: UInt64) -> [UInt8] {
-        var writer = ByteWriter(capacity: messages.count + Frame.headerBytes + 8)
-        writer.frame(.peerMessages) {
-            $0.uint64(logPosition)
-            $0.raw(messages)
-        }
-        return writer.take()
     }
 }
 

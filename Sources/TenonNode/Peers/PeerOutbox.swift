@@ -1,6 +1,7 @@
 import TenonCore
+import TenonWire
 
-/// The consensus messages that wait for a peer, as the bodies of frames.
+/// The consensus messages that wait for a peer, encoded in the frames that will carry them.
 ///
 /// A body contains messages, each with its length. A body closes at ``bodyBytes``. So no frame is
 /// longer than this bound plus one message, however many tablets send messages.
@@ -11,58 +12,70 @@ package struct PeerOutbox: Sendable {
     /// sender's log position.
     package static let messageBytesMax = Limits.frameBytesMax - 12
 
-    private var closed: [[UInt8]] = []
-    private var closedBytes = 0
+    /// The bytes of a frame before its messages: the header and the sender's log position.
+    static let prefixBytes = Frame.headerBytes + 8
+    /// The first allocation of a frame, which holds a few small messages.
+    private static let firstCapacity = 480
+
+    private var closed: [ByteWriter] = []
     private var writer = ByteWriter()
+    /// The bytes of all waiting messages.
+    package private(set) var bytes = 0
 
     package init() {}
 
-    package var isEmpty: Bool { writer.isEmpty && closed.isEmpty }
-    /// The bytes of all waiting messages.
-    package var bytes: Int { closedBytes + writer.count }
+    package var isEmpty: Bool { bytes == 0 }
 
     /// Adds a message.
     ///
     /// - Returns: false if the message is too long for a frame. The outbox is then unchanged.
     package mutating func append(_ message: NodeMessage) -> Bool {
+        if writer.isEmpty { open() }
         let start = writer.count
         writer.uint32(0)
         message.encode(to: &writer)
         let length = writer.count - start - 4
         writer.patch(uint32: UInt32(length), at: start)
-        if isPlanted(.frameUnbounded) { return true }
-        guard writer.count >= PeerOutbox.bodyBytes else { return true }
-        if start > 0, length >= PeerOutbox.bodyBytes { standAlone(from: start) }
-        guard length <= PeerOutbox.messageBytesMax else {
-            writer.removeAll()
-            return false
+        if writer.count - Self.prefixBytes >= Self.bodyBytes, !isPlanted(.frameUnbounded) {
+            if start > Self.prefixBytes, length >= Self.bodyBytes { standAlone(from: start) }
+            guard length <= Self.messageBytesMax else {
+                writer = ByteWriter()
+                return false
+            }
+            closed.append(exchange(&writer, with: ByteWriter()))
         }
-        close()
+        bytes += 4 + length
         return true
     }
 
-    /// Moves the message that begins at `start` into a body of its own.
+    private mutating func open() {
+        writer.reserve(Self.firstCapacity)
+        writer.beginFrame(.peerMessages)
+        writer.uint64(0)
+    }
+
+    /// Moves the message that begins at `start` into a frame of its own.
     private mutating func standAlone(from start: Int) {
-        let all = writer.take()
-        writer = ByteWriter(appendingTo: Array(all[..<start]))
-        close()
-        writer = ByteWriter(appendingTo: Array(all[start...]))
+        let all = Bytes(writer.take())
+        closed.append(ByteWriter(appendingTo: all[0..<start].array))
+        open()
+        writer.raw(all[start..<all.count])
     }
 
-    private mutating func close() {
-        precondition(!writer.isEmpty, "body \(closed.count + 1) of the outbox has no message")
-        closedBytes += writer.count
-        closed.append(writer.take())
-    }
-
-    /// Removes and returns all bodies, in the order of their messages.
-    package mutating func take() -> [[UInt8]] {
-        if !writer.isEmpty { close() }
-        #if INVARIANT_CHECKS || DEBUG
-            let sum = closed.reduce(0) { $0 + $1.count }
-            precondition(closedBytes == sum, "\(closedBytes) B counted for messages of \(sum) B")
-        #endif
-        defer { self = PeerOutbox() }
-        return closed
+    /// Removes all frames, and passes them to `send` in the order of their messages.
+    ///
+    /// - Parameter logPosition: the sender's durable log position (Rule I2).
+    package mutating func take(logPosition: UInt64, _ send: ([UInt8]) -> Void) {
+        var unsent = bytes
+        func finish(_ frame: inout ByteWriter) {
+            unsent -= frame.count - Self.prefixBytes
+            frame.patch(uint64: logPosition, at: Frame.headerBytes)
+            frame.endFrame(from: 0)
+            send(frame.take())
+        }
+        for place in closed.indices { finish(&closed[place]) }
+        if !writer.isEmpty { finish(&writer) }
+        precondition(unsent == 0, "\(bytes) B counted for messages of \(bytes - unsent) B")
+        self = PeerOutbox()
     }
 }

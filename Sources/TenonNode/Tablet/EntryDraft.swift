@@ -36,14 +36,18 @@ struct EntryDraft {
     /// The oldest version of the access rules that admitted one of the commands.
     private(set) var rulesVersion = Timestamp.zero
 
+    @inline(__always)
     var isEmpty: Bool { commands.isEmpty }
     /// Bytes of the entry so far; 0 without commands.
+    @inline(__always)
     var bytes: Int { commands.isEmpty ? 0 : commands.byteCount }
 
     /// Whether the draft has space for a command of `bytes`.
+    @inline(__always)
     func accepts(bytes: Int) -> Bool { commands.accepts(bytes: bytes) }
 
     /// Whether the draft must close before it accepts a command of `bytes`.
+    @inline(__always)
     func isFull(for bytes: Int, readsKeys: Bool) -> Bool {
         !commands.accepts(bytes: bytes)
             || readsKeys
@@ -105,9 +109,11 @@ struct PendingWrites {
 
     /// Bytes of the commands of all writes. They count towards the node's share of the logs,
     /// because the tablet proposes them without a further check of the share.
+    @inline(__always)
     var bytes: Int { held.bytes + acceptedBytes }
 
     /// Bytes of the commands of the writes that no longer wait for space.
+    @inline(__always)
     var acceptedBytes: Int { fetching.commandBytes + draft.bytes }
 
     /// Drops all writes, and returns their waiters. None of the writes has run.

@@ -158,6 +158,7 @@ extension Raft {
     /// idle group, which checks the links again after waking.
     package var nodesBehindBusyLinks: [NodeID] {
         guard role == .leader, !leadership.isMuted, !isResting else { return [] }
+        guard leadership.progress.contains(where: { $0.linkSpace <= 0 }) else { return [] }
         return leadership.progress.filter { $0.waitsForLink(last: log.lastIndex, configuration) }
             .map(\.member.node)
     }

@@ -78,12 +78,10 @@ struct Stranger {
         guard !confirmsUncommittedEntry(message, on: process.node) else { return }
         var outbox = PeerOutbox()
         guard outbox.append(.raft(message)) else { return }
-        for body in outbox.take() {
-            var writer = ByteWriter()
-            writer.uint64(0)
-            writer.raw(body)
+        outbox.take(logPosition: 0) { frame in
+            let body = Bytes(frame)[Frame.headerBytes..<frame.count]
             process.node.received(
-                Frame(kind: .peerMessages, body: Bytes(writer.take())), from: node, .consensus,
+                Frame(kind: .peerMessages, body: body), from: node, .consensus,
                 now: process.host.clock.local(at: cluster.now))
         }
     }

@@ -53,7 +53,7 @@ package struct AccessRules: Hashable, Sendable {
 
     /// - Complexity: O(audited keyspaces).
     package func auditMode(of keyspace: KeyspaceID) -> AuditMode {
-        audited.first { $0.keyspace == keyspace }?.mode ?? .off
+        audited.mode(of: keyspace)
     }
 
     /// The principals that combine a duty with another role, sorted by name. An auditor may also
@@ -113,5 +113,12 @@ extension AccessRules: WireValue {
         auditStart = try reader.uint64()
         auditSecret = Secret(
             try reader.lengthPrefixedBytes("secret", atMost: Self.digestBytes).compacted())
+    }
+}
+
+extension [AuditSetting] {
+    /// Returns the mode of a keyspace. A call through ``AccessRules`` would copy all rules.
+    package func mode(of keyspace: KeyspaceID) -> AuditMode {
+        first { $0.keyspace == keyspace }?.mode ?? .off
     }
 }
