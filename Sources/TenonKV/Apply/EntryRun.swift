@@ -28,6 +28,8 @@ struct PausedEntry {
 struct EntryRun {
     /// The bytes of answers and writes after which a step ends. Its last command may exceed them.
     private static let stepBytesMax = 2 << 20
+    /// The encoded outcome of a put or a delete without a condition fits into this size.
+    private static let plainOutcomeBytesMax = 16
 
     private(set) var reads: ReadSet
     /// The session table's verdict on a command that has paused.
@@ -73,7 +75,12 @@ struct EntryRun {
         outcomes.append(outcome)
     }
 
-    mutating func reserve(_ count: Int) { outcomes.reserveCapacity(count) }
+    /// Reserves the memory for the outcomes of `count` plain writes, before the first outcome.
+    mutating func reserve(_ count: Int) {
+        outcomes.reserveCapacity(count)
+        writer = ByteWriter(capacity: count * EntryRun.plainOutcomeBytesMax)
+    }
+
     var answerBytes: Int { writer.count }
     var encodedOutcomes: [UInt8] { writer.bytes }
 }

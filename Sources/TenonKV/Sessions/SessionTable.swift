@@ -104,6 +104,8 @@ struct SessionTable {
     /// The number of records that no flush has written.
     var unstoredCount = 0
     private var slots: [ClientID: Int] = [:]
+    /// The slot of the last admitted write. The writes of a client mostly come in runs.
+    private var lastSlot = 0
     private var freeSlots: [Int] = []
     private var recordAges = AgeQueue()
     private var clientAges = AgeQueue()
@@ -124,19 +126,23 @@ struct SessionTable {
     /// Decides whether a write runs.
     ///
     /// - Parameter version: the version that the write would get, which is the log's time.
-    /// - Complexity: one hash lookup if the write is the client's newest.
+    /// - Complexity: at most one hash lookup if the write is the client's newest.
     mutating func admit(_ session: Session, at version: Timestamp) -> Verdict {
         if session.firstIssue > version.later(by: bounds.sessionAheadMax) {
             reached(.sessionAhead)
             return .ahead
         }
-        guard let slot = slots[session.client] else {
+        let isLastClient =
+            lastSlot < clients.count && clients[lastSlot].isLiving
+            && clients[lastSlot].id == session.client
+        guard let slot = isLastClient ? lastSlot : slots[session.client] else {
             guard session.firstIssue >= floor || isPlanted(.expiredSessionRuns) else {
                 return .expired
             }
             guard session.sequence >= session.lowWaterMark else { return .duplicate }
             return .run(client: addClient(session))
         }
+        lastSlot = slot
         raiseMark(of: slot, to: session.lowWaterMark)
         if session.sequence < clients[slot].mark { return .duplicate }
         if isPlanted(.sessionKeptAsHighestSequence), let last = clients[slot].living.last,
@@ -342,8 +348,9 @@ struct SessionTable {
                 low: record.sequence.rawValue, slot: slot))
         // The heap is rebuilt when most elements are dead, so each push pays a constant share.
         if recordAges.count > 2 * recordCount + 1_024 {
-            let table = self
-            recordAges.rebuild { table.isLiving(record: $0) }
+            var ages = exchange(&recordAges, with: AgeQueue())
+            ages.rebuild { isLiving(record: $0) }
+            recordAges = ages
         }
     }
 
