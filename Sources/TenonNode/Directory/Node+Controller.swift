@@ -17,9 +17,8 @@ extension Node {
             }
             followLogic()
         }
-        guard isDirectoryRead(tablet) else { return }
-        if controller.isRoundDue(now: now),
-            controller.mayChange(applied: tablet.machine.appliedIndex),
+        guard controller.isRoundDue(now: now), isDirectoryRead(tablet) else { return }
+        if controller.mayChange(applied: tablet.machine.appliedIndex),
             let change = nextAccessChange()
         {
             write(change, to: tablet)

@@ -24,9 +24,12 @@ extension Node {
     /// Reads new content of tablet 1, and saves the node's copy. If this node leads tablet 1, also
     /// runs the controller.
     func runDirectoryRound(now: Instant) {
+        let tablet = tablets.peek(.directory)
         // A witness stores no data, so its node only fetches copies.
-        if let tablet = tablets.peek(.directory), !tablet.isWitness { readDirectory(tablet) }
-        if let tablet = ledDirectory {
+        if let tablet, cluster.scan != nil || !isDirectoryRead(tablet), !tablet.isWitness {
+            readDirectory(tablet)
+        }
+        if tablet?.raft.role == .leader, let tablet = ledDirectory {
             controller.lead(in: tablet.raft.term)
             cluster.leader = id
             runController(on: tablet, now: now)
@@ -47,10 +50,7 @@ extension Node {
     /// Reads tablet 1 again after a write, a page in each turn.
     private func readDirectory(_ tablet: Tablet) {
         guard tablet.problem == nil, !tablet.applying.isPaused else { return }
-        if cluster.scan == nil {
-            guard !isDirectoryRead(tablet) else { return }
-            cluster.scan = DirectoryScan(at: tablet.machine.appliedIndex)
-        }
+        if cluster.scan == nil { cluster.scan = DirectoryScan(at: tablet.machine.appliedIndex) }
         guard var scan = cluster.scan else { return }
         switch scan.step(tablet.machine) {
         case .waiting: break

@@ -14,17 +14,19 @@ extension Tablet {
     func upkeepIfDue(
         now: Instant, time: WallTime?, into output: inout TabletOutput
     ) -> Bool {
-        guard now >= upkeepDeadline else { return false }
+        guard now >= upkeepDeadline(horizon: now) else { return false }
         upkeep(now: now, time: time, into: &output)
         return true
     }
 
-    /// The time at which upkeep is due; the distant future if there is no work.
-    private var upkeepDeadline: Instant {
+    /// Returns the time at which upkeep is due. Does not look for work that is due after `horizon`.
+    private func upkeepDeadline(horizon: Instant) -> Instant {
         var due = scrubDeadline
-        if hasWaiting { due = min(due, times.lastCheck + TurnSchedule.upkeepInterval) }
+        let check = times.lastCheck + TurnSchedule.upkeepInterval
+        let round = times.lastUpkeep + Tablet.upkeepInterval
+        if check <= horizon, hasWaiting { due = min(due, check) }
         if let idle = reads.watches.idleDeadline { due = min(due, idle) }
-        if hasLeaderUpkeep { due = min(due, times.lastUpkeep + Tablet.upkeepInterval) }
+        if round <= horizon, hasLeaderUpkeep { due = min(due, round) }
         return due
     }
 
@@ -52,8 +54,11 @@ extension Tablet {
     var awaitsElection: Bool { quiet.isQueued && raft.isElectionDue }
 
     /// The latest time for the next turn of this tablet, even if no event arrives.
-    var nextDeadline: Instant {
-        var due = upkeepDeadline
+    var nextDeadline: Instant { nextDeadline(horizon: .distantFuture) }
+
+    /// Returns ``nextDeadline`` if it is not after `horizon`, and otherwise any later time.
+    func nextDeadline(horizon: Instant) -> Instant {
+        var due = upkeepDeadline(horizon: horizon)
         if needsTicks, !awaitsElection { due = min(due, raft.nextDeadline) }
         if let round = transactionDeadline { due = min(due, round) }
         if let search = expiryDeadline { due = min(due, search) }

@@ -98,15 +98,23 @@ struct TabletTable {
             guard let tablet = timers.takeDue(now: now) else { break }
             touch(tablet)
         }
+        guard !touched.isEmpty else { return [] }
         let taken = touched
         touched = []
         for tablet in taken { tablet.agenda.isTouched = false }
         return taken
     }
 
+    /// Takes back the result of ``takeTouched(now:)``, so that the next turn can use its memory.
+    mutating func recycle(_ taken: consuming [Tablet]) {
+        guard touched.isEmpty, !taken.isEmpty else { return }
+        touched = taken
+        touched.removeAll(keepingCapacity: true)
+    }
+
     /// Lets a turn visit `tablet` at its ``Tablet/nextDeadline`` or earlier.
     mutating func setTimer(of tablet: Tablet) {
-        timers.require(tablet, by: tablet.nextDeadline)
+        timers.require(tablet, by: tablet.nextDeadline(horizon: timers.due(of: tablet)))
     }
 
     /// Stops the process if a tablet has work, but the next turn would not visit it. Some code has

@@ -59,7 +59,7 @@ extension Tablet {
     /// this turn.
     func continueTransactions(now: Instant, into output: inout TabletOutput) {
         followLeadership(now: now)
-        guard transactions.lead != nil else { return }
+        guard transactions.hasLeaderWork else { return }
         transactions.lead?.votes.runRound(now: now)
         proposeSteps()
         continueSplitPause(now: now, into: &output)

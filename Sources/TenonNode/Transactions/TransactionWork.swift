@@ -11,6 +11,12 @@ struct TransactionWork {
     /// is proposed now finds their keys free.
     var ending: Set<TransactionID> = []
     var splitPause = SplitPause()
+
+    /// Whether this replica leads, and has votes, waiting writes or a pause to look after.
+    var hasLeaderWork: Bool {
+        guard let isIdle = lead?.votes.isIdle else { return false }
+        return !isIdle || queue.needsCheck || splitPause.until != nil
+    }
 }
 
 /// Holds new prepares back, so that a moment without open transactions comes for a split.

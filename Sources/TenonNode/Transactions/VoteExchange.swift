@@ -60,6 +60,8 @@ struct VoteExchange {
     init(tablet: TabletID) { self.tablet = tablet }
 
     var hasMessages: Bool { !messages.isEmpty }
+    /// Whether there is nothing to repeat, to propose or to send.
+    var isIdle: Bool { entries.isEmpty && steps.isEmpty && messages.isEmpty }
 
     /// The time of the next call of ``runRound(now:)``; nil without work.
     var nextRound: Instant? {
