@@ -141,6 +141,8 @@ package enum Mark: Int, CaseIterable, Sendable {
     case messageTooLongDropped
     case historyHeldForScan
     case storeReadRepeated
+    case jobAwaitedKey
+    case tabletsRanSideBySide
     case restoreReadFailed
     case electionOfDamagedRefused
     case divergedReplicaRebuilt

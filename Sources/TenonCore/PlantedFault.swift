@@ -126,6 +126,8 @@ package enum PlantedFault: Sendable {
     case historyNotHeld
     /// A leader accepts writes however much the store still has to merge.
     case writesUnpaced
+    /// A lane begins a job while an earlier job of the same tablet runs.
+    case jobOvertakesItsKey
 
     // Faults for the drills. Most of them delay answers instead of making answers wrong.
 

@@ -70,11 +70,10 @@ package struct JobID: NumericIdentifier {
     package init(_ rawValue: UInt64) { self.rawValue = rawValue }
 }
 
-/// Blocking work as a value. The server runs a job on the thread of its lane. The simulator runs a
+/// Blocking work as a value. The server runs a job on a thread of its lane. The simulator runs a
 /// job as one step.
 package struct BackgroundJob: Sendable {
-    /// A queue of jobs. Each lane runs its jobs one after another, in the order in which the node
-    /// started them.
+    /// A queue of jobs with threads of its own. ``JobLane`` decides the order of its jobs.
     package enum Lane: Sendable, Hashable {
         /// Short reads that a client or a committed entry waits for.
         case read
@@ -86,11 +85,16 @@ package struct BackgroundJob: Sendable {
 
     package var id: JobID
     package var lane: Lane
+    /// Jobs of a lane with a common key run one after another. Short reads have no keys.
+    package var keys: [JobKey]
     package var perform: @Sendable () -> JobOutcome
 
-    package init(id: JobID, lane: Lane, perform: @escaping @Sendable () -> JobOutcome) {
+    package init(
+        id: JobID, lane: Lane, keys: [JobKey], perform: @escaping @Sendable () -> JobOutcome
+    ) {
         self.id = id
         self.lane = lane
+        self.keys = keys
         self.perform = perform
     }
 }

@@ -9,6 +9,8 @@ struct FIFO<Element> {
 
     var isEmpty: Bool { front.isEmpty && back.isEmpty }
     var count: Int { front.count + back.count }
+    /// The number of elements for which the queue has memory.
+    var capacity: Int { front.capacity + back.capacity }
     var first: Element? { front.last ?? back.first }
 
     /// The element at a distance from the first element.
@@ -23,7 +25,7 @@ struct FIFO<Element> {
         }
     }
 
-    mutating func append(_ element: Element) { back.append(element) }
+    mutating func append(_ element: consuming Element) { back.append(element) }
     mutating func append(contentsOf more: [Element]) { back.append(contentsOf: more) }
 
     mutating func removeFirst() -> Element {
@@ -40,4 +42,21 @@ struct FIFO<Element> {
         defer { self = FIFO() }
         return Array(front.reversed()) + back
     }
+
+    /// Removes and returns the elements that satisfy `condition`, in order.
+    mutating func remove(where condition: (Element) -> Bool) -> [Element] {
+        let removed = front.reversed().filter(condition) + back.filter(condition)
+        if removed.isEmpty { return [] }
+        front.removeAll(where: condition)
+        back.removeAll(where: condition)
+        return removed
+    }
+
+    /// Changes all elements in place, in no particular order.
+    mutating func updateEach(_ update: (inout Element) -> Void) {
+        for place in front.indices { update(&front[place]) }
+        for place in back.indices { update(&back[place]) }
+    }
 }
+
+extension FIFO: Sendable where Element: Sendable {}

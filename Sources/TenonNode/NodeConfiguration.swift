@@ -71,6 +71,13 @@ package struct NodeConfiguration: Sendable {
     /// releases.
     package var logicVersions = LogicVersion.first...LogicVersion.newest
     package var store = StoreConfiguration()
+    /// The number of background jobs that the server or the simulator runs at a time.
+    package var laneWidths = LaneWidths()
+    /// The standard ``workerThreshold``: work of about the time that sleeping threads need to wake.
+    package static let standardWorkerThreshold = 32
+    /// The commands and look-ups from which a turn uses ``Workers``, not counting those of its
+    /// busiest tablet. With 0, every turn uses them.
+    package var workerThreshold = standardWorkerThreshold
     /// Bytes of flushed entries that the node keeps in its log, so that a follower that was briefly
     /// away needs no snapshot. All tablets share this amount equally. A higher value needs more
     /// memory, and a lower value causes more snapshots.
@@ -131,7 +138,11 @@ package struct NodeConfiguration: Sendable {
         /// The age of an unfinished log write or an unapplied commit at which a leader hands over.
         package var stallBound = TimeSpan.milliseconds(500)
 
-        package init() {}
+        /// Creates the standard timers, multiplied by `factor`.
+        package init(factor: Int = 1) {
+            (heartbeat, stallBound) = (heartbeat * factor, stallBound * factor)
+            (electionMin, electionMax) = (electionMin * factor, electionMax * factor)
+        }
     }
 
     package init(name: String, members: [ClusterMember]) {

@@ -14,7 +14,7 @@
 //     Tablet.gather: the write joins the next log entry        Tablet.pending
 //        │ at the end of the turn: Node.turn
 //        ▼
-//     Tablet.finishTurn: Raft.propose, takeReady               Tablet.raft, .proposals
+//     Tablet.beginTurn: Raft.propose, takeReady                Tablet.raft, .proposals
 //        ├──▶ messages to the followers                        Node.peers
 //        └──▶ records for the log, of all tablets together     Node.log
 //        │ Node.logFinished, and the followers' answers

@@ -24,7 +24,7 @@
 //
 // ## Invariants
 //
-// - Only the event loop uses the node, so the node needs no locks.
+// - Only the event loop uses the node, or its workers while it waits. So the node needs no locks.
 // - Without `--insecure`, a socket reaches the event loop only after its TLS handshake.
 // - The event loop waits for no disk, name server or log reader while the node serves (Rule S9).
 // - A peer's messages reach the node only after the node has accepted its identity (Rules I1, I2).
@@ -132,6 +132,7 @@ package struct TenonServer: Sendable {
         let driver = try await start(on: loop)
         let listener = try await listen(driver)
         logger.info("node \(settings.name) listens on \(settings.listen)")
+        logger.info("threads: \(settings.threads)")
         try await connectPeers(driver, loop)
         return (driver, listener)
     }
@@ -174,8 +175,9 @@ package struct TenonServer: Sendable {
             for notice in start.notices + [Notice(.info, .nodeStarted, boot)] {
                 monitoring.report(notice, at: clock.wallTime)
             }
+            let workers = WorkerThreads(count: settings.threads.workerThreads)
             let driver = NodeDriver(
-                node: Node(start: start, now: clock.now), in: folder,
+                node: Node(start: start, now: clock.now, workers: workers), in: folder,
                 logThread: LogThread(log: log), loop: loop, clock: clock, logger: logger,
                 inbound: InboundBounds(descriptors: descriptors, memory: settings.memory),
                 faults: machine.faults, certificates: certificates, monitoring: monitoring)

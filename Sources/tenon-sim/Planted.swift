@@ -127,7 +127,8 @@
         private func firstCatch(
             of fault: PlantedFault, in seeds: ClosedRange<UInt64>, _ scenario: String
         ) throws -> (seed: UInt64, check: String)? {
-            let pool = try WorkerPool(seeds: seeds, jobs: jobs, scenario: scenario)
+            let pool = try WorkerPool(
+                seeds: seeds, jobs: jobs, scenario: scenario, allThreads: fault.needsThreads)
             defer { pool.stop() }
             while !pool.isOver {
                 for event in try pool.next(within: 1) {
@@ -154,7 +155,8 @@
             let planted = unsafe plantedFault
             unsafe plantedFault = nil
             defer { unsafe plantedFault = planted }
-            let file = try RunRecord.drawn(seed: seed, scenario)
+            let file = try RunRecord.drawn(
+                seed: seed, scenario, allThreads: planted?.needsThreads ?? false)
             guard let check = try Shrink.failure(of: file) else { return true }
             let note = "seed \(seed) of \(scenario) fails without a plant, too: \(check)"
             try Console.note(note)
@@ -219,6 +221,9 @@
     }
 
     extension PlantedFault {
+        /// Whether only nodes with all threads reach the broken rule.
+        fileprivate var needsThreads: Bool { self == .jobOvertakesItsKey }
+
         /// The scenario that reaches the broken rule within the fewest seeds.
         fileprivate var scenario: String {
             switch self {
@@ -250,7 +255,7 @@
             case .staleRangeProposed: "splits"
             case .frameUnbounded: "absences"
             case .historyNotHeld: "scans"
-            case .writesUnpaced: "backlogs"
+            case .writesUnpaced, .jobOvertakesItsKey: "backlogs"
             case .rulesFloorIgnored, .newTabletWithoutFloor, .floorBeforeRules: "revocations"
             case .repeatedAppendRefused, .resetBeforeRecord: "evictions"
             case .directoryUnpaged: "borders"
@@ -359,6 +364,7 @@
             case .resetBeforeRecord: [.convergence, .liveness, .recoveredWhole, .noFalseDamage]
             case .historyNotHeld: [.scanGoesOn]
             case .writesUnpaced: [.writesPaced]
+            case .jobOvertakesItsKey: [.jobsInOrder]
             case .rulesFloorIgnored, .newTabletWithoutFloor: [.revocationsHold]
             case .floorBeforeRules: [.floorsFollowRules]
             case .damagedSuffixDropped:

@@ -21,6 +21,9 @@ struct Run: ParsableCommand {
     @Option(help: "A name of `tenon-sim list`; without it the one that a sweep would run.")
     var scenario: String?
 
+    @Flag(help: "Give the nodes workers and several threads for jobs, in a random order.")
+    var allThreads = false
+
     @Flag(help: "Print every step.")
     var trace = false
 
@@ -36,7 +39,7 @@ struct Run: ParsableCommand {
     @OptionGroup var planting: Planting
 
     func run() throws {
-        let file = try RunRecord.drawn(seed: seed, scenario)
+        let file = try RunRecord.drawn(seed: seed, scenario, allThreads: allThreads)
         let (record, report) = try RunRecord.of(file, tell: trace ? { print($0) } : nil)
         if let history {
             try Data(HistoryFile.encode(report.history)).write(to: URL(filePath: history))
@@ -110,12 +113,14 @@ struct Worker: ParsableCommand {
     @Option var last: UInt64
     @Option var step: UInt64
     @Option var scenario: String?
+    @Flag var allThreads = false
     @OptionGroup var planting: Planting
 
     func run() throws {
         var seed = first
         while seed <= last {
-            let line = try RunRecord.of(RunRecord.drawn(seed: seed, scenario)).record.line
+            let file = try RunRecord.drawn(seed: seed, scenario, allThreads: allThreads)
+            let line = try RunRecord.of(file).record.line
             try Console.say(line)
             seed += step
             // The pool starts another child process for the remaining seeds.

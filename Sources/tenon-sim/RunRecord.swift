@@ -61,11 +61,11 @@ struct RunRecord: Codable {
     }
 
     /// Returns the scenario, the setting and the faults that `seed` draws. Runs nothing.
-    static func drawn(seed: UInt64, _ scenario: String?) throws -> ReplayFile {
+    static func drawn(seed: UInt64, _ scenario: String?, allThreads: Bool) throws -> ReplayFile {
         guard let file = ScenarioCatalogue.run(seed: seed, named: scenario) else {
             throw unknownScenario(scenario ?? "")
         }
-        return file
+        return allThreads ? file.withAllThreads : file
     }
 
     private static func unknownScenario(_ name: String) -> Problem {

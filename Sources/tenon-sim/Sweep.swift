@@ -15,6 +15,7 @@ struct Sweep: ParsableCommand {
               tenon-sim sweep --seeds 1..10000 --jobs 2
               tenon-sim sweep --seeds 1..999999 --minutes 60 --jobs 2 --report sweep.json
               tenon-sim sweep --seeds 1..200 --scenario damage
+              tenon-sim sweep --seeds 1..200 --all-threads
             """)
 
     @Option(help: "First and last seed, as A..B.")
@@ -22,6 +23,9 @@ struct Sweep: ParsableCommand {
 
     @Option(help: "A scenario for all seeds; without it each seed has the one of its turn.")
     var scenario: String?
+
+    @Flag(help: "Give the nodes workers and several threads for jobs, in a random order.")
+    var allThreads = false
 
     @Option(help: "Stop after so many minutes of real time.")
     var minutes: Double?
@@ -54,7 +58,8 @@ struct Sweep: ParsableCommand {
         var result = SweepReport(seeds: seeds, jobs: jobs)
         let begin = ContinuousClock.now
         var nextTold = 60.0
-        let pool = try WorkerPool(seeds: seeds.range, jobs: jobs, scenario: scenario)
+        let pool = try WorkerPool(
+            seeds: seeds.range, jobs: jobs, scenario: scenario, allThreads: allThreads)
         defer { pool.stop() }
         while !pool.isOver, result.failures.count < maxFailures {
             let seconds = (ContinuousClock.now - begin) / .seconds(1)
@@ -77,7 +82,7 @@ struct Sweep: ParsableCommand {
             guard let failure = record.failure, let text = record.replay else { return }
             try note(failure, try ReplayFile(text), &result)
         case .trapped(let seed, let message):
-            let file = try RunRecord.drawn(seed: seed, scenario)
+            let file = try RunRecord.drawn(seed: seed, scenario, allThreads: allThreads)
             let lines = message.split(separator: "\n").suffix(3).joined(separator: " ")
             try note(
                 RunRecord.Failure(check: Check.trap.name, message: lines), file, &result)

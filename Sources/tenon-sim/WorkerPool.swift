@@ -24,13 +24,15 @@ final class WorkerPool {
 
     private let seeds: ClosedRange<UInt64>
     private let jobs: UInt64
-    private let scenario: String?
+    /// The arguments that choose the run of a seed.
+    private let choice: [String]
     private var children: [Child] = []
 
-    init(seeds: ClosedRange<UInt64>, jobs: Int, scenario: String?) throws {
+    init(seeds: ClosedRange<UInt64>, jobs: Int, scenario: String?, allThreads: Bool) throws {
         self.seeds = seeds
         self.jobs = UInt64(jobs)
-        self.scenario = scenario
+        choice =
+            (scenario.map { ["--scenario", $0] } ?? []) + (allThreads ? ["--all-threads"] : [])
         for place in 0..<self.jobs where seeds.lowerBound + place <= seeds.upperBound {
             children.append(try spawn(from: seeds.lowerBound + place))
         }
@@ -43,7 +45,7 @@ final class WorkerPool {
             [
                 "worker", "--first", "\(seed)", "--last", "\(seeds.upperBound)", "--step",
                 "\(jobs)",
-            ] + (scenario.map { ["--scenario", $0] } ?? []) + Planting.arguments
+            ] + choice + Planting.arguments
         process.environment = Executable.environment
         let pipe = Pipe()
         process.standardOutput = pipe

@@ -77,6 +77,8 @@ struct Serve: AsyncParsableCommand {
     var flushThreads: String?
     @Option(help: "Threads for compactions and snapshots (default: by --cores).")
     var compactionThreads: String?
+    @Option(help: "The requests from which a turn uses workers; 0 for always (default: 32).")
+    var workerThreshold: String?
     @Option(help: "trace, debug, info, warning or error (default: info).") var logLevel: String?
     @Option(help: "text or json (default: text).") var logFormat: String?
     @Option(help: "The time from which `tenon slow` lists a request (default: 100ms).")
@@ -101,6 +103,8 @@ struct Serve: AsyncParsableCommand {
 
     @Option(help: "Delay messages to other nodes, in ms one way: 2=7,3=15. Only for tests.")
     var distances: String?
+    @Option(help: "Lengthen heartbeats and elections, equally on all nodes. Only for tests.")
+    var timerFactor: String?
 
     func run() async throws {
         try Serve.plantRequestedFault()
@@ -165,7 +169,8 @@ struct Serve: AsyncParsableCommand {
             ("memory-bytes", memoryBytes), ("distances", distances),
             ("cores", cores), ("io-threads", ioThreads), ("worker-threads", workerThreads),
             ("read-threads", readThreads), ("flush-threads", flushThreads),
-            ("compaction-threads", compactionThreads),
+            ("compaction-threads", compactionThreads), ("worker-threshold", workerThreshold),
+            ("timer-factor", timerFactor),
             ("log-format", logFormat), ("slow", slow), ("http", http), ("http-host", httpHost),
             ("http-token-alone", httpTokenAlone ? "true" : nil),
             ("witness", witness ? "true" : nil),

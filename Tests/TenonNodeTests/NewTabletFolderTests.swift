@@ -8,6 +8,13 @@ import Testing
 @testable import TenonNode
 @testable import TenonStore
 
+extension SplitState.NewReplica {
+    /// The folder that a job fills; nil if there is none.
+    fileprivate var folderUnderWay: String? {
+        if case .making(_, let folder) = self { folder } else { nil }
+    }
+}
+
 /// The folder of a half, while its tablet is split and nothing else knows of it.
 struct `The folder of a newTablet` {
     private static let whole = TabletID(2)

@@ -35,7 +35,7 @@ import Testing
                 plain.insert(file.scenario)
             }
         }
-        #expect(drawn == Set(Dimension.allCases))
+        #expect(drawn == Set(Dimension.allCases).subtracting([.threads]))
         #expect(plain == Set(ScenarioCatalogue.all.map(\.name)))
     }
 

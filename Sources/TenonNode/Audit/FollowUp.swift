@@ -100,7 +100,7 @@ extension Answer {
     }
 
     /// Bytes of the keys and values in the answer.
-    fileprivate var valueBytes: Int {
+    var valueBytes: Int {
         switch self {
         case .value(let value, _): value?.bytes.count ?? 0
         case .values(let values, _): values.reduce(0) { $0 + ($1?.bytes.count ?? 0) }

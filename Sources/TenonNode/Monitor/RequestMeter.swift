@@ -23,7 +23,7 @@ final class RequestMeter {
     static let keyspacesMax = 100
     /// The number of slow operations that get a record in each round of upkeep. During an overload,
     /// all requests are slow, and the others are only counted.
-    private static let slowPerRoundMax = 8
+    static let slowPerRoundMax = 8
     private static let otherRow: Row = 0
     private static let directoryRow: Row = 1
 

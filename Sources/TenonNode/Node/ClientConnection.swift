@@ -145,6 +145,14 @@ final class ClientConnection {
             + "connection: read them, then repeat the write with its session",
         isOutcomeUnknown: true, retryAfterMilliseconds: 100)
 
+    /// Appends an answer that is already encoded, and needs no follow-up.
+    /// - Returns: whether this is the connection's first output of this turn.
+    func send(frame: Bytes, of answer: Answer, to waiter: RequestWaiter) -> Bool {
+        ended(waiter)
+        meter.answered(waiter, with: answer, bytes: isOpen ? frame.count : 0)
+        return append { $0.raw(frame) }
+    }
+
     /// Appends a frame that answers no request.
     /// - Returns: whether this is the connection's first output of this turn.
     func send(_ kind: FrameKind, _ write: (inout ByteWriter) -> Void) -> Bool {

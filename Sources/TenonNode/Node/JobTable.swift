@@ -17,7 +17,7 @@ struct JobTable {
     func isDeleting(_ folder: String) -> Bool {
         purposes.values.contains { purpose in
             switch purpose {
-            case .slicesEnded(let other), .deleteFolder(let other): other == folder
+            case .slicesEnded(let other, _), .deleteFolder(let other, _): other == folder
             default: false
             }
         }
@@ -53,11 +53,11 @@ enum JobPurpose {
     case snapshotReceive(SnapshotKey)
     /// Waits for earlier urgent jobs that may still write to a folder. The node then deletes the
     /// folder.
-    case slicesEnded(folder: String)
+    case slicesEnded(folder: String, of: TabletID)
     /// Deletes a folder that is no longer in use.
-    case deleteFolder(String)
+    case deleteFolder(String, of: TabletID)
     /// Deletes files that are no longer in use.
-    case cleanUp
+    case cleanUp(TabletID)
     /// Asks for the disk's free space.
     case measureDisk
 }

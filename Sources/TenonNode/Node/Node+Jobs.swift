@@ -8,7 +8,25 @@ extension Node {
         _ purpose: JobPurpose, lane: BackgroundJob.Lane,
         perform: @escaping @Sendable () -> JobOutcome
     ) {
-        effects.jobs.append(BackgroundJob(id: jobs.add(purpose), lane: lane, perform: perform))
+        let keys = lane == .read ? [] : keys(of: purpose)
+        effects.jobs.append(
+            BackgroundJob(id: jobs.add(purpose), lane: lane, keys: keys, perform: perform))
+    }
+
+    /// Returns the owners of the files that a job uses. A split also fills the new tablet's folder.
+    private func keys(of purpose: JobPurpose) -> [JobKey] {
+        switch purpose {
+        case .tablet(let id, _, _):
+            if case .making(let committed, _)? = tablets.peek(id)?.split.newReplica {
+                [.tablet(id), .tablet(committed.split.newTablet)]
+            } else {
+                [.tablet(id)]
+            }
+        case .openReplica(let record, _): [.tablet(record.tablet)]
+        case .snapshotSend(let key), .snapshotReceive(let key): [.tablet(key.tablet)]
+        case .slicesEnded(_, let id), .deleteFolder(_, let id), .cleanUp(let id): [.tablet(id)]
+        case .saveDirectory, .saveRules, .saveIdentity, .measureDisk: [.node]
+        }
     }
 
     /// Takes the outcome of a background job that has ended.
@@ -31,7 +49,7 @@ extension Node {
             }
         case .snapshotSend(let key): snapshotSendFinished(key, outcome, now: now)
         case .snapshotReceive(let key): snapshotReceiveFinished(key, outcome, now: now)
-        case .slicesEnded(let folder): removeFolderInBulkLane(folder)
+        case .slicesEnded(let folder, let id): removeFolderInBulkLane(folder, of: id)
         case .cleanUp, .deleteFolder:
             if case .fileFailure(let error) = outcome { notice(.warning, .fileFailed, "\(error)") }
         }

@@ -165,7 +165,9 @@ extension Node {
             allowance.memory.note(0, before: tablet.logShare.memoryBytes)
             snapshots.incoming.removeAll { $0.key.tablet == id }
             snapshots.abandonOutgoing(of: id)
-            if let folder = tablet.split.newReplica.folderUnderWay { removeFolder(folder) }
+            if case .making(let committed, let folder) = tablet.split.newReplica {
+                removeFolder(folder, of: committed.split.newTablet)
+            }
             shareTabletBudgets()
             notice(
                 .info, .replicaRemoved, tablet: id,
@@ -196,8 +198,8 @@ extension Node {
     func removeFolder(ofReplicaIn id: TabletID) {
         let replica = replicas.takeRemoved(id)
         let folder = "\(opening.tabletsDirectory)/\(ReplicaRecord.folderName(id, replica))"
-        removeFolder(folder)
-        removeDamagedStore(of: folder)
+        removeFolder(folder, of: id)
+        removeDamagedStore(beside: folder, of: id)
     }
 
     private func folder(of record: ReplicaRecord) -> String {
@@ -206,14 +208,14 @@ extension Node {
 
     /// Deletes a folder that is no longer in use. An earlier store job may still write to the
     /// folder, in the urgent lane or in the bulk lane. So the deletion passes through both lanes.
-    func removeFolder(_ path: String) {
-        start(.slicesEnded(folder: path), lane: .urgent) { .done }
+    func removeFolder(_ path: String, of tablet: TabletID) {
+        start(.slicesEnded(folder: path, of: tablet), lane: .urgent) { .done }
     }
 
-    func removeFolderInBulkLane(_ path: String) {
+    func removeFolderInBulkLane(_ path: String, of tablet: TabletID) {
         let fileSystem = opening.fileSystem
         start(
-            .deleteFolder(path), lane: .bulk,
+            .deleteFolder(path, of: tablet), lane: .bulk,
             perform: BackgroundJob.changingFiles { () throws(FileError) in
                 try fileSystem.removeTree(path)
             })

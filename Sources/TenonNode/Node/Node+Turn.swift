@@ -17,9 +17,7 @@ extension Node {
             spreadRules(now: now)
             resumeAfterLinks()
             requeueHeldReads(now: now)
-            for tablet in tablets.takeTouched(now: now) {
-                finish(tablet, now: now, wallTime: wallTime, time: time)
-            }
+            visitTablets(now: now, wallTime: wallTime, time: time)
         }
         allowance.endTurn()
         noteLogSpace(now: now)
@@ -41,18 +39,46 @@ extension Node {
         tablets.checkUntouched()
         allowance.checkUncommitted(of: tablets.all)
         rests.checkElections(of: tablets.all)
-        let ordered = effects
-        effects = Effects()
-        return ordered
+        return exchange(&effects, with: Effects())
     }
 
-    /// Ends the turn of one tablet.
+    /// Visits the tablets that have work.
     ///
     /// - Parameters:
     ///   - wallTime: the time of this node's own clock, which is used only in heartbeats.
     ///   - time: the agreed time; nil while unknown (Rule S2).
-    private func finish(_ tablet: Tablet, now: Instant, wallTime: WallTime, time: WallTime?) {
-        var output = tablet.takeRequestOutput()
+    private func visitTablets(now: Instant, wallTime: WallTime, time: WallTime?) {
+        let visited = tablets.takeTouched(now: now)
+        if let workers = schedule.workers, workers.mayHelp(withTablets: visited.count) {
+            for first in stride(from: 0, to: visited.count, by: TabletWorkers.groupMax) {
+                let group = visited[first...].prefix(TabletWorkers.groupMax)
+                for tablet in group {
+                    var output = tablet.takeRequestOutput()
+                    beginVisit(of: tablet, now: now, wallTime: wallTime, time: time, into: &output)
+                    // The next tablet must see the space that these messages leave on the links.
+                    pass(output, of: tablet, now: now)
+                }
+                workers.run(group, clients: clients.memory)
+                for tablet in group {
+                    var output = tablet.takeRequestOutput()
+                    endVisit(of: tablet, now: now, time: time, into: &output)
+                }
+            }
+        } else {
+            for tablet in visited {
+                var output = tablet.takeRequestOutput()
+                beginVisit(of: tablet, now: now, wallTime: wallTime, time: time, into: &output)
+                endVisit(of: tablet, now: now, time: time, into: &output)
+            }
+        }
+        tablets.recycle(visited)
+    }
+
+    /// Runs a tablet's timers and its Raft group.
+    private func beginVisit(
+        of tablet: Tablet, now: Instant, wallTime: WallTime, time: WallTime?,
+        into output: inout TabletOutput
+    ) {
         tablet.raft.note(now: now)
         tablet.times.newestAcceptable = clock.newestAcceptable
         noteRelays(tablet)
@@ -65,11 +91,17 @@ extension Node {
         if tablet.upkeepIfDue(now: now, time: time, into: &output) {
             runUpkeep(of: tablet, now: now)
         }
+        tablet.beginTurn(time: time, now: now, into: &output)
+    }
+
+    /// Does the work of a tablet that no worker has done, and notes the tablet's new state.
+    private func endVisit(
+        of tablet: Tablet, now: Instant, time: WallTime?, into output: inout TabletOutput
+    ) {
         tablet.finishTurn(time: time, now: now, into: &output)
         tablet.startStoreWork(now: now, into: &output)
         tablet.continueContentDigest(into: &output)
-        take(output, of: tablet)
-        for message in output.transactionMessages { send(message, now: now) }
+        pass(output, of: tablet, now: now)
         awaitLinks(tablet)
         noteUncommitted(of: tablet)
         noteMemory(of: tablet)
@@ -80,6 +112,12 @@ extension Node {
         observe(tablet)
         tablets.largeEntries.note(tablet)
         tablets.setTimer(of: tablet)
+        if tablet.raft.isResting { tablet.reads.releaseSpare() }
+    }
+
+    private func pass(_ output: TabletOutput, of tablet: Tablet, now: Instant) {
+        take(output, of: tablet)
+        for message in output.transactionMessages { send(message, now: now) }
     }
 
     /// Does the node's part of a tablet's upkeep.

@@ -68,11 +68,17 @@ package final class Node {
     var monitor: NodeMonitor
 
     /// Creates a node from the state of its data folder.
-    package init(start: NodeStart, now: Instant) {
+    ///
+    /// - Parameter workers: nil if the caller's thread does all work of a turn.
+    package init(start: NodeStart, now: Instant, workers: (any Workers)? = nil) {
         configuration = start.configuration
         identity = start.identity
         generator = start.generator
-        schedule = TurnSchedule(started: now)
+        schedule = TurnSchedule(
+            started: now,
+            workers: workers.map {
+                TabletWorkers($0, threshold: start.configuration.workerThreshold)
+            })
         opening = start.opening
         replicas = start.replicas
         log = LogQueue(status: start.logStatus, hasRecords: start.hasEntries)
@@ -168,7 +174,9 @@ package final class Node {
 
     /// Takes the output of a tablet: records, messages, jobs and requests to the node.
     func take(_ output: TabletOutput, of tablet: Tablet) {
-        log.append(output.records, completing: output.tickets)
+        if !output.records.isEmpty || !output.tickets.isEmpty {
+            log.append(output.records, completing: output.tickets)
+        }
         for message in output.messages {
             guard let node = tablet.node(of: message.to) else { continue }
             if case .voteAnswer(granted: true) = message.body {
@@ -182,8 +190,8 @@ package final class Node {
                 .tablet(tablet.id, tablet.replica, job.purpose), lane: job.lane,
                 perform: job.perform)
         }
-        clients.touch(output.touched)
-        effects.notices.append(contentsOf: output.notices)
+        if !output.touched.isEmpty { clients.touch(output.touched) }
+        if !output.notices.isEmpty { effects.notices += output.notices }
         snapshots.take(output, of: tablet.id)
         if output.isSnapshotInstallFailed { snapshotInstallFailed(tablet) }
         if output.isReportDue { reportDue(of: tablet) }

@@ -48,10 +48,10 @@ extension Node {
     }
 
     /// Deletes the damaged store that was set aside from the folder `directory`, if there is one.
-    func removeDamagedStore(of directory: String) {
+    func removeDamagedStore(beside directory: String, of tablet: TabletID) {
         let aside = directory + NodeStart.damagedSuffix
         let fileSystem = opening.fileSystem
-        start(.cleanUp, lane: .bulk) {
+        start(.cleanUp(tablet), lane: .bulk) {
             do throws(FileError) {
                 try fileSystem.removeTree(aside)
                 return .done

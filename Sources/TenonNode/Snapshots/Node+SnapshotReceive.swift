@@ -181,7 +181,7 @@ extension Node {
         guard let place = snapshots.incoming.firstIndex(where: { $0.key.tablet == tablet.id })
         else { preconditionFailure("tablet \(tablet.id) installed a snapshot nobody sent") }
         let transfer = snapshots.incoming.remove(at: place)
-        removeDamagedStore(of: tablet.store.directory)
+        removeDamagedStore(beside: tablet.store.directory, of: tablet.id)
         if tablet.health.isRebuilding {
             counters.storesRebuilt += 1
             forgetDivergence(of: tablet)
@@ -220,7 +220,7 @@ extension Node {
     private func discard(_ key: SnapshotKey) {
         snapshots.incoming.removeAll { $0.key == key }
         guard let tablet = tablets.peek(key.tablet) else { return }
-        removeFolderInBulkLane(tablet.store.incomingDirectory)
+        removeFolderInBulkLane(tablet.store.incomingDirectory, of: tablet.id)
     }
 
     private func tell(_ key: SnapshotKey, _ state: SnapshotProgress.State, chunk: UInt64) {

@@ -45,7 +45,7 @@ struct SnapshotTransfers {
     }
 
     mutating func take(_ output: TabletOutput, of tablet: TabletID) {
-        requests.wanted += output.snapshotsWanted
+        if !output.snapshotsWanted.isEmpty { requests.wanted += output.snapshotsWanted }
         if let made = output.checkpoint, let manifest = made.manifest {
             requests.checkpoints.append((made.key, manifest))
         }
@@ -333,7 +333,7 @@ extension Node {
             return  // The checkpoint is still being made.
         }
         snapshots.outgoing.removeAll { $0.key == transfer.key }
-        removeFolder(transfer.directory)
+        removeFolder(transfer.directory, of: transfer.key.tablet)
     }
 
     /// Gives up the transfers to a node whose bulk link broke, because the chunks on this link are

@@ -6,7 +6,7 @@ import TenonStore
 /// The queue needs no write and no timer of a tablet, so it also serves resting tablets. A turn is
 /// one job. Two tablets that share tables after a split thus give them up at the same pace.
 struct ReclaimQueue {
-    /// The number of surveys and purges at a time. They share a thread with compactions.
+    /// The number of surveys and purges at a time. They share a lane with compactions.
     private static let runningMax = 2
     /// The number of stores that one turn of the loop reviews (Rule S9).
     static let reviewsPerTurn = 4

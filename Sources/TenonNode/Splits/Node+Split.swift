@@ -89,7 +89,8 @@ extension Node {
             tablet.split.newReplica = .resolved
             // The replica was removed while its store was being made. If a replica of the new
             // tablet is open, the folder may belong to this replica, and stays.
-            if tablets.peek(committed.split.newTablet) == nil { removeFolder(folder) }
+            let newTablet = committed.split.newTablet
+            if tablets.peek(newTablet) == nil { removeFolder(folder, of: newTablet) }
             return
         }
         splits.recording[tablet.id] = record

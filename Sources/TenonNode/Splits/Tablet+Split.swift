@@ -44,12 +44,6 @@ struct SplitState {
             case .none, .due, .wanted, .resolved: false
             }
         }
-
-        /// The folder that a job fills; nil if there is none. No record refers to this folder yet.
-        var folderUnderWay: String? {
-            guard case .making(_, let folder) = self else { return nil }
-            return folder
-        }
     }
 
     /// The index of the split's entry that this leader has proposed; nil after the entry is

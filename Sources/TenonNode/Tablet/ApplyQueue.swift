@@ -22,6 +22,23 @@ struct ApplyQueue {
 
     /// The next entry to apply.
     var first: Entry? { entries.first }
+    var isEmpty: Bool { entries.isEmpty }
+
+    /// The number of entries that ``commandCount(through:)`` looks at.
+    private static let countedEntriesMax = 64
+
+    /// Returns the number of commands in the first entries.
+    func commandCount(through last: LogIndex) -> Int {
+        var count = 0
+        for place in 0..<min(entries.count, ApplyQueue.countedEntriesMax) {
+            let entry = entries[place]
+            guard entry.index <= last, entry.kind == .commands,
+                let stamps = CommandBatch.stamps(of: entry.payload)
+            else { break }
+            count += Int(stamps.last.rawValue - stamps.base.rawValue) + 1
+        }
+        return count
+    }
 
     mutating func append(_ committed: [Entry]) { entries.append(contentsOf: committed) }
 

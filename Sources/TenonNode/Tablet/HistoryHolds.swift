@@ -208,16 +208,16 @@ extension Tablet {
     /// Holds the version of a scan that has received a page, so that the next page shows the same
     /// version. With a limit of 0, the client only asks for the hold, and ignores the page.
     func noteServed(
-        _ page: TenonKV.ScanAnswer, to scan: ScanRequest,
+        _ scan: ScanRequest, at scanned: Timestamp, next token: Bytes?,
         into output: inout TabletOutput
     ) {
         if scan.limit == 0 {
-            history.holds.renew(page.at, now: times.lastTurn)
+            history.holds.renew(scanned, now: times.lastTurn)
         } else {
-            guard scan.page != nil || page.pageToken != nil else { return }
-            let next = page.pageToken.flatMap { Tablet.leadsOut($0) ? nil : $0 }
+            guard scan.page != nil || token != nil else { return }
+            let next = token.flatMap { Tablet.leadsOut($0) ? nil : $0 }
             history.holds.served(
-                page.at, after: scan.page, next: next, now: times.lastTurn)
+                scanned, after: scan.page, next: next, now: times.lastTurn)
         }
         guard let version = history.holds.takeWord(now: times.lastTurn) else { return }
         for member in raft.membership.members.withData where member.replica != replica {

@@ -63,6 +63,14 @@ struct PendingRead {
         }
     }
 
+    /// Whether no worker may serve the read, because its look-up changes more than the store.
+    var needsLoop: Bool {
+        switch question {
+        case .watch, .backup: true
+        case .get, .getMany, .lifetime, .scan: false
+        }
+    }
+
     /// The approximate cost of the read, in look-ups.
     var cost: Int {
         switch question {
@@ -83,14 +91,19 @@ struct PendingRead {
 ///                                 enqueue() of stale and held reads ────┘     ▼
 ///                                                                 answered, or awaitingBlocks
 struct PendingReads {
+    /// Reads that move through the stages together, without a copy.
+    private typealias Batch = FIFO<PendingRead>
+    /// The most reads for which ``spare`` keeps memory.
+    private static let spareCapacityMax = 1_024
+
     /// Reads that arrived in this turn (Rule C2).
-    private var gathered: [PendingRead] = []
+    private var gathered = Batch()
     /// Reads that wait until Raft confirms their token, in the order of tokens.
-    private var awaitingConfirmation: [(token: ReadToken, since: Instant, reads: [PendingRead])] =
-        []
-    /// Reads that wait until an index is applied, in the order of indexes. The slices shrink from
-    /// the front as the reads are served.
-    private var awaitingIndex: [(index: LogIndex, reads: ArraySlice<PendingRead>)] = []
+    private var awaitingConfirmation: [(token: ReadToken, since: Instant, reads: Batch)] = []
+    /// Reads that wait until an index is applied, in the order of indexes. No batch is empty.
+    private var awaitingIndex: [(index: LogIndex, reads: Batch)] = []
+    /// An empty batch, whose memory the next batch uses.
+    private var spare = Batch()
     /// Reads that wait for blocks, by number.
     private var awaitingBlocks: [UInt64: PendingRead] = [:]
     /// Reads that wait until an open transaction has ended (Rule S10).
@@ -109,7 +122,13 @@ struct PendingReads {
     var hasGathered: Bool { !gathered.isEmpty }
 
     /// Adds a read that Raft must confirm after its arrival.
-    mutating func gather(_ read: PendingRead) { gathered.append(read) }
+    mutating func gather(_ read: consuming PendingRead) {
+        if gathered.isEmpty { gathered = exchange(&spare, with: Batch()) }
+        gathered.append(read)
+    }
+
+    /// Frees the memory that is kept for later reads.
+    mutating func releaseSpare() { spare = Batch() }
 
     /// Returns one token for all reads of this turn. The reads then wait for its confirmation.
     ///
@@ -119,8 +138,7 @@ struct PendingReads {
         guard !gathered.isEmpty else { return nil }
         let token = ReadToken(nextToken)
         nextToken += 1
-        awaitingConfirmation.append((token, now, gathered))
-        gathered = []
+        awaitingConfirmation.append((token, now, exchange(&gathered, with: Batch())))
         return token
     }
 
@@ -136,11 +154,15 @@ struct PendingReads {
         guard let first = reads.first?.waiter else { return since }
         first.meter.confirmed(since: since, first: first)
         let span = first.meter.now.since(since)
-        for place in reads.indices {
-            (reads[place].isConfirmed, reads[place].confirmation) = (true, span)
+        var latest = index
+        reads.updateEach {
+            ($0.isConfirmed, $0.confirmation) = (true, span)
+            latest = max(latest, $0.notBefore)
         }
-        insert(reads.filter { $0.notBefore <= index }, at: index)
-        for read in reads where read.notBefore > index { insert([read], at: read.notBefore) }
+        if latest > index {
+            for read in reads.remove(where: { $0.notBefore > index }) { enqueue(read) }
+        }
+        if !reads.isEmpty { awaitingIndex.insert((index, reads), at: end(of: index)) }
         return since
     }
 
@@ -150,13 +172,21 @@ struct PendingReads {
         precondition(
             read.isConfirmed || read.staleness != .none,
             "a linearizable read waits for entry \(read.notBefore), but was never confirmed")
-        insert([read], at: read.notBefore)
+        insert(read, at: read.notBefore)
     }
 
-    private mutating func insert(_ reads: [PendingRead], at index: LogIndex) {
-        guard !reads.isEmpty else { return }
-        let place = awaitingIndex.lastIndex { $0.index <= index }.map { $0 + 1 } ?? 0
-        awaitingIndex.insert((index, reads[...]), at: place)
+    private mutating func insert(_ read: PendingRead, at index: LogIndex) {
+        var place = end(of: index) - 1
+        if place < 0 || awaitingIndex[place].index < index {
+            place += 1
+            awaitingIndex.insert((index, exchange(&spare, with: Batch())), at: place)
+        }
+        awaitingIndex[place].reads.append(read)
+    }
+
+    /// Returns the place behind the batches that wait for `index` or for an earlier entry.
+    private func end(of index: LogIndex) -> Int {
+        awaitingIndex.lastIndex { $0.index <= index }.map { $0 + 1 } ?? 0
     }
 
     /// Removes and returns the reads of a token that Raft could not confirm.
@@ -164,38 +194,32 @@ struct PendingReads {
         guard let place = awaitingConfirmation.firstIndex(where: { $0.token == token }) else {
             return []
         }
-        return awaitingConfirmation.remove(at: place).reads
+        defer { awaitingConfirmation.remove(at: place) }
+        return awaitingConfirmation[place].reads.removeAll()
     }
 
-    /// Removes and returns the next reads whose index is applied, with a total cost of about
-    /// `budget`. The last read may exceed the budget. Only the last read can be a walk.
-    mutating func takeServable(applied: LogIndex, budget: Int) -> [PendingRead] {
-        var ready: [PendingRead] = []
-        var left = budget
-        while left > 0, let first = awaitingIndex.first, first.index <= applied {
-            let count = first.reads.prefix { read in
-                defer { left = read.isWalk ? 0 : left - read.cost }
-                return left > 0
-            }.count
-            ready.append(contentsOf: first.reads.prefix(count))
-            if count == first.reads.count {
-                awaitingIndex.removeFirst()
-            } else {
-                awaitingIndex[0].reads.removeFirst(count)
-            }
+    /// Removes and returns the next read whose index is applied; nil if there is none.
+    mutating func takeServable(applied: LogIndex) -> PendingRead? {
+        guard hasServable(applied: applied) else { return nil }
+        let read = awaitingIndex[0].reads.removeFirst()
+        precondition(
+            read.notBefore <= applied,
+            "a read that needs entry \(read.notBefore) is served at \(applied)")
+        if awaitingIndex[0].reads.isEmpty {
+            spare = awaitingIndex.removeFirst().reads
+            if spare.capacity > PendingReads.spareCapacityMax { releaseSpare() }
         }
-        #if INVARIANT_CHECKS || DEBUG
-            for read in ready {
-                precondition(
-                    read.notBefore <= applied,
-                    "a read that needs entry \(read.notBefore) is served at \(applied)")
-            }
-        #endif
-        return ready
+        return read
     }
 
     func hasServable(applied: LogIndex) -> Bool {
-        awaitingIndex.first.map { $0.index <= applied } ?? false
+        !awaitingIndex.isEmpty && awaitingIndex[0].index <= applied
+    }
+
+    /// Returns an estimate of the look-ups that are due when `index` is applied. The first read of
+    /// a batch stands for the others.
+    func cost(through index: LogIndex) -> Int {
+        awaitingIndex[..<end(of: index)].reduce(0) { $0 + $1.reads.count * $1.reads[0].cost }
     }
 
     /// Keeps a read until its blocks are loaded. Returns the number of the read.
@@ -213,7 +237,9 @@ struct PendingReads {
     mutating func awaitLocks(_ read: PendingRead) { awaitingLocks.append(read) }
 
     /// Lets all reads that wait for locks try again, because a transaction has ended.
-    mutating func retryLocked() { insert(exchange(&awaitingLocks, with: []), at: .zero) }
+    mutating func retryLocked() {
+        for read in exchange(&awaitingLocks, with: []) { insert(read, at: .zero) }
+    }
 
     /// Removes and returns the reads that wait for locks, and for which `isDue` holds.
     mutating func takeLocked(where isDue: (PendingRead) -> Bool) -> [PendingRead] {
@@ -223,10 +249,9 @@ struct PendingReads {
 
     /// Removes all reads, and returns them in a fixed order.
     mutating func removeAll() -> [PendingRead] {
-        var all = gathered
-        gathered = []
-        for batch in awaitingConfirmation { all.append(contentsOf: batch.reads) }
-        for batch in awaitingIndex { all.append(contentsOf: batch.reads) }
+        var all = gathered.removeAll()
+        for var batch in awaitingConfirmation { all += batch.reads.removeAll() }
+        for var batch in awaitingIndex { all += batch.reads.removeAll() }
         for number in awaitingBlocks.keys.sorted() {
             if let read = awaitingBlocks[number] { all.append(read) }
         }
@@ -242,14 +267,12 @@ struct PendingReads {
     mutating func removeExpired(now: Instant) -> [PendingRead] {
         var expired: [PendingRead] = []
         for place in awaitingConfirmation.indices {
-            expired.append(
-                contentsOf: awaitingConfirmation[place].reads.filter { $0.deadline < now })
-            awaitingConfirmation[place].reads.removeAll { $0.deadline < now }
+            expired += awaitingConfirmation[place].reads.remove { $0.deadline < now }
         }
         for place in awaitingIndex.indices {
-            expired.append(contentsOf: awaitingIndex[place].reads.filter { $0.deadline < now })
-            awaitingIndex[place].reads.removeAll { $0.deadline < now }
+            expired += awaitingIndex[place].reads.remove { $0.deadline < now }
         }
+        awaitingIndex.removeAll { $0.reads.isEmpty }
         for number in awaitingBlocks.filter({ $0.value.deadline < now }).keys.sorted() {
             if let read = awaitingBlocks.removeValue(forKey: number) { expired.append(read) }
         }

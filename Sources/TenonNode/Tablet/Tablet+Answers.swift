@@ -7,7 +7,19 @@ extension Tablet {
     func answer(
         _ waiter: RequestWaiter, _ answer: Answer, into output: inout TabletOutput
     ) {
+        if let deferred = output.deferred { return deferred.add(answer, to: waiter) }
         if waiter.connection.answer(waiter, answer) {
+            output.touched.append(waiter.connection)
+        }
+    }
+
+    /// Sends an answer that a worker may have encoded as `frame`.
+    func answer(
+        _ waiter: RequestWaiter, _ answer: Answer, framed frame: Bytes?,
+        into output: inout TabletOutput
+    ) {
+        guard let frame else { return self.answer(waiter, answer, into: &output) }
+        if waiter.connection.send(frame: frame, of: answer, to: waiter) {
             output.touched.append(waiter.connection)
         }
     }

@@ -11,14 +11,17 @@ extension Tablet {
     /// All entries also wait while the memtable is exhausted. The beginning of its flush requests a
     /// turn.
     func applyCommitted(into output: inout TabletOutput) {
+        guard !applying.isEmpty else { return }
         let floor = machine.rulesFloor
         defer { if machine.rulesFloor != floor { output.isReportDue = true } }
-        var commands = 0
         while let entry = applying.first, !applying.isPaused, problem == nil {
+            // A worker leaves splits, configurations and large entries to the event loop.
+            guard output.deferred == nil || entry.kind == .commands && applying.permit == .unneeded
+            else { return }
             // No flush begins inside an entry. So such an entry waits for none, and ends the turn.
             let isResumed = machine.isInsideEntry
             guard isResumed || !store.isMemtableExhausted else { return }
-            if commands >= Tablet.commandsAppliedPerTurn / (storeWork.isStaging ? 4 : 1) {
+            if output.commands >= Tablet.commandsAppliedPerTurn / (storeWork.isStaging ? 4 : 1) {
                 output.wantsTurn = true
                 return
             }
@@ -27,7 +30,7 @@ extension Tablet {
             if let split, !ensureNewTabletExists(for: split, into: &output) { return }
             do {
                 guard let (outcomes, work) = try step(entry, into: &output) else { return }
-                commands += isResumed ? Tablet.commandsAppliedPerTurn : work
+                output.commands += isResumed ? Tablet.commandsAppliedPerTurn : work
                 finishApply(entry, outcomes, into: &output)
                 if let split { splitApplied(split, into: &output) }
             } catch {
@@ -164,21 +167,31 @@ extension Tablet {
         // state machine's last version.
         var version = machine.lastVersion.rawValue + 1 - UInt64(outcomes.count)
         let meter = proposal.waiters[0].meter
-        meter.applied(proposal.times, first: proposal.waiters[0])
+        if let deferred = output.deferred {
+            deferred.add(proposal.times, first: proposal.waiters[0])
+        } else {
+            meter.applied(proposal.times, first: proposal.waiters[0])
+        }
         var commands: [Bytes] = []
-        for (place, outcome) in outcomes.enumerated() {
+        // The meter does not count the slow requests of a worker until the worker has ended.
+        var detailsLeft = RequestMeter.slowPerRoundMax
+        for place in outcomes.indices {
             defer { version += 1 }
-            var waiter = proposal.waiters[place]
-            if case .notRun(.locked) = outcome {
+            if case .notRun(.locked) = outcomes[place] {
                 if commands.isEmpty { commands = entry.commands }
-                retry(commands[place], for: waiter, into: &output)
+                retry(commands[place], for: proposal.waiters[place], into: &output)
                 continue
             }
-            if meter.wantsDetails(of: waiter) {
-                waiter.explain(command: place, of: entry, proposal.times)
-            }
             let point = ReadPoint(tablet: id, version: Timestamp(version))
-            answer(waiter, Answer(outcome, at: point), into: &output)
+            let result = Answer(outcomes[place], at: point)
+            guard detailsLeft > 0, meter.wantsDetails(of: proposal.waiters[place]) else {
+                answer(proposal.waiters[place], result, into: &output)
+                continue
+            }
+            detailsLeft -= 1
+            var waiter = proposal.waiters[place]
+            waiter.explain(command: place, of: entry, proposal.times)
+            answer(waiter, result, into: &output)
         }
     }
 }

@@ -7,12 +7,12 @@ import TenonWire
 extension Tablet {
     /// Accepts a read. A heartbeat round or a lease confirms the read (rules C2 and C3), unless the
     /// client accepts the age of this replica's data (Rule S8).
-    func read(_ read: PendingRead, now: Instant, into output: inout TabletOutput) {
+    func read(_ read: consuming PendingRead, now: Instant, into output: inout TabletOutput) {
+        var read = read
         if read.staleness != .none, takeStale(read, now: now, into: &output) { return }
         guard problem == nil, raft.role == .leader, !refusesAsWitness else {
             return answer(read.waiter, .refusal(notServing), into: &output)
         }
-        var read = read
         if let version = read.version, version > machine.lastVersion {
             switch ensureEntry(reaching: version) {
             case .success(let index): read.notBefore = index
@@ -78,15 +78,15 @@ extension Tablet {
     /// Serves waiting reads whose entry is applied, up to the bound of a turn.
     func serveReads(into output: inout TabletOutput) {
         var steps: Int { store.scanSteps + reads.watches.visits }
-        var left = Tablet.lookUpsPerTurn
         while reads.hasServable(applied: machine.appliedIndex), !applying.isPaused {
-            guard left > 0 else { return output.wantsTurn = true }
-            let before = steps
-            for read in reads.takeServable(applied: machine.appliedIndex, budget: left) {
-                left -= max(1, read.cost)
-                serve(read, into: &output)
-            }
-            left -= max(0, steps - before) / Tablet.stepsPerLookUp
+            guard output.lookUps < Tablet.lookUpsPerTurn else { return output.wantsTurn = true }
+            guard output.deferred?.takesReads != false,
+                var read = reads.takeServable(applied: machine.appliedIndex)
+            else { return }
+            let before = read.isWalk ? steps : nil
+            output.lookUps += max(1, read.cost)
+            serve(&read, into: &output)
+            if let before { output.lookUps += max(0, steps - before) / Tablet.stepsPerLookUp }
         }
     }
 
@@ -101,49 +101,55 @@ extension Tablet {
         // so that turn serves the read.
         // During a restore, the store can be newer than the state machine.
         if read.staleness != .none || applying.isPaused { return reads.enqueue(read) }
-        serve(read, into: &output)
+        serve(&read, into: &output)
     }
 
-    private func serve(_ read: PendingRead, into output: inout TabletOutput) {
+    /// Answers a read, or lets it wait for its client, for a lock or for blocks.
+    func serve(_ read: inout PendingRead, into output: inout TabletOutput) {
         guard accepts(rulesVersion: read.waiter.rulesVersion) else {
             return answer(read.waiter, .refusal(Tablet.rulesOutdated), into: &output)
         }
-        let connection = read.waiter.connection
-        guard connection.takesAnswer(to: read.waiter) else {
-            return connection.hold(read, of: self)
+        let hasMemory = read.waiter.connection.takesAnswer(to: read.waiter)
+        if let deferred = output.deferred, !hasMemory || read.needsLoop {
+            return deferred.leave(read)
         }
-        var read = read
+        guard hasMemory else { return read.waiter.connection.hold(read, of: self) }
         guard isClearOfLocks(&read) else {
             reached(.readMetLock)
             return reads.awaitLocks(read)
         }
+        guard let age = checkAge(of: read, into: &output),
+            let found = lookUp(read, age: age, into: &output)
+        else { return }
+        if let deferred = output.deferred { return deferred.add(found, for: read) }
+        finish(&read, with: found, framed: nil, into: &output)
+    }
+
+    /// Returns the answer to a read, or its missing blocks; nil for a watch, which ends by itself.
+    private func lookUp(_ read: PendingRead, age: ReadAge, into output: inout TabletOutput)
+        -> StoreRead<Answer>?
+    {
         let (blocks, chosen) = (read.blocks ?? noBlocks, read.lockWait?.version)
-        guard let age = checkAge(of: read, into: &output) else { return }
         switch read.question {
         case .get(let key, let at):
-            let found = machine.get(key, at: at ?? chosen, blocks: blocks)
-            answerOrLoadBlocks(found, read, into: &output) {
+            return Tablet.makeAnswer(machine.get(key, at: at ?? chosen, blocks: blocks)) {
                 .value($0.value, at: ReadPoint(tablet: self.id, version: $0.at, age: age))
             }
         case .getMany(let keys, let at):
             // The keys share a bound for the blocks that the loop decodes. `noBlocks` counts none.
             let blocks = read.blocks ?? PinnedBlocks()
-            let found = machine.getMany(keys, at: at ?? chosen, blocks: blocks)
-            answerOrLoadBlocks(found, read, into: &output) {
+            return Tablet.makeAnswer(machine.getMany(keys, at: at ?? chosen, blocks: blocks)) {
                 .values($0.values, at: ReadPoint(tablet: self.id, version: $0.at, age: age))
             }
-        case .lifetime(let key): serveLifetime(of: key, to: read, age: age, into: &output)
-        case .watch(let request): serve(request, of: read, into: &output)
-        case .backup(let request): serve(request, of: read, blocks, into: &output)
+        case .lifetime(let key): return lookUpLifetime(of: key, blocks, age: age)
+        case .watch(let request):
+            serve(request, of: read, into: &output)
+            return nil
+        case .backup(let request): return lookUp(request, blocks, into: &output)
         case .scan(let request):
             var scan = request.forMachine
             scan.version = scan.version ?? chosen
-            let found = machine.scan(scan, blocks: blocks)
-            // Audit records never change, so their readers need no old versions.
-            if case .ready(.success(let page)) = found, record.keyspace != .audit {
-                noteServed(page, to: request, into: &output)
-            }
-            answerOrLoadBlocks(found, read, into: &output) {
+            return Tablet.makeAnswer(machine.scan(scan, blocks: blocks)) {
                 .page(
                     $0.items.map { ScanItem(key: $0.key, value: $0.value) }, next: $0.pageToken,
                     at: ReadPoint(tablet: self.id, version: $0.at, age: age))
@@ -151,29 +157,26 @@ extension Tablet {
         }
     }
 
-    private func serve(
-        _ request: BackupRequest, of read: PendingRead, _ blocks: PinnedBlocks,
-        into output: inout TabletOutput
-    ) {
+    private func lookUp(
+        _ request: BackupRequest, _ blocks: PinnedBlocks, into output: inout TabletOutput
+    ) -> StoreRead<Answer> {
         do throws(KVError) {
-            let found = try machine.backupPage(request, blocks: blocks)
-            answerOrLoadBlocks(found, read, into: &output) { page in
+            return Tablet.makeAnswer(try machine.backupPage(request, blocks: blocks)) { page in
                 var page = page
                 page.present = max(machine.lastVersion, times.agreed.map(Timestamp.init) ?? .zero)
                 return .document(page.encoded())
             }
         } catch {
             rebuild(because: "\(error)", into: &output)
-            answer(read.waiter, .refusal(notServing), into: &output)
+            return .ready(.refusal(notServing))
         }
     }
 
-    private func serveLifetime(
-        of key: Bytes, to read: PendingRead, age: ReadAge, into output: inout TabletOutput
-    ) {
+    private func lookUpLifetime(of key: Bytes, _ blocks: PinnedBlocks, age: ReadAge)
+        -> StoreRead<Answer>
+    {
         let now = max(machine.lastVersion, times.agreed.map(Timestamp.init) ?? .zero)
-        let found = machine.getWithDue(key, blocks: read.blocks ?? noBlocks)
-        answerOrLoadBlocks(found, read, into: &output) { found, due in
+        return Tablet.makeAnswer(machine.getWithDue(key, blocks: blocks)) { found, due in
             let left = due.map { max($0, now).wallTime.milliseconds - now.wallTime.milliseconds }
             let point = ReadPoint(tablet: self.id, version: found.at, age: age)
             return .document(
@@ -181,18 +184,36 @@ extension Tablet {
         }
     }
 
-    private func answerOrLoadBlocks<Found>(
-        _ result: StoreRead<Result<Found, ReadError>>, _ read: PendingRead,
-        into output: inout TabletOutput, _ makeAnswer: (Found) -> Answer
-    ) {
+    private static func makeAnswer<Found>(
+        _ result: StoreRead<Result<Found, ReadError>>, _ make: (Found) -> Answer
+    ) -> StoreRead<Answer> {
         switch result {
-        case .ready(.success(let found)):
-            let isSlow = read.waiter.meter.wantsDetails(of: read.waiter)
-            answer(isSlow ? read.explainedWaiter : read.waiter, makeAnswer(found), into: &output)
-        case .ready(.failure(let error)):
-            answer(read.waiter, .refusal(Refusal(error)), into: &output)
+        case .ready(.success(let found)): .ready(make(found))
+        case .ready(.failure(let error)): .ready(.refusal(Refusal(error)))
+        case .needs(let blockRead): .needs(blockRead)
+        }
+    }
+
+    /// Sends the answer to a read, or starts a job for its missing blocks.
+    ///
+    /// - Parameter frame: the encoded answer, if a worker has prepared it.
+    func finish(
+        _ read: inout PendingRead, with found: StoreRead<Answer>, framed frame: Bytes?,
+        into output: inout TabletOutput
+    ) {
+        switch found {
+        case .ready(let result):
+            // Audit records never change, so their readers need no old versions.
+            if case .scan(let request) = read.question, case .page(_, let next, let point) = result,
+                record.keyspace != .audit
+            {
+                noteServed(request, at: point.version, next: next, into: &output)
+            }
+            if read.waiter.meter.wantsDetails(of: read.waiter) {
+                read.waiter = read.explainedWaiter
+            }
+            answer(read.waiter, result, framed: frame, into: &output)
         case .needs(let blockRead):
-            var read = read
             // The pinned blocks count with their size after decompression.
             let bytes = (read.blocks?.bytes ?? 0) + blockRead.bytes
             read.waiter.connection.countLoading(upTo: bytes, for: &read.waiter)

@@ -8,18 +8,29 @@ extension Tablet {
     /// ms of work (Rule S9). The last entry may exceed this bound.
     static let commandsAppliedPerTurn = 4_096
 
-    /// Ends the tablet's turn. Proposes the collected writes, starts a round for the collected
+    /// Begins the tablet's turn. Proposes the collected writes, starts a round for the collected
     /// reads, and does the work that Raft returns.
-    func finishTurn(time: WallTime?, now: Instant, into output: inout TabletOutput) {
+    func beginTurn(time: WallTime?, now: Instant, into output: inout TabletOutput) {
         times.lastTurn = now
         times.agreed = time
         continueTransactions(now: now, into: &output)
-        releaseHeldWrites(into: &output)
-        closeEntry(at: time, into: &output)
+        if !pending.held.isEmpty { releaseHeldWrites(into: &output) }
+        if !pending.draft.isEmpty { closeEntry(at: time, into: &output) }
         startReads(now: now)
         while raft.hasReady { take(raft.takeReady(), into: &output) }
         proposals.note(durable: raft.durableIndex, commit: raft.commit, now: now)
         continueRestore(into: &output)
+    }
+
+    /// An estimate of the commands and look-ups that a worker could do now.
+    var dueWork: Int {
+        guard problem == nil, !isWitness, !applying.isPaused else { return 0 }
+        let last = raft.role == .leader ? raft.commit : min(raft.commit, raft.durableIndex)
+        return applying.commandCount(through: last) + reads.cost(through: last)
+    }
+
+    /// Ends the tablet's turn: applies entries, answers reads, and does the work that follows.
+    func finishTurn(time: WallTime?, now: Instant, into output: inout TabletOutput) {
         applyCommitted(into: &output)
         if !applying.isPaused {
             serveReads(into: &output)
@@ -32,17 +43,21 @@ extension Tablet {
         }
         // A new leader proposes writes only after it has applied its no-op. The calls above may
         // have applied the no-op.
-        closeEntry(at: time, into: &output)
+        if !pending.draft.isEmpty { closeEntry(at: time, into: &output) }
         if raft.hasReady { output.wantsTurn = true }
     }
 
     private func take(_ ready: Ready, into output: inout TabletOutput) {
         queueRecords(of: ready, into: &output)
-        output.messages.append(contentsOf: ready.messages)
+        if output.messages.isEmpty {
+            output.messages = ready.messages
+        } else {
+            output.messages += ready.messages
+        }
         // A quarantined replica applies no entries, so the queue does not keep them.
-        if problem == nil { applying.append(ready.committed) }
-        fetchAhead(ready.entries, into: &output)
-        fetchAhead(ready.committed, into: &output)
+        if problem == nil, !ready.committed.isEmpty { applying.append(ready.committed) }
+        if !ready.entries.isEmpty { fetchAhead(ready.entries, into: &output) }
+        if !ready.committed.isEmpty { fetchAhead(ready.committed, into: &output) }
         for read in ready.confirmedReads {
             guard let since = reads.confirm(read.token, index: read.index) else { continue }
             raft.noteClosed(read.index, since: since)

@@ -167,11 +167,7 @@ final class Tablet {
     }
 
     /// Returns the output of this turn's requests, and starts an empty output.
-    func takeRequestOutput() -> TabletOutput {
-        let taken = requestOutput
-        requestOutput = TabletOutput()
-        return taken
-    }
+    func takeRequestOutput() -> TabletOutput { exchange(&requestOutput, with: TabletOutput()) }
 }
 
 /// Times of one tablet on the node's monotonic clock, and the agreed clock as of the node's last

@@ -41,6 +41,13 @@ struct TabletOutput {
     var wantsTurn = false
     /// The reason why the process must end; nil if there is none.
     var halt: String?
+
+    /// The commands and the look-ups of this turn so far, which count towards its bounds (Rule S9).
+    var commands = 0
+    var lookUps = 0
+    /// Takes the answers while a worker runs the tablet; nil on the event loop. A worker may read
+    /// connections and the meter, but must not change them.
+    var deferred: DeferredAnswers?
 }
 
 /// The purpose of a tablet's background job.

@@ -1,50 +1,99 @@
 internal import NIOPosix
+import TenonCore
 import TenonNode
 
-/// The threads for a node's background jobs, one for each lane.
+/// The threads for a node's background jobs. Each lane has threads of its own.
 ///
 /// Flushes and compactions use a processor for seconds. At the priority of the event loop, they
 /// would delay the loop and all clients by milliseconds at a time.
 struct JobThreads: Sendable {
-    private let readers = NIOThreadPool(numberOfThreads: 1)
-    private let urgent = NIOThreadPool(numberOfThreads: 1)
-    private let bulk = NIOThreadPool(numberOfThreads: 1)
+    private let readers: LaneThreads
+    private let urgent: LaneThreads
+    private let bulk: LaneThreads
 
-    /// The niceness of a lane's thread, as in nice(2). If two threads want the same processor,
-    /// niceness 5 gets a third of the time of niceness 0, and niceness 10 gets a tenth.
-    private static func niceness(of lane: BackgroundJob.Lane) -> Int32 {
-        switch lane {
-        case .read: 0
-        case .urgent: 5
-        case .bulk: 10
-        }
+    init(_ widths: LaneWidths) {
+        readers = LaneThreads(count: widths[.read])
+        urgent = LaneThreads(count: widths[.urgent])
+        bulk = LaneThreads(count: widths[.bulk])
     }
 
+    /// Starts the threads. If two threads want the same processor, niceness 5 gets a third of the
+    /// time of niceness 0, and niceness 10 gets a tenth.
     func start() {
-        for lane in [BackgroundJob.Lane.read, .urgent, .bulk] {
-            let pool = pool(of: lane)
-            pool.start()
-            pool.submit { _ in ProcessResources.setThreadNiceness(Self.niceness(of: lane)) }
-        }
+        readers.start(as: .read, niceness: 0)
+        urgent.start(as: .flush, niceness: 5)
+        bulk.start(as: .compaction, niceness: 10)
     }
 
-    /// Runs `job` on the thread of its lane, then calls `done` on the same thread.
+    /// Runs `job` on a thread of its lane, then calls `done` on the same thread.
     func perform(_ job: BackgroundJob, _ done: @escaping @Sendable (JobOutcome) -> Void) {
-        pool(of: job.lane).submit { state in
-            guard state == .active else { return }
+        // `done` is part of the job, so the outcomes for a key also arrive in order.
+        var reporting = job
+        reporting.perform = {
             done(job.perform())
+            return .done
+        }
+        switch job.lane {
+        case .read: readers.add(reporting)
+        case .urgent: urgent.add(reporting)
+        case .bulk: bulk.add(reporting)
         }
     }
 
     func stop() {
-        for pool in [readers, urgent, bulk] { pool.shutdownGracefully { _ in } }
+        for lane in [readers, urgent, bulk] { lane.stop() }
+    }
+}
+
+/// Runs the jobs that a ``JobLane`` releases, each on a free thread.
+private final class LaneThreads: Sendable {
+    private let threads: [NIOThreadPool]
+    private let state: Locked<(lane: JobLane, free: [NIOThreadPool])>
+
+    init(count: Int) {
+        threads = (0..<count).map { _ in NIOThreadPool(numberOfThreads: 1) }
+        state = Locked((JobLane(width: count), threads))
     }
 
-    private func pool(of lane: BackgroundJob.Lane) -> NIOThreadPool {
-        switch lane {
-        case .read: readers
-        case .urgent: urgent
-        case .bulk: bulk
+    func start(as name: ThreadName, niceness: Int32) {
+        for thread in threads {
+            thread.start()
+            thread.submit { state in
+                guard state == .active else { return }
+                name.adopt()
+                ProcessResources.setThreadNiceness(niceness)
+            }
         }
+    }
+
+    func add(_ job: BackgroundJob) {
+        state.withLock { $0.lane.add(job) }
+        dispatch()
+    }
+
+    func stop() {
+        for thread in threads { thread.shutdownGracefully { _ in } }
+    }
+
+    private func dispatch() {
+        while let (job, thread) = takeNext() {
+            thread.submit { if $0 == .active { self.run(job, on: thread) } }
+        }
+    }
+
+    private func takeNext() -> (BackgroundJob, NIOThreadPool)? {
+        state.withLock { state in
+            guard let job = state.lane.takeNext() else { return nil }
+            return (job, state.free.removeLast())
+        }
+    }
+
+    private func run(_ job: BackgroundJob, on thread: NIOThreadPool) {
+        _ = job.perform()
+        state.withLock {
+            $0.lane.finish(job)
+            $0.free.append(thread)
+        }
+        dispatch()
     }
 }

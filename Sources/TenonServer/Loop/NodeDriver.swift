@@ -21,7 +21,7 @@ final class NodeDriver: @unchecked Sendable {
     private let clock: any Clock
     let node: Node
     private let logThread: LogThread
-    private let jobThreads = JobThreads()
+    private let jobThreads: JobThreads
 
     private var clients: [ConnectionID: any Channel] = [:]
     /// Clients whose sockets had not taken all answers at the last check.
@@ -63,6 +63,7 @@ final class NodeDriver: @unchecked Sendable {
         self.node = node
         self.folder = folder
         self.logThread = logThread
+        jobThreads = JobThreads(self.node.configuration.laneWidths)
         self.loop = loop
         self.clock = clock
         self.logger = logger

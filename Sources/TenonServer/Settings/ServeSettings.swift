@@ -52,6 +52,8 @@ package struct ServeSettings: Sendable {
     package var takesFaults = false
     /// The added one-way delay to each node, in milliseconds. For tests and drills only.
     package var distances: [NodeID: UInt32] = [:]
+    /// The factor by which the timers of Raft are longer. For tests of slow builds only.
+    private var timerFactor = 1
 
     /// The folder with the node's certificates.
     package var certificateFolder: String { certificates ?? data + "/certs" }
@@ -82,6 +84,7 @@ package struct ServeSettings: Sendable {
         ("http-token-alone", .flag), ("log-format", .text), ("slow", .text),
         ("cores", .integer), ("io-threads", .integer), ("worker-threads", .integer),
         ("read-threads", .integer), ("flush-threads", .integer), ("compaction-threads", .integer),
+        ("worker-threshold", .integer), ("timer-factor", .integer),
     ]
 
     /// Reads the settings from flags, environment and file.
@@ -136,6 +139,7 @@ package struct ServeSettings: Sendable {
         try await settings.takeMonitoring(reader)
         try await settings.takeUp(\.takesFaults, reader.flag("enable-fault-injection"))
         settings.distances = try distances(await reader.text("distances") ?? "")
+        try await settings.takeUp(\.timerFactor, reader.integer("timer-factor"))
         try settings.check()
         return settings
     }
@@ -269,6 +273,11 @@ package struct ServeSettings: Sendable {
                 setting: "distances",
                 problem: "they are for tests: give --enable-fault-injection too")
         }
+        guard timerFactor == 1 || takesFaults && (1...100).contains(timerFactor) else {
+            throw SettingError(
+                setting: "timer-factor",
+                problem: "it is for tests: give 1 to 100, and --enable-fault-injection too")
+        }
         try checkSizes()
     }
 
@@ -320,6 +329,9 @@ package struct ServeSettings: Sendable {
         configuration.locality = locality
         configuration.slowBound = .milliseconds(slowMilliseconds)
         configuration.tabletCount = tablets
+        configuration.timers = NodeConfiguration.Timers(factor: timerFactor)
+        configuration.laneWidths = threads.laneWidths
+        configuration.workerThreshold = threads.workerThreshold
         configuration.retention = .milliseconds(retentionMilliseconds)
         configuration.scanRetention = .milliseconds(scanRetentionMilliseconds)
         configuration.store.memtableBytesMax = memtableBytes

@@ -1,3 +1,5 @@
+import TenonNode
+
 /// The numbers of a node's threads, beside its event loop and its log thread.
 ///
 /// A hand-over between threads costs processor time, and pays only if a core is free. So a machine
@@ -5,6 +7,7 @@
 struct ThreadPlan: Hashable, Sendable {
     private static let sharingCoresMin = 4
     private static let coresMax = 4_096
+    private static let thresholdMax = 1_000_000
     /// The upper bound of each setting for threads.
     private static let threadsMax = 64
 
@@ -18,6 +21,12 @@ struct ThreadPlan: Hashable, Sendable {
     var flushThreads: Int
     /// Threads for compactions, snapshots and scrubbing.
     var compactionThreads: Int
+    /// See `NodeConfiguration.workerThreshold`.
+    var workerThreshold = NodeConfiguration.standardWorkerThreshold
+
+    var laneWidths: LaneWidths {
+        LaneWidths(read: readThreads, urgent: flushThreads, bulk: compactionThreads)
+    }
 
     /// Creates the standard plan for a process that may use `cores` cores.
     init(cores: Int) {
@@ -34,6 +43,9 @@ struct ThreadPlan: Hashable, Sendable {
     init(_ reader: SettingReader) async throws(SettingError) {
         let cores = try await Self.count("cores", in: 1...Self.coresMax, reader)
         self.init(cores: cores ?? UsableCores().count)
+        if let count = try await Self.count("worker-threshold", in: 0...Self.thresholdMax, reader) {
+            workerThreshold = count
+        }
         let kinds: [(setting: String, field: WritableKeyPath<ThreadPlan, Int>, least: Int)] = [
             ("io-threads", \.ioThreads, 0), ("worker-threads", \.workerThreads, 0),
             ("read-threads", \.readThreads, 1), ("flush-threads", \.flushThreads, 1),
@@ -54,7 +66,7 @@ struct ThreadPlan: Hashable, Sendable {
             throw SettingError(
                 setting: setting,
                 problem: "\(count) is not between \(range.lowerBound) and \(range.upperBound): "
-                    + "leave it out, and the node follows its cores")
+                    + "correct it, or leave it out")
         }
         return count
     }

@@ -79,6 +79,8 @@ extension Check {
     package static let boundedAnswers = Check("bounded answers")
     /// If a leader's store is behind, writes wait, so that the memtables stay within a bound.
     package static let writesPaced = Check("writes wait for the store")
+    /// The jobs of a lane change each folder in the order in which the node started them.
+    package static let jobsInOrder = Check("jobs of a folder keep their order")
     /// An imported value exists if its write was acknowledged, and is absent if its write was
     /// refused.
     package static let importsKept = Check("imported values are kept")

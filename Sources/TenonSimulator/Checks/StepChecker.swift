@@ -249,6 +249,11 @@ package final class StepChecker: ClusterObserver {
         }
     }
 
+    package func ran(_ job: BackgroundJob, changing paths: [String], on host: SimulatedHost) {
+        guard let problem = host.process?.jobOrder.note(job, changed: paths) else { return }
+        fail(.jobsInOrder, "\(host.name): \(problem)")
+    }
+
     private func trace(_ effects: Effects, _ host: SimulatedHost) {
         note(
             host, 4,

@@ -14,6 +14,8 @@ package protocol ClusterObserver: AnyObject {
     func logBegins(_ work: LogWork, on host: SimulatedHost)
     /// A piece of log work has succeeded or failed. The node does not know the result yet.
     func logEnded(_ work: LogWork, on host: SimulatedHost, _ result: LogResult)
+    /// A job of a lane with several threads has run.
+    func ran(_ job: BackgroundJob, changing paths: [String], on host: SimulatedHost)
     /// A node holds `bytes` bytes of answers for a client that does not read.
     func held(_ bytes: Int, on host: SimulatedHost)
     /// The process of `host` has ended. The disk shows the state after the crash or the power cut.

@@ -55,20 +55,18 @@ extension SimulatedCluster {
             recovery: recovery, logStatus: log.status, seed: generator.next(),
             now: host.clock.local(at: now))
         host.notices += start.notices
-        let node = Node(start: start, now: host.clock.local(at: now))
+        let workers =
+            options.threads > 1 ? ShuffledWorkers(seed: options.workerSeed, disk: host.disk) : nil
+        let node = Node(start: start, now: host.clock.local(at: now), workers: workers)
         return SimulatedProcess(host: host, node: node, log: log, folder: folder)
     }
 
     // MARK: Turns
 
-    /// The time between an event and the turn that handles the event. Events that arrive meanwhile
-    /// share the turn.
-    private static let turnDelay = TimeSpan.microseconds(20)
-
     func want(turnOf process: SimulatedProcess) {
         guard !process.isTurnScheduled else { return }
         process.isTurnScheduled = true
-        schedule(after: SimulatedCluster.turnDelay, for: process) { [unowned self] in
+        schedule(after: options.turnDelay, for: process) { [unowned self] in
             process.isTurnScheduled = false
             turn(process)
         }
@@ -115,7 +113,7 @@ extension SimulatedCluster {
         for output in effects.clientOutput {
             process.clientLinks[output.connection]?.sendToClient(output.bytes)
         }
-        for job in effects.jobs { start(job, process) }
+        for job in effects.jobs { add(job, process) }
         if let events = effects.auditEvents { process.host.auditBatches.append(events) }
         for (connection, _) in effects.clientsToClose {
             process.clientLinks[connection]?.closeByNode()
@@ -182,13 +180,30 @@ extension SimulatedCluster {
         }
     }
 
+    private func add(_ job: BackgroundJob, _ process: SimulatedProcess) {
+        let width = process.node.configuration.laneWidths[job.lane]
+        guard width > 1 else { return start(job, process) }
+        process.wideLanes[job.lane, default: JobLane(width: width)].add(job)
+        startJobs(of: job.lane, process)
+    }
+
+    /// Each job takes a random time, so jobs with different keys overtake each other.
+    private func startJobs(of lane: BackgroundJob.Lane, _ process: SimulatedProcess) {
+        while let job = process.wideLanes[lane]?.takeNext() { start(job, process) }
+    }
+
     private func start(_ job: BackgroundJob, _ process: SimulatedProcess) {
         let laneFree = process.laneFree[job.lane] ?? .zero
         let begin = max(now, laneFree, process.host.diskStallsUntil)
         let isWriting = job.lane != .read
         let slowDelay = isWriting && !areDisksFast ? options.bulkDelay : nil
-        let end = begin + draw(slowDelay ?? options.jobDelay)
-        process.laneFree[job.lane] = end
+        var end = begin + draw(slowDelay ?? options.jobDelay)
+        if process.wideLanes[job.lane] == nil {
+            process.laneFree[job.lane] = end
+        } else if !areDisksFast, generator.below(8) == 0 {
+            // The job's thread loses its core, so that many later jobs can overtake the job.
+            end = end + draw(.zero...(.milliseconds(isWriting ? 200 : 10)))
+        }
         if slowDelay != nil { process.slowJobs.append(job) }
         schedule(at: end, for: process) { [unowned self] in
             if slowDelay != nil {
@@ -215,8 +230,14 @@ extension SimulatedCluster {
     }
 
     private func run(_ job: BackgroundJob, _ process: SimulatedProcess) {
+        if process.wideLanes[job.lane] != nil { process.host.disk.changedPaths = [] }
         let outcome = job.perform()
+        if let paths = process.host.disk.changedPaths.take() {
+            observer?.ran(job, changing: paths, on: process.host)
+        }
         if dieInWrite(process.host) { return }
+        process.wideLanes[job.lane]?.finish(job)
+        startJobs(of: job.lane, process)
         process.node.jobFinished(job.id, outcome, now: process.host.clock.local(at: now))
         want(turnOf: process)
     }

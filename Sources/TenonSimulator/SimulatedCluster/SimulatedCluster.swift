@@ -141,6 +141,10 @@ package final class SimulatedCluster {
         configuration.writeMemoryBytesMax = options.writeMemoryBytesMax
         configuration.blockCacheBytes = options.blockCacheBytes
         configuration.sessions = options.sessions
+        let threads = options.threads
+        configuration.laneWidths = LaneWidths(read: threads, urgent: threads, bulk: threads)
+        // Simulated turns are small. Every third node still finds some of them too small.
+        configuration.workerThreshold = host.id.rawValue % 3 == 0 ? 1 : 0
         host.adjust?(&configuration)
         return configuration
     }
@@ -242,6 +246,13 @@ package struct ClusterOptions: Sendable {
     /// duration, snapshots take long.
     package var bulkDelay: ClosedRange<TimeSpan>?
     package var clients = ClientManners()
+    /// The threads of each lane. With more than one, the nodes also have workers.
+    package var threads = 1
+    /// Decides the order of the workers, and nothing else.
+    package var workerSeed: UInt64 = 0
+    /// The time between an event and the turn that handles the event. Events that arrive meanwhile
+    /// share the turn.
+    package var turnDelay = TimeSpan.microseconds(20)
 
     /// A cluster of three nodes, with one tablet and logs of 1 MiB.
     package init(seed: UInt64) {

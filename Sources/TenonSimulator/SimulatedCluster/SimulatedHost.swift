@@ -79,6 +79,9 @@ package final class SimulatedProcess {
     var logWork: LogWork?
     /// The time at which the thread of each lane is free again.
     var laneFree: [BackgroundJob.Lane: Instant] = [:]
+    /// The lanes that have several threads.
+    var wideLanes: [BackgroundJob.Lane: JobLane] = [:]
+    var jobOrder = JobOrderCheck()
     /// The jobs that wait for a slow disk, in the order in which the node started them.
     var slowJobs: [BackgroundJob] = []
     /// Jobs that write files and that a test holds back; nil if no test holds back jobs.

@@ -38,6 +38,8 @@ package final class SimulatedDisk: FileSystem, @unchecked Sendable {
     var operationsUntilCrash: Int?
     /// The model that ``StepChecker`` keeps of this disk. The disk itself never uses the model.
     var shadow: DiskShadow?
+    /// Collects the paths of all operations, unless it is nil.
+    var changedPaths: [String]?
 
     /// The operations and bytes until now.
     package internal(set) var counters = DiskCounters()
@@ -89,6 +91,7 @@ package final class SimulatedDisk: FileSystem, @unchecked Sendable {
     func beginOperation(_ call: String, _ path: String) throws(FileError) -> Bool {
         try requireRunning(call, path)
         counters.operations += 1
+        if changedPaths?.last != path { changedPaths?.append(path) }
         guard let left = operationsUntilCrash else { return false }
         operationsUntilCrash = left - 1
         if left == 0 { isCrashed = true }

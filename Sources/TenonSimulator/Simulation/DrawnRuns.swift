@@ -55,3 +55,12 @@ extension ScenarioCatalogue {
             schedule: Simulation.schedule(seed: seed, scenario))
     }
 }
+
+extension ReplayFile {
+    /// The same run on nodes with workers, and with two to four threads in each lane.
+    package var withAllThreads: ReplayFile {
+        var file = self
+        file.setting[.threads] = 2 + Int(seed / 3 % 3)
+        return file
+    }
+}

@@ -47,6 +47,8 @@ package struct Scenario: Sendable {
     /// The locality of each node, with the additional machines last. Empty if the nodes have no
     /// locality.
     package var localities: [String] = []
+    /// Changes the order of the workers, which must not change the run.
+    package var workerSeed: UInt64 = 0
     /// The setting that has changed this scenario.
     package private(set) var setting = Setting()
 
@@ -104,6 +106,7 @@ package struct Scenario: Sendable {
     private func drawnOptions(seed: UInt64) -> ClusterOptions {
         var draws = SeededGenerator(seed: seed ^ 0x0B71_0125)
         var options = ClusterOptions(seed: seed)
+        options.workerSeed = seed ^ workerSeed
         options.nodeCount = nodeCount
         options.spareCount = spareCount
         options.tabletCount = tabletCount

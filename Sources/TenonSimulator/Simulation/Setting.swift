@@ -41,6 +41,9 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case operations
     /// The length of the load and of the faults, in seconds.
     case spanSeconds = "span-s"
+    /// The threads of each lane. With more than one, the nodes also have workers. No seed draws
+    /// this dimension.
+    case threads
 }
 
 /// The changed dimensions of a scenario. The seed draws most settings. Replay files contain the
@@ -107,6 +110,10 @@ extension Setting {
         }
         if let milliseconds = self[.retentionMilliseconds] {
             options.retention = .milliseconds(milliseconds)
+        }
+        if let threads = self[.threads], threads > 1 {
+            // Longer turns have work for several tablets.
+            (options.threads, options.turnDelay) = (threads, .microseconds(300))
         }
         options.clients.singleAttempts = self[.singleAttempts] ?? 0
         options.clients.oldRoutes = self[.oldRoutes] ?? 0
