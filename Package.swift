@@ -236,6 +236,13 @@ let package = Package(
                 "TenonKV", "TenonSimulator", "TenonChecker", "TenonDirectory", "TenonRecovery",
             ], swiftSettings: strict),
         .testTarget(
+            name: "TenonMigrationTests",
+            dependencies: [
+                "TenonNode", "TenonCore", "TenonWire", "TenonSimulator", "TenonDirectory",
+                "TenonKV", "TenonRaft",
+            ],
+            swiftSettings: strict),
+        .testTarget(
             name: "TenonCheckerTests", dependencies: ["TenonChecker", "TenonHistory", "TenonCore"],
             swiftSettings: strict),
         .testTarget(

@@ -127,6 +127,9 @@ public struct KeyspaceID: NumericIdentifier {
 @usableFromInline package struct LogicVersion: NumericIdentifier {
     @usableFromInline package let rawValue: UInt16
     @inlinable package init(_ rawValue: UInt16) { self.rawValue = rawValue }
+    /// The version of release 0.1. It is never in force, but the logs of a migrated folder still
+    /// have such entries (Rule U2).
+    package static let migrated = LogicVersion(1)
     /// The version of release 0.1.0.
     package static let first = LogicVersion(2)
     /// Adds the requests and records of backups, the command `raiseSessionFloor`, and a follower's

@@ -212,6 +212,8 @@ package enum PlantedFault: Sendable {
     case garbageIgnored
     /// A new program writes entries of its newest logic version at once (Rule U1).
     case newestLogicAtOnce
+    /// A migration replaces the folder's identity before its copy of the directory (Rule U2).
+    case identityMigratedFirst
     /// The agent of a backup leaves out a page, and asks no second replica (Rule B1).
     case backupSkipsPage
 }
@@ -260,7 +262,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
         /// known to reach them within a few seeds (Docs/Concepts/Simulation.md).
         package var isForTests: Bool {
             switch self {
-            case .repeatedAppendRefused, .resetBeforeRecord: true
+            case .repeatedAppendRefused, .resetBeforeRecord, .identityMigratedFirst: true
             default: false
             }
         }

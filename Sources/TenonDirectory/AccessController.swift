@@ -122,6 +122,19 @@ package struct AccessController {
 }
 
 extension DirectoryState {
+    /// Returns a change that makes all keyspaces known to the access rules; nil if they are known.
+    /// Release 0.1 had no rules, and nodes serve no keyspace that their rules lack (Rule U2).
+    package func rulesForOldKeyspaces(at time: WallTime) -> DirectoryChange? {
+        guard numbers != nil, let last = directory.keyspaces.last(where: { !$0.id.isSystem })?.id,
+            last > rules.lastKeyspace
+        else { return nil }
+        var next = rules
+        next.lastKeyspace = last
+        var change = DirectoryChange(self)
+        change.put(next, at: time)
+        return change
+    }
+
     /// Returns a change that creates the keyspace `audit`; nil if the keyspace exists, or cannot be
     /// placed now.
     package func newAuditLog(secret: Secret, at time: WallTime, isAlive: (NodeID) -> Bool)

@@ -1,4 +1,5 @@
 internal import Glibc
+internal import TenonAuthority
 internal import TenonServer
 
 /// The creation and the start of a cluster.
@@ -150,6 +151,11 @@ extension LocalCluster {
     /// If all nodes of the cluster run, the method also waits until the cluster serves. Otherwise,
     /// the running nodes may be too few for a majority.
     package func restart(_ nodes: [Node]) async throws {
+        guard layout.isInsecure || LocalFile.exists(authority.path) else {
+            throw ClusterError.badSetting(
+                "\(directory) has no certificates, like a cluster of release 0.1: run "
+                    + "`tenon cluster stop`, then `tenon cluster start`")
+        }
         for node in nodes { try await stop(node) }
         for node in nodes { try launch(node) }
         for node in nodes { try await awaitListening(node) }

@@ -165,6 +165,8 @@ extension Directory {
                 throw .malformed("the size above which tablets are split")
             }
             name = try reader.lengthPrefixedText("keyspace", atMost: Limits.nameBytesMax)
+            // Release 0.1 had no audit log, and let users take its name (Rule U2).
+            if name == AuditKeys.keyspace, id != .audit { name = "audit-of-release-0-1" }
             policy = try PlacementPolicy(from: &reader)
         }
     }

@@ -131,13 +131,16 @@ extension StateMachine {
                 run.verdict = .answered(outcome, bytes: bytes)
                 return false
             }
-            run.append(repeated: outcome, bytes: bytes, atMost: configuration.entryAnswerBytesMax)
+            let bytesMax = logic == .migrated ? Int.max : configuration.entryAnswerBytesMax
+            run.append(repeated: outcome, bytes: bytes, atMost: bytesMax)
         case .duplicate:
             reached(.sessionDuplicateDropped)
             run.append(.duplicate)
         case .expired:
             reached(.sessionExpired)
             run.append(.sessionExpired)
+        case .ahead where logic == .migrated:
+            run.append(.refused(reason: "first issued ahead of the tablet's time"))
         // The table does not remember this write. A copy can still run once the tablet's time has
         // caught up. A client that took this outcome as final could write twice.
         case .ahead: run.append(.notRun(.firstIssuedAhead))
@@ -202,7 +205,8 @@ extension StateMachine {
 
     /// Whether all keys that `operation` names still belong to the tablet.
     private func owns(_ operation: Operation) -> Bool {
-        if isPlanted(.writesBehindSplit) { return true }
+        // Release 0.1 accepted a range beyond the tablet, and deleted the part inside (Rule U2).
+        if logic == .migrated || isPlanted(.writesBehindSplit) { return true }
         do throws(CommandRefusal) {
             try StateMachine.check(operation, in: bounds)
             return true

@@ -13,7 +13,11 @@ extension StateMachine {
     ) -> Outcome? {
         let then = planIfSucceeding(transaction, at: version, run)
         let plan = then ?? plan(transaction.else, at: version, run)
-        if let refusal = refusal(ofAnswers: plan.answers.bytes, run) { return refusal }
+        // In a full entry, release 0.1 also refused steps that return no value (Rule U2).
+        let isStrict = logic == .migrated && plan.answers.count > 0
+        if let refusal = refusal(ofAnswers: plan.answers.bytes, run, evenIfEmpty: isStrict) {
+            return refusal
+        }
         guard let results = plan.answers.results(in: self, run) else { return nil }
         for part in plan.deleted.parts { deleteRange(part.interval, at: version) }
         write(plan.finalWrites, at: version, by: version, run)
@@ -44,10 +48,10 @@ extension StateMachine {
     }
 
     /// Returns the refusal of a transaction whose answers are too large; nil if they fit.
-    func refusal(ofAnswers bytes: Int, _ run: EntryRun) -> Outcome? {
+    func refusal(ofAnswers bytes: Int, _ run: EntryRun, evenIfEmpty: Bool = false) -> Outcome? {
         let bytesMax = min(
             configuration.answerBytesMax, configuration.entryAnswerBytesMax - run.answerBytes)
-        guard bytes > max(0, bytesMax) else { return nil }
+        guard bytes > bytesMax, bytes > 0 || evenIfEmpty else { return nil }
         return .refused(reason: "the transaction's answers are over \(bytesMax) B")
     }
 

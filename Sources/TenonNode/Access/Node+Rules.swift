@@ -126,6 +126,7 @@ extension Node {
         guard let time = clock.time else { return nil }
         let state = controller.state
         return access.controller.restoredRules(of: state, newestCopy: accessRules, at: time)
+            ?? state.rulesForOldKeyspaces(at: time)
             ?? configuration.auditSecret.flatMap {
                 state.newAuditLog(secret: $0, at: time, isAlive: isAnswering)
             }

@@ -7,7 +7,8 @@ package import TenonWire
 /// After a start, the node finds the addresses of the other nodes in this file. An old copy does no
 /// harm, and a damaged copy counts as missing.
 package enum DirectoryFile {
-    private static let file = CheckedFile(name: "directory", magic: 0x5249_4454)  // "TDIR"
+    /// The name and the frame of the file.
+    static let file = CheckedFile(name: "directory", magic: 0x5249_4454)  // "TDIR"
 
     /// Replaces the file. Blocks until the new copy is durable.
     package static func write(

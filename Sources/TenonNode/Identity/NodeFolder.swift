@@ -58,8 +58,12 @@ package struct FolderIdentity: Hashable, Sendable {
     }
 
     package init(decoding bytes: [UInt8]) throws(DecodingError) {
-        var reader = try ByteReader.checked(
-            bytes, magic: FolderIdentity.magic, version: FolderIdentity.formatVersion)
+        try self.init(decoding: bytes, format: FolderIdentity.formatVersion)
+    }
+
+    /// Reads today's format, or format 1, which has no logic version.
+    init(decoding bytes: [UInt8], format: UInt16) throws(DecodingError) {
+        var reader = try ByteReader.checked(bytes, magic: FolderIdentity.magic, version: format)
         _ = try reader.uint16()
         name = try reader.lengthPrefixedText("name", atMost: Limits.nameBytesMax)
         node = try reader.identifier(NodeID.self)
@@ -72,8 +76,15 @@ package struct FolderIdentity: Hashable, Sendable {
         fencedBy = try reader.identifier(Epoch.self)
         let count = try reader.count("lost nodes", itemBytes: 4, atMost: FolderIdentity.lostMax)
         for _ in 0..<count { lost.append(try reader.identifier(NodeID.self)) }
-        logicVersion = try reader.identifier(LogicVersion.self)
+        if format != FolderMigration.oldFormat {
+            logicVersion = try reader.identifier(LogicVersion.self)
+        }
         try reader.finish()
+    }
+
+    /// Whether the cluster was founded with the `--cluster` list that has this digest.
+    func isFounded(withList digest: UInt64) -> Bool {
+        memberListDigest == digest || memberListDigest == FolderMigration.oldListDigest(digest)
     }
 
     package init(
@@ -121,6 +132,9 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
         case .preparedAsFounder(let directory):
             "\(directory) was prepared for a founder, but belongs to no cluster and has no data: "
                 + "join with an empty folder"
+        case .otherFormat(let directory, UInt64(FolderMigration.oldFormat)):
+            "\(directory) is from release 0.1, and only that release can recover it: complete "
+                + "`tenon recover` with the old program. Then `tenon serve` migrates the folder"
         case .otherFormat(let directory, let version):
             "\(directory) is from another build of tenon, with format \(version): export the data "
                 + "with that build, and import it into a new cluster"
@@ -149,6 +163,8 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
 package struct NodeFolder: Sendable {
     package let directory: String
     package private(set) var identity: FolderIdentity
+    /// Whether this start has migrated the folder from an older format.
+    let isMigrated: Bool
     /// The lock on the folder, which lasts as long as this value or a copy of this value.
     private let lock: any FileLock
     private let fileSystem: any FileSystem
@@ -194,11 +210,13 @@ package struct NodeFolder: Sendable {
             throw FolderError.inUse(directory: directory)
         }
         var identity: FolderIdentity
-        if let found = try readIdentity(in: directory, fileSystem) {
+        let (found, migration) = try readAnyFormat(in: directory, fileSystem)
+        if let found {
             identity = found
             try check(identity, belongsTo: configuration, directory: directory, fileSystem)
             try require(configuration.logicVersions, identity, directory)
             try requireNoRecovery(identity, directory, fileSystem)
+            try migration?.run()
             identity.boot = identity.boot.next
             identity.nonce = generator.next()
         } else {
@@ -213,7 +231,8 @@ package struct NodeFolder: Sendable {
             identity.logicVersion = configuration.logicVersions.upperBound
         }
         var folder = NodeFolder(
-            directory: directory, identity: identity, lock: lock, fileSystem: fileSystem)
+            directory: directory, identity: identity, isMigrated: migration != nil, lock: lock,
+            fileSystem: fileSystem)
         try fileSystem.createDirectory(folder.logDirectory)
         try fileSystem.createDirectory(folder.tabletsDirectory)
         try fileSystem.syncDirectory(directory + "/cell-0")
@@ -224,15 +243,33 @@ package struct NodeFolder: Sendable {
         return folder
     }
 
+    /// Returns the identity in a folder, and the migration that the folder needs, if any.
+    private static func readAnyFormat(
+        in directory: String, _ fileSystem: any FileSystem
+    ) throws -> (FolderIdentity?, FolderMigration?) {
+        do {
+            return (try readIdentity(in: directory, fileSystem), nil)
+        } catch FolderError.otherFormat(_, UInt64(FolderMigration.oldFormat)) {
+            let migration = try FolderMigration(of: directory, fileSystem)
+            return (migration.identity, migration)
+        }
+    }
+
+    /// Returns the content of the file `node`.
+    static func identityBytes(
+        in directory: String, _ fileSystem: any FileSystem
+    ) throws(FileError) -> [UInt8] {
+        let file = try fileSystem.open(directory + "/node", .read)
+        return try file.read(at: 0, count: min(file.size(), 64 << 10))
+    }
+
     /// Returns the identity in a folder; nil if the folder does not belong to a node.
     private static func readIdentity(
         in directory: String, _ fileSystem: any FileSystem
     ) throws -> FolderIdentity? {
-        let path = directory + "/node"
-        guard try fileSystem.exists(path) else { return nil }
-        let file = try fileSystem.open(path, .read)
+        guard try fileSystem.exists(directory + "/node") else { return nil }
         do {
-            return try FolderIdentity(decoding: file.read(at: 0, count: min(file.size(), 64 << 10)))
+            return try FolderIdentity(decoding: identityBytes(in: directory, fileSystem))
         } catch DecodingError.unknownKind("format version", let version) {
             throw FolderError.otherFormat(directory: directory, version: version)
         }
@@ -276,7 +313,8 @@ package struct NodeFolder: Sendable {
             guard let identity = try readIdentity(in: directory, fileSystem) else { return nil }
             try require(LogicVersion.first...LogicVersion.newest, identity, directory)
             return NodeFolder(
-                directory: directory, identity: identity, lock: lock, fileSystem: fileSystem)
+                directory: directory, identity: identity, isMigrated: false, lock: lock,
+                fileSystem: fileSystem)
         } catch let error as FolderError {
             throw error
         } catch let error as FileError {
@@ -309,12 +347,12 @@ package struct NodeFolder: Sendable {
             throw FolderError.preparedAsFounder(directory: directory)
         }
         // If the node's name has another number, the `--cluster` lists differ.
-        let isOriginal = identity.memberListDigest == configuration.memberListDigest
+        let isOriginal = identity.isFounded(withList: configuration.memberListDigest)
         if isOriginal, identity.node == configuration.me.id { return }
         // If the list is the first one, then `--tablets` or the node's number is wrong.
         let isSameList = (1...NodeConfiguration.tabletCountMax).contains {
-            ClusterMember.digest(of: configuration.members, tabletCount: $0)
-                == identity.memberListDigest
+            identity.isFounded(
+                withList: ClusterMember.digest(of: configuration.members, tabletCount: $0))
         }
         // Only a formed cluster has a directory, so a changed list never takes part in a formation.
         guard !isSameList, identity.cluster != .none, identity.logicVersion >= .aging,

@@ -108,6 +108,9 @@ package struct NodeStart {
             recovery.report.damagedMetadata.compactMap { RepairNote.tablet(ofKey: $0) })
         lostDivergenceNotes.formUnion(
             recovery.report.damagedMetadata.compactMap { DivergenceNote.tablet(ofKey: $0) })
+        if folder.isMigrated {
+            notices.append(Notice(.info, .nodeStarted, "migrated \(dataFolder) from release 0.1"))
+        }
         noteRecovery(recovery.report)
         try removeOldSnapshots(folder)
         try removeOldReplicas(folder)
@@ -154,7 +157,7 @@ package struct NodeStart {
     /// The nodes with which this node forms the cluster, or has formed it. Nil if the node has
     /// joined, or if its `--cluster` list has changed: such a list only gives addresses (Rule I1).
     var founders: [ClusterMember]? {
-        let isOriginal = identity.memberListDigest == configuration.memberListDigest
+        let isOriginal = identity.isFounded(withList: configuration.memberListDigest)
         return isOriginal && !configuration.isStartedWithJoin ? configuration.members : nil
     }
 
