@@ -50,7 +50,9 @@ class Cluster:
             command, env=self.environment, capture_output=True, text=True, check=False
         )
         if result.returncode:
-            sys.exit(f"loop-share: {shlex.join(command)} failed:\n{result.stdout}{result.stderr}")
+            # The message goes out at once, because the stop of the cluster may fail as well.
+            print(result.stdout, result.stderr, sep="", end="", file=sys.stderr)
+            sys.exit(f"loop-share: {shlex.join(command)} failed")
         return result.stdout
 
     def start(self, settings: list[str]) -> None:
