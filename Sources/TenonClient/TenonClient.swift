@@ -35,7 +35,6 @@
 
 internal import TenonSecurity
 package import NIOCore
-internal import Synchronization
 internal import TenonCore
 internal import TenonDispatch
 internal import TenonWire
@@ -70,7 +69,7 @@ public final class TenonClient: Sendable {
     /// Whether the event loop comes from ``ClientThreads``, not from the creator of the client.
     private let isLoopBorrowed: Bool
     /// The shutdown, once it has begun. All callers of ``shutdown()`` wait for the same one.
-    private let ending = Mutex<Task<Void, Never>?>(nil)
+    private let ending = Locked<Task<Void, Never>?>(nil)
 
     /// Creates a client. It connects at the first call. Close the client with ``shutdown()``.
     ///

@@ -6,8 +6,7 @@ internal import Glibc
 /// every access behind it. It does see a POSIX lock.
 ///
 /// `@unchecked Sendable`: only the holder of the lock uses the value.
-@usableFromInline
-package final class Locked<Value>: @unchecked Sendable {
+@usableFromInline package final class Locked<Value>: @unchecked Sendable {
     @usableFromInline let lock = PosixLock()
     @usableFromInline var value: Value
 

@@ -1,5 +1,4 @@
 import Foundation
-import Synchronization
 import TenonChecker
 import TenonClient
 import TenonCore

@@ -1,4 +1,3 @@
-import Synchronization
 import TenonChecker
 import TenonClient
 import TenonCore
@@ -129,9 +128,9 @@ struct DrillSession: Sendable {
 
 /// The cluster of a drill. Some drills add or remove nodes.
 final class DrillMembers: Sendable {
-    private let current: Mutex<LocalCluster>
+    private let current: Locked<LocalCluster>
 
-    init(_ cluster: LocalCluster) { current = Mutex(cluster) }
+    init(_ cluster: LocalCluster) { current = Locked(cluster) }
 
     var cluster: LocalCluster { current.withLock { $0 } }
 

@@ -13,7 +13,7 @@ final class LeaderWatch: Sendable {
         var node: NodeID
     }
 
-    private let claims = Mutex<[TabletID: [Claim]]>([:])
+    private let claims = Locked<[TabletID: [Claim]]>([:])
     private let isStopped = Atomic(false)
     /// The pause between two requests to the same node.
     private static let pause = Duration.milliseconds(20)

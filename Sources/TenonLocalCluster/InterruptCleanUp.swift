@@ -1,6 +1,6 @@
 internal import Dispatch
 internal import Glibc
-internal import Synchronization
+internal import TenonCore
 
 /// Runs `body`. If SIGINT, SIGTERM or SIGHUP arrives meanwhile, runs `cleanUp` and ends the
 /// process. The exit code is 128 plus the number of the signal, as shells expect.
@@ -29,7 +29,7 @@ private final class InterruptCleanUps: Sendable {
 
     private static let signals = [SIGINT, SIGTERM, SIGHUP]
 
-    private let state = Mutex(State())
+    private let state = Locked(State())
 
     func add(_ cleanUp: @escaping @Sendable () -> Void) -> Int {
         state.withLock { state in

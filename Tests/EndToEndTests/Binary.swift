@@ -1,6 +1,6 @@
 import Foundation
 import Glibc
-import Synchronization
+import TenonCore
 
 /// The program under test: `TENON_BINARY`, or the release build of this package.
 enum Binary {
@@ -68,7 +68,7 @@ final class RunningProcess: Sendable {
 
     /// The bytes that an output has had up to now.
     private final class Transcript: Sendable {
-        let bytes = Mutex(Data())
+        let bytes = Locked(Data())
     }
 
     /// All bytes of an output, and the time at which the program closed it.

@@ -1,5 +1,4 @@
 import CoreMetrics
-import Synchronization
 import TenonCore
 import TenonWire
 import Testing
@@ -9,7 +8,7 @@ import Testing
 @Suite struct ClientMetricsTests {
     /// A backend that lists each recorded value with its name and labels.
     private final class Backend: MetricsFactory {
-        let lines = Mutex<[String]>([])
+        let lines = Locked<[String]>([])
 
         func makeCounter(label: String, dimensions: [(String, String)]) -> any CounterHandler {
             Series(label, dimensions, self)

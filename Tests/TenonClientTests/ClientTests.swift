@@ -1,5 +1,4 @@
 import NIOCore
-import Synchronization
 import TenonCore
 import TenonWire
 import Testing

@@ -1,6 +1,5 @@
 import NIOCore
 import NIOPosix
-import Synchronization
 import TenonCore
 import TenonWire
 
@@ -49,9 +48,9 @@ final class FakeCluster: Sendable {
         var faultOf: (@Sendable (Int) -> Fault?)?
     }
 
-    let state = Mutex(State())
+    let state = Locked(State())
     private let group: MultiThreadedEventLoopGroup
-    private let channels: Mutex<[any Channel]> = Mutex([])
+    private let channels: Locked<[any Channel]> = Locked([])
     private let border: Bytes?
     let nodeCount: Int
 

@@ -1,15 +1,15 @@
 import Dispatch
 import NIOCore
 import NIOPosix
-import Synchronization
+import TenonCore
 import Testing
 
 @testable import TenonClient
 
 /// A name server whose names that begin with `slow` answer only on request.
 private final class MockNameServer: Sendable {
-    let answer = Mutex<String?>("127.0.0.1")
-    let asked = Mutex<[String]>([])
+    let answer = Locked<String?>("127.0.0.1")
+    let asked = Locked<[String]>([])
     let gate = DispatchSemaphore(value: 0)
 
     func names(patience: TimeAmount = .hours(1), namesMax: Int = 1_024) -> HostNames {

@@ -1,7 +1,7 @@
 import Logging
 import NIOCore
 import NIOPosix
-import Synchronization
+import TenonCore
 import TenonDispatch
 import Testing
 
@@ -10,7 +10,7 @@ import Testing
 @Suite("A client with the threads and the logger of its program")
 struct HostProgramTests {
     private final class Levels: Sendable {
-        let all = Mutex<[Logger.Level]>([])
+        let all = Locked<[Logger.Level]>([])
 
         var logger: Logger { Logger(label: "test") { _ in Recorder(levels: self) } }
     }

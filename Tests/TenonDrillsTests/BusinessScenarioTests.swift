@@ -1,4 +1,3 @@
-import Synchronization
 import TenonClient
 import TenonCore
 import Testing
@@ -18,10 +17,10 @@ private final class MemoryStore: BusinessStore {
         var commits = 0
     }
 
-    private let state: Mutex<State>
+    private let state: Locked<State>
 
     init(halvesOneIn: Int = 0, losesOneIn: Int = 0) {
-        state = Mutex(State(halvesOneIn: halvesOneIn, losesOneIn: losesOneIn))
+        state = Locked(State(halvesOneIn: halvesOneIn, losesOneIn: losesOneIn))
     }
 
     /// Changes the value of the last key of a home: a record, an entry, an account, the stock.

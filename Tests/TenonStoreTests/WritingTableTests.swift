@@ -1,4 +1,3 @@
-import Synchronization
 import TenonCore
 import Testing
 
@@ -33,7 +32,7 @@ struct WritingTableTests {
 
 /// A file without content that counts the bytes which its disk has not written.
 private final class RecordingFile: File {
-    private let state = Mutex((written: 0, awaited: 0, waits: 0))
+    private let state = Locked((written: 0, awaited: 0, waits: 0))
     let path = "/f"
 
     var written: Int {

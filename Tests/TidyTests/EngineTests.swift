@@ -13,6 +13,13 @@ struct EngineTests {
     @Test("The engine starts no task and sleeps nowhere")
     func tasks() { expectNone(#"\bTask\s*[.{(<]|\bTaskGroup\b|\bDispatchQueue\b|\bThread\b"#) }
 
+    @Test("The engine takes no lock, and other modules only locks that ThreadSanitizer sees")
+    func locks() {
+        let users = files.filter { !$0.path.hasSuffix("/Locked.swift") }
+        #expect(users.places(of: #"\bLocked[<(]"#) == [])
+        #expect(SourceTree.sources.places(of: #"\bMutex[<(]"#) == [])
+    }
+
     @Test("The engine prints nothing")
     func prints() { expectNone(#"(?:^|[^.\w])(?:debugPrint|print|dump)\("#) }
 

@@ -1,10 +1,10 @@
-import Synchronization
+import TenonCore
 
 /// Spreads the reads of a round over time, so that they leave the replicas free for their clients.
 final class Pace: Sendable {
     private let bytesPerSecond: UInt64
     /// The time at which the bytes so far are paid for.
-    private let paidAt = Mutex(ContinuousClock.now)
+    private let paidAt = Locked(ContinuousClock.now)
 
     /// - Parameter bytesPerSecond: the rate; 0 for no limit.
     init(bytesPerSecond: UInt64) { self.bytesPerSecond = bytesPerSecond }

@@ -1,4 +1,3 @@
-import Synchronization
 import TenonCompression
 import TenonCore
 import TenonSecurity
@@ -56,7 +55,7 @@ final class RoundFiles: Sendable {
     let fileBytes: Int
     private let target: any BackupTarget
     private let prefix: String
-    private let names = Mutex<[String]>([])
+    private let names = Locked<[String]>([])
 
     init(of round: Timestamp, run: UInt64, fileBytes: Int, in target: any BackupTarget) {
         prefix = "\(StoredFile.folder)/\(round.padded)-\(hexadecimal(run, digits: 16))-"

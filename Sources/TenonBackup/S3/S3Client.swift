@@ -22,9 +22,9 @@ final class S3Client: Sendable {
 
     private let transport: any WebTransport
     private let credentials: S3Credentials
-    private let address: Mutex<S3Address>
+    private let address: Locked<S3Address>
     private let warn: @Sendable (String) -> Void
-    private let warnedAt = Mutex<ContinuousClock.Instant?>(nil)
+    private let warnedAt = Locked<ContinuousClock.Instant?>(nil)
     /// Whether the store has ever answered without rejecting the key.
     private let hasAnswered = Atomic(false)
 
@@ -32,7 +32,7 @@ final class S3Client: Sendable {
         _ address: S3Address, _ credentials: S3Credentials, over transport: any WebTransport,
         warn: @escaping @Sendable (String) -> Void
     ) {
-        self.address = Mutex(address)
+        self.address = Locked(address)
         (self.credentials, self.transport, self.warn) = (credentials, transport, warn)
     }
 

@@ -1,7 +1,6 @@
 import NIOCore
 import NIOHTTP1
 import NIOPosix
-import Synchronization
 import TenonClient
 import TenonCore
 import TenonSecurity
@@ -24,7 +23,7 @@ final class WebClient: WebTransport {
     /// Nil if the client uses no TLS.
     private let trust: WebTrust?
     /// The connections without a request, the oldest first.
-    private let idle = Mutex<[Idle]>([])
+    private let idle = Locked<[Idle]>([])
 
     init(trust: WebTrust?) { self.trust = trust }
 

@@ -43,7 +43,7 @@ package final class HostNames: Sendable {
     private let lookUp: @Sendable (String) -> Answer
     private let patience: TimeAmount
     private let namesMax: Int
-    private let names = Mutex<[String: Name]>([:])
+    private let names = Locked<[String: Name]>([:])
     private let tickets = Atomic(0)
 
     /// - Parameters:

@@ -1,6 +1,6 @@
 internal import FoundationEssentials
 internal import NIOCore
-internal import Synchronization
+internal import TenonCore
 package import TenonSecurity
 
 extension TenonClient.Configuration {
@@ -25,7 +25,7 @@ final class ClientCertificates: @unchecked Sendable {
     private let folder: CertificateFolder
     private(set) var credentials: Credentials
     private var isReading = false
-    private let isClosed = Mutex(false)
+    private let isClosed = Locked(false)
     /// The result of the next read; nil if no caller waits for it.
     private var nextRead: EventLoopPromise<Void>?
 

@@ -3,7 +3,6 @@ internal import TenonSecurity
 internal import Glibc
 internal import NIOCore
 internal import NIOPosix
-internal import Synchronization
 internal import TenonCore
 internal import TenonDispatch
 internal import TenonWire
@@ -22,8 +21,8 @@ final class ClientLoop: @unchecked Sendable {
     let eventLoop: any EventLoop
     let attempts = ConnectionAttempts()
     private let inbox: Inbox
-    private let published = Mutex<Directory?>(nil)
-    private let publishedClock = Mutex(ClusterClock())
+    private let published = Locked<Directory?>(nil)
+    private let publishedClock = Locked(ClusterClock())
     private let connectTimeout: TimeSpan
     private let metrics = ClientMetrics()
 

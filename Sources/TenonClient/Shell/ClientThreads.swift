@@ -1,6 +1,6 @@
 internal import NIOCore
 internal import NIOPosix
-internal import Synchronization
+internal import TenonCore
 
 /// The threads of all clients in this process. Each thread runs an event loop for one client.
 ///
@@ -8,7 +8,7 @@ internal import Synchronization
 /// (Docs/Design/Client.md). The next client reuses the loop. So the number of threads is the
 /// largest number of clients that were open at the same time.
 enum ClientThreads {
-    private static let idle = Mutex<[any EventLoop]>([])
+    private static let idle = Locked<[any EventLoop]>([])
 
     /// Returns an event loop that no open client uses.
     static func borrow() -> any EventLoop {

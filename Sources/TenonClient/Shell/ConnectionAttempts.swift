@@ -1,4 +1,4 @@
-internal import Synchronization
+internal import TenonCore
 
 /// Counts the connections that are being opened. Their event loop must not stop before they end,
 /// because the look-up of a host name answers from another thread.
@@ -8,7 +8,7 @@ final class ConnectionAttempts: Sendable {
         var waiter: CheckedContinuation<Void, Never>?
     }
 
-    private let state = Mutex(State())
+    private let state = Locked(State())
 
     /// Counts a new attempt.
     func begin() { state.withLock { $0.running += 1 } }

@@ -31,7 +31,7 @@ final class Inbox: Sendable {
         var bytesInFlight = 0
     }
 
-    private let state = Mutex(State())
+    private let state = Locked(State())
     private let lastToken = Atomic<UInt64>(0)
     private let callsMax: Int
     private let bytesMax: Int

@@ -1,4 +1,3 @@
-internal import Synchronization
 internal import TenonCore
 internal import TenonDispatch
 
@@ -7,11 +6,11 @@ internal import TenonDispatch
 /// All prepares of an attempt share a session, which stays open until the attempt has ended. So
 /// tasks open and close these sessions, and not the event loop.
 final class TransactionSessions: Sendable {
-    private let allocator: Mutex<SessionAllocator>
+    private let allocator: Locked<SessionAllocator>
 
     init() {
         var random = SystemRandomNumberGenerator()
-        allocator = Mutex(SessionAllocator(client: ClientID(using: &random)))
+        allocator = Locked(SessionAllocator(client: ClientID(using: &random)))
     }
 
     /// Returns a new session; nil if a slow transaction holds back too many others.

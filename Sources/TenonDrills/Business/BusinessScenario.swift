@@ -69,7 +69,7 @@ final class BusinessTally: Sendable {
     /// The largest number of recorded problems. Further problems would tell nothing new.
     private static let problemsMax = 20
 
-    private let sums = Mutex(Sums())
+    private let sums = Locked(Sums())
 
     var current: Sums { sums.withLock { $0 } }
 

@@ -14,7 +14,7 @@ final class Clearing: BusinessLoad {
     private let store: any BusinessStore
     /// The accounts. Neighbors in this list are in different tablets.
     private let accounts: [Bytes]
-    private let history = Mutex<[HistoryOperation]>([])
+    private let history = Locked<[HistoryOperation]>([])
     /// The number of values so far. Each value is a balance and its number, so values are unique.
     private let values = Atomic(0)
 

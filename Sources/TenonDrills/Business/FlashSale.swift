@@ -1,4 +1,3 @@
-import Synchronization
 import TenonClient
 import TenonCore
 
@@ -12,7 +11,7 @@ final class FlashSale: BusinessLoad {
     let tally = BusinessTally()
     private let store: any BusinessStore
     private let homes: [String]
-    private let sales = Mutex(Sales())
+    private let sales = Locked(Sales())
 
     private struct Sales: Sendable {
         var nextOrder = 1

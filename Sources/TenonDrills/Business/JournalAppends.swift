@@ -1,4 +1,3 @@
-import Synchronization
 import TenonClient
 import TenonCore
 
@@ -11,7 +10,7 @@ final class JournalAppends: BusinessLoad {
     let scenario = BusinessScenario.journal
     let tally = BusinessTally()
     private let store: any BusinessStore
-    private let journals: Mutex<[Journal]>
+    private let journals: Locked<[Journal]>
 
     /// A journal. Only a single client at a time writes to a journal.
     private struct Journal: Sendable {
@@ -24,7 +23,7 @@ final class JournalAppends: BusinessLoad {
     init(_ store: any BusinessStore, _ homes: [String]) {
         self.store = store
         let writers = BusinessScenario.journal.clients
-        journals = Mutex(
+        journals = Locked(
             homes.flatMap { home in
                 (0..<writers).map { Journal(prefix: "\(home)\($0)-") }
             })

@@ -1,4 +1,3 @@
-internal import Synchronization
 internal import TenonChecker
 public import TenonClient
 internal import TenonCore
@@ -183,7 +182,7 @@ struct DrillError: Error, CustomStringConvertible {
 
 /// Counts the failed operations of the load, and keeps the last error.
 private final class Failures: Sendable {
-    private let state = Mutex<(count: Int, last: TenonError?)>((0, nil))
+    private let state = Locked<(count: Int, last: TenonError?)>((0, nil))
 
     var count: Int { state.withLock { $0.count } }
     var last: TenonError? { state.withLock { $0.last } }

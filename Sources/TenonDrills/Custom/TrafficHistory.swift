@@ -1,4 +1,3 @@
-import Synchronization
 import TenonChecker
 import TenonClient
 import TenonCore
@@ -54,7 +53,7 @@ final class TrafficHistory: Sendable {
         var latestSuccess = Instant.zero
     }
 
-    private let state = Mutex(State())
+    private let state = Locked(State())
 
     /// The number of writes that the nodes acknowledged. A transaction counts as one write.
     var acknowledgedWrites: Int { state.withLock { $0.acknowledgedWrites } }

@@ -53,7 +53,7 @@ final class ClientProxy: Sendable {
     /// The port on which the proxy listens.
     let port: Int
     private let listener: LoopbackSocket
-    private let state: Mutex<State>
+    private let state: Locked<State>
 
     /// Starts a proxy for each node. A client that connects to a proxy finds the other proxies
     /// in the directory. The client cannot reach the nodes in `hidden`.
@@ -87,7 +87,7 @@ final class ClientProxy: Sendable {
     init(_ configuration: Configuration) throws(ClusterError) {
         listener = try LoopbackSocket.listening()
         port = try listener.localPort
-        state = Mutex(
+        state = Locked(
             State(
                 configuration: configuration, random: SeededGenerator(seed: configuration.seed)))
     }

@@ -15,7 +15,7 @@ final class DrillCounters: Sendable {
         var waiting: [Instant] = []
     }
 
-    private let lanes: Mutex<[Lane]>
+    private let lanes: Locked<[Lane]>
     /// Whether increments of a busy counter may wait. While the load runs, this flag is only used
     /// under the lock of `lanes`.
     private let takesMore = Atomic(true)
@@ -35,7 +35,7 @@ final class DrillCounters: Sendable {
         keys: [Bytes], keyspace: Keyspace, recorder: HistoryRecorder, worker: Int,
         timeout: Duration
     ) {
-        lanes = Mutex(keys.map { Lane(account: CounterLane(key: $0)) })
+        lanes = Locked(keys.map { Lane(account: CounterLane(key: $0)) })
         self.keyspace = keyspace
         self.recorder = recorder
         self.worker = worker

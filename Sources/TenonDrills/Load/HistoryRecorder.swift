@@ -1,4 +1,3 @@
-import Synchronization
 import TenonChecker
 package import TenonCore
 
@@ -15,7 +14,7 @@ final class HistoryRecorder: Sendable {
         var unsent = 0
     }
 
-    private let state = Mutex(State())
+    private let state = Locked(State())
 
     /// The largest number of operations in flight. The load does not send more, so that its memory
     /// stays bounded while a cluster does not answer.

@@ -1,5 +1,4 @@
 import NIOCore
-import Synchronization
 import TenonCore
 import TenonSecurity
 import TenonText
@@ -8,7 +7,7 @@ import TenonText
 /// another thread writes.
 final class ProxyStream: Sendable {
     private let socket: LoopbackSocket
-    private let session: Mutex<TLSSession?>
+    private let session: Locked<TLSSession?>
 
     /// Runs the handshake, and blocks meanwhile. Returns nil if the handshake fails.
     ///
@@ -21,7 +20,7 @@ final class ProxyStream: Sendable {
             guard established != nil else { return nil }
         }
         self.socket = socket
-        session = Mutex(established)
+        session = Locked(established)
     }
 
     private static func shakeHands(on socket: LoopbackSocket, _ session: TLSSession) throws

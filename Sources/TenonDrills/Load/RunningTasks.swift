@@ -1,4 +1,4 @@
-import Synchronization
+import TenonCore
 
 /// Independent tasks, and a wait for the last of them.
 ///
@@ -12,7 +12,7 @@ final class RunningTasks: Sendable {
         var waiter: CheckedContinuation<Void, Never>?
     }
 
-    private let state = Mutex(State())
+    private let state = Locked(State())
 
     /// Starts a task.
     func start(_ body: @escaping @Sendable () async -> Void) {

@@ -1,4 +1,4 @@
-import Synchronization
+import TenonCore
 import TenonClient
 
 /// The load of the drill `restore`. Each transaction appends to a journal in one tablet, and changes
@@ -8,7 +8,7 @@ final class JournalLoad: Sendable {
     private static let accounts: UInt64 = 1_000
 
     /// The journal's keys that were acknowledged, with their versions.
-    private let journal = Mutex<[(key: Bytes, version: Version)]>([])
+    private let journal = Locked<[(key: Bytes, version: Version)]>([])
 
     var acknowledged: [(key: Bytes, version: Version)] { journal.withLock { $0 } }
 

@@ -1,6 +1,5 @@
 import Foundation
 import Glibc
-import Synchronization
 package import TenonCore
 import TenonLocalCluster
 
@@ -14,7 +13,7 @@ import TenonLocalCluster
 ///     …
 ///     let pauses = probe.pauses(since: start)
 package final class PauseProbe: Sendable {
-    private let log = Mutex(PauseLog(start: DrillClock.now))
+    private let log = Locked(PauseLog(start: DrillClock.now))
     private let isStopped = StopFlag()
 
     /// The size of the synced block.

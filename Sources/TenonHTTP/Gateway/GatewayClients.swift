@@ -1,6 +1,5 @@
 internal import NIOCore
 import NIOHTTP1
-internal import Synchronization
 import TenonClient
 import TenonCore
 
@@ -10,7 +9,7 @@ final class GatewayClients: Sendable {
     final class Entry: Sendable {
         let client: TenonClient
         /// The number of requests that use the client, and the time at which it last fell to 0.
-        fileprivate let use = Mutex((users: 0, endedAt: ContinuousClock.now))
+        fileprivate let use = Locked((users: 0, endedAt: ContinuousClock.now))
 
         fileprivate init(_ client: TenonClient) { self.client = client }
 
@@ -36,8 +35,8 @@ final class GatewayClients: Sendable {
     private let endpoint: Endpoint
     private let configuration: TenonClient.Configuration
     private let loop: any EventLoop
-    private let entries = Mutex<[Secret: Entry]>([:])
-    private let sweeper = Mutex<Task<Void, any Error>?>(nil)
+    private let entries = Locked<[Secret: Entry]>([:])
+    private let sweeper = Locked<Task<Void, any Error>?>(nil)
 
     /// - Parameter endpoint: the address of this node, from which each client learns all others.
     init(

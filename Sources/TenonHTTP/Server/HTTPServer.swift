@@ -1,7 +1,6 @@
 package import NIOCore
 import NIOHTTP1
 import NIOPosix
-internal import Synchronization
 package import TenonClient
 import TenonCore
 package import TenonOperations
@@ -41,8 +40,8 @@ package final class HTTPServer: @unchecked Sendable {
     private var encoder = ResponseEncoder()
     private let requests: Handover
     private let answers: Handover
-    private let counts = Mutex(ServerFigures.HTTP())
-    private let listener = Mutex<(any Channel)?>(nil)
+    private let counts = Locked(ServerFigures.HTTP())
+    private let listener = Locked<(any Channel)?>(nil)
 
     /// - Parameters:
     ///   - node: the node's first address, and the settings for a client of it.

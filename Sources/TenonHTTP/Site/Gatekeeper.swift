@@ -56,10 +56,10 @@ package final class Gatekeeper: Sendable {
     let credentials: (@Sendable () -> Credentials)?
     private let hosts: [String]
     private let acceptsTokenAlone: Bool
-    private let rules = Mutex<AccessRules?>(nil)
+    private let rules = Locked<AccessRules?>(nil)
     /// The number of calls of ``adopt(_:)``.
     private let edition = Atomic(0)
-    private let visits = Mutex<[Visit: Int]>([:])
+    private let visits = Locked<[Visit: Int]>([:])
 
     /// - Parameters:
     ///   - hosts: the names of proxies, which may appear in `Host` and `Origin`.

@@ -2,7 +2,6 @@ package import TenonClient
 package import TenonCore
 package import TenonText
 package import TenonWire
-internal import Synchronization
 
 /// The observations of one node, for HTTP and for requests of clients. Any thread may use it.
 ///
@@ -45,11 +44,11 @@ package final class NodeObserver: Sendable {
     private static let reportedEventsMax = 100
 
     package let name: String
-    private let state: Mutex<State>
+    private let state: Locked<State>
 
     package init(name: String, at time: WallTime) {
         self.name = name
-        state = Mutex(State(time: (time, .now)))
+        state = Locked(State(time: (time, .now)))
     }
 
     // MARK: Called by the server

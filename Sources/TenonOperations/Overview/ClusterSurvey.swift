@@ -2,7 +2,6 @@ import TenonClient
 import TenonCore
 import TenonText
 import TenonWire
-internal import Synchronization
 
 /// The state of the whole cluster at one moment, as one node sees it.
 package final class ClusterSurvey: Sendable {
@@ -23,7 +22,7 @@ package final class ClusterSurvey: Sendable {
     /// The last report of each node, which is old if the node does not answer.
     let sightings: [NodeID: Sighting]
     /// The parts that are computed at the first request. All principals get the same parts.
-    let cache = Mutex<(statusText: [UInt8]?, overview: Overview?)>((nil, nil))
+    let cache = Locked<(statusText: [UInt8]?, overview: Overview?)>((nil, nil))
 
     init(
         own: NodeStatus, directory: Directory, nodes: [StatusReport.Node],

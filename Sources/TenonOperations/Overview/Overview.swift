@@ -2,7 +2,6 @@ import TenonCore
 import TenonPlacement
 package import TenonText
 package import TenonWire
-internal import Synchronization
 
 /// The data of the console. Its size does not depend on the number of tablets.
 struct Overview: Sendable {

@@ -1,5 +1,4 @@
 internal import Glibc
-internal import Synchronization
 package import TenonCore
 package import TenonWire
 
@@ -12,7 +11,7 @@ package final class DiskSwitches: Sendable {
         var isFailureSpent = false
     }
 
-    private let state = Mutex(State())
+    private let state = Locked(State())
     /// The folder of the log, for faults that affect only the log.
     private let logDirectory: String
     /// The pause of a hanging thread before it checks again whether the fault has ended, in

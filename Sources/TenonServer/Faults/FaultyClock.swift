@@ -1,4 +1,3 @@
-internal import Synchronization
 package import TenonCore
 package import TenonWire
 
@@ -7,7 +6,7 @@ package import TenonWire
 package final class FaultyClock<Base: Clock>: Clock {
     private let base: Base
     /// The fault, and the time from which its drift counts.
-    private let state = Mutex<(fault: ClockDisorder, since: Instant)?>(nil)
+    private let state = Locked<(fault: ClockDisorder, since: Instant)?>(nil)
 
     package init(_ base: Base) { self.base = base }
 

@@ -18,7 +18,7 @@ final class LineQueue: Sendable {
     private let descriptor: Int32
     private let bytesMax: Int
     private let notice: @Sendable (Int) -> String
-    private let state = Mutex(State())
+    private let state = Locked(State())
     private let dropped = Atomic<UInt64>(0)
     private let writer = DispatchQueue(label: "tenon.log")
 

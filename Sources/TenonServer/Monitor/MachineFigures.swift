@@ -2,6 +2,7 @@ internal import Dispatch
 internal import FoundationEssentials
 internal import Glibc
 internal import Synchronization
+internal import TenonCore
 
 /// Reads the figures of the machine that need a look into a file system.
 final class MachineFigures: Sendable {
@@ -16,7 +17,7 @@ final class MachineFigures: Sendable {
     private static let energyPath = "/sys/class/powercap/intel-rapl:0/energy_uj"
 
     private let dataFolder: String
-    private let energy = Mutex<(last: UInt64?, total: UInt64)>((nil, 0))
+    private let energy = Locked<(last: UInt64?, total: UInt64)>((nil, 0))
     private let freeBytes: @Sendable () throws -> Int
     private let reader = DispatchQueue(label: "tenon.machine")
     private let isReading = Atomic(false)

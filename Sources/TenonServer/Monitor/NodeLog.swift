@@ -1,6 +1,5 @@
 internal import Glibc
 package import Logging
-internal import Synchronization
 import TenonCore
 import TenonOperations
 import TenonText
@@ -18,7 +17,7 @@ package struct NodeLog: LogHandler {
 
     /// The last lines. All copies of the handler share them.
     private final class Lines: Sendable {
-        let ring = Mutex(Ring<String>(capacity: 2_000))
+        let ring = Locked(Ring<String>(capacity: 2_000))
     }
 
     /// The longest line that is kept, in bytes.

@@ -25,10 +25,10 @@ final class NodeMonitoring: Sendable {
     private let http: HTTPServer
     private let logger: Logger
     private let machine: MachineFigures
-    private let figures: Mutex<ServerFigures>
+    private let figures: Locked<ServerFigures>
     /// The node's own client, with which it asks the other nodes for their reports.
     private let client: TenonClient
-    private let ticker = Mutex<Task<Void, any Error>?>(nil)
+    private let ticker = Locked<Task<Void, any Error>?>(nil)
     private let runningRequests = Atomic(0)
 
     /// Blocks, because it reads files.
@@ -47,7 +47,7 @@ final class NodeMonitoring: Sendable {
         }
         var figures = ServerFigures(startedAt: .now)
         figures.filesMax = descriptors
-        self.figures = Mutex(figures)
+        self.figures = Locked(figures)
         gatekeeper = Gatekeeper(
             credentials: certificates.map { certificates in { @Sendable in certificates.current } },
             hosts: settings.http.hosts, acceptsTokenAlone: settings.http.acceptsTokenAlone)

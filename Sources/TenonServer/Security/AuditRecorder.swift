@@ -1,5 +1,4 @@
 internal import Logging
-internal import Synchronization
 import TenonAudit
 import TenonClient
 import TenonCore
@@ -26,11 +25,11 @@ final class AuditRecorder: Sendable {
     private let logger: Logger
     /// The file that remembers the node's newest record outside the chain.
     private let headFile: PrivateFile
-    private let lastOwn: Mutex<AuditHead>
-    private let appends = Mutex(ServerFigures.Probes())
+    private let lastOwn: Locked<AuditHead>
+    private let appends = Locked(ServerFigures.Probes())
     private let batches = AsyncStream.makeStream(
         of: Batch.self, bufferingPolicy: .bufferingOldest(1))
-    private let task = Mutex<Task<Void, Never>?>(nil)
+    private let task = Locked<Task<Void, Never>?>(nil)
 
     /// Reads the remembered head. Blocks.
     init(_ certificates: NodeCertificates, dataFolder: String, logger: Logger) {
@@ -41,7 +40,7 @@ final class AuditRecorder: Sendable {
         if saved == nil, headFile.exists {
             logger.warning("\(headFile.path) cannot be read, and is written anew")
         }
-        lastOwn = Mutex(saved ?? .empty)
+        lastOwn = Locked(saved ?? .empty)
     }
 
     /// The newest record that this node has written.

@@ -1,7 +1,6 @@
 internal import Glibc
 internal import NIOCore
 internal import NIOPosix
-internal import Synchronization
 import TenonCore
 import TenonSecurity
 
@@ -44,7 +43,7 @@ final class Entrance: @unchecked Sendable {
 
     let loop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
     private let certificates: NodeCertificates
-    private let shared: Mutex<Shared>
+    private let shared: Locked<Shared>
     private var gate: HandshakeGate
     private var handlers: [Int: HandshakeHandler] = [:]
     private var lastNumber = 0
@@ -53,7 +52,7 @@ final class Entrance: @unchecked Sendable {
     init(_ certificates: NodeCertificates, handshakesMax: Int, time: WallTime) {
         self.certificates = certificates
         gate = HandshakeGate(connectionsMax: handshakesMax)
-        shared = Mutex(Shared(time: time))
+        shared = Locked(Shared(time: time))
         loop.execute { ProcessResources.setThreadNiceness(Entrance.niceness) }
     }
 

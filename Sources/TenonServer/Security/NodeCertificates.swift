@@ -1,5 +1,4 @@
 internal import Dispatch
-internal import Synchronization
 import TenonCore
 import TenonSecurity
 import TenonWire
@@ -19,7 +18,7 @@ final class NodeCertificates: Sendable {
     }
 
     let folder: CertificateFolder
-    private let state: Mutex<State>
+    private let state: Locked<State>
     private let queue = DispatchQueue(label: "tenon.certificates")
 
     /// Reads the certificates of `node`. Blocks.
@@ -33,7 +32,7 @@ final class NodeCertificates: Sendable {
         do throws(SecurityError) {
             let found = try folder.load()
             try NodeCertificates.check(found, of: .node(node), in: found.domain, at: time)
-            state = Mutex(State(credentials: found))
+            state = Locked(State(credentials: found))
         } catch {
             // Not final: the clock may be set in a moment, or a file may be half copied.
             throw ServerError("the certificates in \(path) cannot be used: \(error)")

@@ -1,6 +1,7 @@
 import Dispatch
 import Glibc
 import Synchronization
+import TenonCore
 import TenonClient
 import TenonRequests
 import TenonText
@@ -14,7 +15,7 @@ final class PipeWatches: Sendable {
     private let output: OutputStream
     private let outputFailed: @Sendable (OutputFailure) -> Void
     /// A watch leaves before its last line, so the reader of that line can use the `id` again.
-    private let tasks = Mutex<[JSON: Task<Void, Never>]>([:])
+    private let tasks = Locked<[JSON: Task<Void, Never>]>([:])
     /// The watches whose last line is still to be written.
     private let unfinished = DispatchGroup()
     private let isObservingOutput = Atomic(false)

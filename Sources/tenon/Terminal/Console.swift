@@ -1,6 +1,5 @@
 import Foundation
 import Glibc
-import Synchronization
 import TenonClient
 
 /// Messages for the person at the terminal. They go to standard error, because standard output is

@@ -1,6 +1,6 @@
 import Dispatch
 import Glibc
-import Synchronization
+import TenonCore
 
 /// A write to standard output has failed, usually because the reader has closed the pipe.
 enum OutputFailure: Error {
@@ -25,7 +25,7 @@ final class OutputStream: Sendable {
         var waiters: [CheckedContinuation<Void, Never>] = []
     }
 
-    private let state = Mutex(State())
+    private let state = Locked(State())
     private let queue = DispatchQueue(label: "tenon.output")
 
     /// Adds bytes to the buffer. If the buffer is then too large, waits until all bytes are
