@@ -187,9 +187,16 @@ extension Operation {
 }
 
 extension Transaction {
+    /// The number that announces scanned ranges. No count of conditions is so high.
+    private static let scannedMark = UInt32.max
+
     /// Layout: three lists (conditions, then, else), each with a count 4 and its items. An
-    /// operation is kind 1 · body.
+    /// operation is kind 1 · body. A transaction with scans begins with mark 4 · ranges.
     func encode(to writer: inout ByteWriter) {
+        if !scanned.isEmpty {
+            writer.uint32(Transaction.scannedMark)
+            scanned.encodeScanned(to: &writer)
+        }
         writer.uint32(UInt32(conditions.count))
         for item in conditions {
             writer.lengthPrefixed(item.key)
@@ -205,7 +212,12 @@ extension Transaction {
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
-        conditions = []
+        (conditions, scanned) = ([], [])
+        var ahead = reader
+        if try ahead.uint32() == Transaction.scannedMark {
+            scanned = try ahead.scannedRanges()
+            reader = ahead
+        }
         let conditionCount = try reader.count(
             "conditions", itemBytes: 5, atMost: Limits.transactionOperationsMax)
         conditions.reserveCapacity(conditionCount)

@@ -70,13 +70,21 @@ package enum Operation: Hashable, Sendable {
 package struct Transaction: Hashable, Sendable {
     /// The conditions, each on one key.
     package var conditions: [KeyCondition]
+    /// The ranges that the transaction has scanned, in order and without overlaps. They are a
+    /// further condition: only the keys of ``conditions`` may have a value there. Ranges need
+    /// ``LogicVersion/aging``.
+    package var scanned: [KeyInterval]
     /// Writes and gets, which run in order if all conditions hold.
     package var then: [Operation]
     /// The operations that run in order if a condition fails.
     package var `else`: [Operation]
 
     /// Creates a transaction.
-    package init(conditions: [KeyCondition], then: [Operation], else: [Operation] = []) {
+    package init(
+        conditions: [KeyCondition], scanned: [KeyInterval] = [], then: [Operation],
+        else: [Operation] = []
+    ) {
+        self.scanned = scanned
         self.conditions = conditions
         self.then = then
         self.else = `else`

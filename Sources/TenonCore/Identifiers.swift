@@ -135,7 +135,8 @@ public struct KeyspaceID: NumericIdentifier {
     /// Adds the requests and records of backups, the command `raiseSessionFloor`, and a follower's
     /// report of a backlog in its log.
     package static let backups = LogicVersion(3)
-    /// Adds table format 2, the request `compact`, and lifetimes that reads and additions can see.
+    /// Adds table format 2, the request `compact`, lifetimes that reads and additions can see, and
+    /// scans in transactions.
     package static let aging = LogicVersion(4)
     /// The newest version that this build knows. Only a new cluster begins with this version. In
     /// any other cluster, an operator raises the version (Rule U1).

@@ -13,6 +13,8 @@ public enum Limits {
     public static let transactionBytesMax = 8 << 20
     /// The largest number of tablets that a transaction may use.
     public static let transactionTabletsMax = 32
+    /// The largest number of separate ranges that a transaction may scan.
+    public static let transactionRangesMax = 256
     /// The longest lifetime of a value that expires: a hundred years.
     package static let lifetimeMax = TimeSpan.days(36_525)
     /// The largest number of keys in one request. `getMany` sends several requests if necessary.

@@ -188,6 +188,10 @@ package enum PlantedFault: Sendable {
     case sessionForgetsNo
     /// A yes vote does not lock the keys that the transaction only reads (Rule S10).
     case sharedLocksLeftOut
+    /// A transaction succeeds although a new key lies in a range that it has scanned (Rule S10).
+    case phantomPasses
+    /// A yes vote does not lock the ranges that the transaction has scanned (Rule S10).
+    case rangeLocksLeftOut
     /// A read does not wait for an open transaction that writes its key (Rule S10).
     case readPassesLock
     /// Each participant writes at the version of its own vote (Rule S10).

@@ -55,6 +55,7 @@ extension StateMachine {
             checked.participants = prepare.participants
         }
         if let steps = operation.steps {
+            if !steps.scanned.isEmpty { checked.logicVersion = .aging }
             for case .add(let addition) in steps.then + steps.else where addition.mayExpire {
                 checked.logicVersion = .aging
                 if addition.keepsLifetime { checked.keepsLifetime = true }
@@ -98,6 +99,9 @@ extension StateMachine {
             }
         case .transaction(let transaction):
             for condition in transaction.conditions { try check(condition.key, in: bounds) }
+            for range in transaction.scanned where range.clipped(to: bounds) != range {
+                throw .outsideTablet(key: range.lower)
+            }
             for operations in [transaction.then, transaction.else] {
                 // A transaction contains no transactions, so the recursion ends here.
                 for operation in operations { try check(operation, in: bounds) }

@@ -130,6 +130,7 @@ extension RequestBody {
         switch self {
         case .backup, .direct(.backup): .backups
         case .compact, .lifetime: .aging
+        case .scan(let scan): scan.holdsHistory ? .first : .aging
         case .write(let command) where !command.isEmpty:
             command[0] == CommandKind.raiseSessionFloor.rawValue ? .backups : .first
         default: .first
@@ -151,6 +152,9 @@ package struct ScanRequest: Hashable, Sendable {
     package var staleness: Staleness
     /// The token of the previous page; nil for the first page.
     package var page: Bytes?
+    /// Whether the tablet keeps the page's version readable for the next page (Rule S4). False
+    /// needs ``LogicVersion/aging``.
+    package var holdsHistory = true
 
     package static let pageTokenBytesMax = Limits.keyBytesMax + 64
 
@@ -290,10 +294,10 @@ package struct Request: Hashable, Sendable {
 }
 
 extension ScanRequest {
-    /// Layout: reversed 1 · version (flag 1, 8) · staleness · limit 4 · from · (flag 1, to) ·
-    /// (flag 1, page).
+    /// Layout: flags 1 · version (flag 1, 8) · staleness · limit 4 · from · (flag 1, to) ·
+    /// (flag 1, page). The flag 1 reverses the scan, and the flag 2 waives the history.
     func encode(to writer: inout ByteWriter) {
-        writer.flag(isReversed)
+        writer.uint8((isReversed ? 1 : 0) | (holdsHistory ? 0 : 2))
         writer.optional(at)
         staleness.encode(to: &writer)
         writer.uint32(UInt32(limit))
@@ -303,7 +307,9 @@ extension ScanRequest {
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
-        isReversed = try reader.flag("reversed")
+        let flags = try reader.uint8()
+        guard flags < 4 else { throw .unknownKind(field: "scan flags", value: UInt64(flags)) }
+        (isReversed, holdsHistory) = (flags & 1 != 0, flags & 2 == 0)
         at = try reader.optionalTimestamp()
         staleness = try Staleness(from: &reader)
         limit = Int(try reader.uint32())

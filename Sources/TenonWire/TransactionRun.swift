@@ -31,7 +31,8 @@ package struct TransactionRun: Sendable {
     private var votes: [Vote] = []
     private var unanswered: Set<TabletID>
 
-    /// Divides a transaction whose keys lie in at least two tablets.
+    /// Divides a transaction whose keys lie in at least two tablets. The caller has cut the scanned
+    /// ranges at the borders of tablets.
     ///
     /// - Parameter age: the time of the first attempt.
     package init(
@@ -43,6 +44,10 @@ package struct TransactionRun: Sendable {
         for condition in transaction.conditions {
             guard let participant = holder(condition.key) else { throw .noTablet }
             parts[participant, default: empty].part.conditions.append(condition)
+        }
+        for range in transaction.scanned {
+            guard let participant = holder(range.lower) else { throw .noTablet }
+            parts[participant, default: empty].part.scanned.append(range)
         }
         for (place, step) in (transaction.then + transaction.else).enumerated() {
             guard let key = step.key else { throw .deletesRange }

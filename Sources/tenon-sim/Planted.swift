@@ -265,6 +265,7 @@
                 "transactions"
             case .purgeDropsNeededTombstone, .purgePassesFloor, .garbageIgnored: "aging"
             case .splitWhileOpen: "participants"
+            case .phantomPasses, .rangeLocksLeftOut: "phantoms"
             case .clientTimeGuessed, .answersUnbounded, .strangerEndsNode: ScenarioCatalogue.wide
             default: "everything"
             }
@@ -289,6 +290,7 @@
             case .refusedInMemory, .commitForgottenEarly, .sessionForgetsNo, .sharedLocksLeftOut,
                 .readPassesLock, .splitWhileOpen:
                 [.noCycles, .bankTotal]
+            case .phantomPasses, .rangeLocksLeftOut: [.noCycles]
             case .commitAtOwnVersion: [.bankTotal]
             case .watchPassesOpen, .watchPassesSnapshot: [.watchesComplete]
             case .expiryIgnoresVersion, .expiryIgnoresLocks: [.valuesStay]

@@ -6,13 +6,13 @@ import Testing
     /// A transaction in the span `time`, which expects values and writes others.
     private func transaction(
         _ time: ClosedRange<UInt64>, expects: [Bytes: Bytes?], writes: [Bytes: Bytes],
-        _ result: HistoryOperation.Result = .ok
+        _ result: HistoryOperation.Result = .ok, scanned: [KeyInterval] = []
     ) -> HistoryOperation {
         let steps = Transaction(
             conditions: expects.map {
                 KeyCondition(key: $0, condition: $1.map { .value($0) } ?? .absent)
             },
-            then: writes.map { .put(key: $0, value: $1, condition: .none) })
+            scanned: scanned, then: writes.map { .put(key: $0, value: $1, condition: .none) })
         var operation = HistoryOperation(
             worker: 0, sentAt: Instant(nanoseconds: time.lowerBound),
             answeredAt: Instant(nanoseconds: time.upperBound), action: .transaction(steps),
@@ -50,6 +50,20 @@ import Testing
 
     @Test func `the value of a failed transaction is never read`() {
         #expect(!holds(transfer(.fail), get(8, "x", "1")))
+    }
+
+    @Test func `a phantom is found`() {
+        func book(_ time: ClosedRange<UInt64>, _ key: Bytes, expects: [Bytes: Bytes?])
+            -> HistoryOperation
+        {
+            transaction(
+                time, expects: expects, writes: [key: "1"], scanned: [KeyInterval(upper: "m")])
+        }
+        let first = book(2...5, "a", expects: ["a": nil])
+        #expect(!holds(first, book(2...5, "b", expects: ["b": nil])))
+        #expect(holds(first, book(2...5, "b", expects: ["a": "1", "b": nil])))
+        #expect(holds(first, book(2...5, "n", expects: ["n": nil])))
+        #expect(!holds(first, book(6...7, "n", expects: ["n": nil])))
     }
 
     @Test func `a lost update and a write skew are found`() {

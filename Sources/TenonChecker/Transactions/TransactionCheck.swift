@@ -12,6 +12,9 @@ internal import TenonCore
 /// readers, and its readers come before the next writer. An operation that has ended comes before
 /// all that begin later. A cycle in these orders proves a violation.
 ///
+/// A transaction with a scan has also read the absence of every other key in its ranges. So it
+/// comes before the first writer of each such key, and a phantom closes a cycle.
+///
 /// Source: Kingsbury and Alvaro, "Elle: inferring isolation anomalies", 2020.
 package enum TransactionCheck {
     /// A key with one of its values. Nil is the state before the first write.
@@ -22,7 +25,7 @@ package enum TransactionCheck {
 
     /// Returns the first violation as a text; nil if there is none.
     ///
-    /// - Complexity: O(n log n).
+    /// - Complexity: O(n log n), and O(keys) for each transaction with a scan.
     package static func violation(in history: [HistoryOperation]) -> String? {
         var writers: [State: Int] = [:]
         for (place, operation) in history.enumerated() {
@@ -56,8 +59,9 @@ package enum TransactionCheck {
                 }
             }
         }
+        let keys = Set(operations.flatMap(writes).map(\.key)).sorted()
         for (place, operation) in operations.enumerated() {
-            for state in reads(of: operation) {
+            for state in reads(of: operation) + gaps(of: operation, among: keys) {
                 if let writer = writers[state] { graph.order(writer, before: place) }
                 if let next = nextWriters[state] { graph.order(place, before: next) }
             }
@@ -96,6 +100,16 @@ package enum TransactionCheck {
         return transaction.then.compactMap {
             if case .put(let key, let value, _) = $0 { State(key: key, value: value) } else { nil }
         }
+    }
+
+    /// Returns those of `keys` that the scans of an operation have passed without finding them.
+    private static func gaps(of operation: HistoryOperation, among keys: [Bytes]) -> [State] {
+        guard case .transaction(let transaction) = operation.action, !transaction.scanned.isEmpty,
+            operation.succeeded != false
+        else { return [] }
+        let named = Set(transaction.conditions.map(\.key))
+        return keys.filter { transaction.scanned.covers($0) && !named.contains($0) }
+            .map { State(key: $0) }
     }
 
     /// Returns the values that an operation has seen, if it has run.

@@ -31,6 +31,53 @@ extension Keyspace {
     ) async throws -> Value? {
         try await get(key, at: version, staleness: staleness, timeout: timeout)?.decoded(as: type)
     }
+
+    /// Stores `value` as JSON, like ``put(_:_:expiresIn:if:timeout:)``.
+    @discardableResult
+    public func put(
+        _ key: some BytesConvertible, json value: some Encodable, expiresIn lifetime: Duration,
+        if condition: Condition = .none, timeout: Duration? = nil
+    ) async throws -> Version {
+        try await put(
+            key, try Bytes(json: value), expiresIn: lifetime, if: condition, timeout: timeout)
+    }
+
+    /// Reads many values that are stored as JSON, like ``getMany(_:at:staleness:timeout:)``.
+    public func getMany<Value: Decodable>(
+        _ keys: [some BytesConvertible], as type: Value.Type, at version: Version? = nil,
+        staleness: Staleness = .none, timeout: Duration? = nil
+    ) async throws -> [Value?] {
+        try await getMany(keys, at: version, staleness: staleness, timeout: timeout)
+            .map { try $0?.decoded(as: type) }
+    }
+}
+
+extension TransactionScope {
+    /// Reads a value that is stored as JSON, like ``get(_:)``.
+    ///
+    /// - Throws: ``TenonError/Kind/malformedValue`` if the value is not JSON of this type.
+    public func get<Value: Decodable>(_ key: some BytesConvertible, as type: Value.Type)
+        async throws -> Value?
+    {
+        try await get(key)?.decoded(as: type)
+    }
+
+    /// Reads several values that are stored as JSON, like ``getMany(_:)``.
+    public func getMany<Value: Decodable>(_ keys: [some BytesConvertible], as type: Value.Type)
+        async throws -> [Value?]
+    {
+        try await getMany(keys).map { try $0?.decoded(as: type) }
+    }
+
+    /// Stores a value as JSON, like ``put(_:_:expiresIn:)``.
+    ///
+    /// - Throws: ``TenonError/Kind/invalid`` if `value` cannot be encoded.
+    public func put(
+        _ key: some BytesConvertible, json value: some Encodable,
+        expiresIn lifetime: Duration? = nil
+    ) throws {
+        put(key, try Bytes(json: value), expiresIn: lifetime)
+    }
 }
 
 extension TransactionStep {
@@ -42,15 +89,40 @@ extension TransactionStep {
     ) throws -> TransactionStep {
         put(key, try Bytes(json: value), if: condition)
     }
+
+    /// Stores a value as JSON, which the cluster deletes after `lifetime`.
+    public static func put(
+        _ key: some BytesConvertible, json value: some Encodable, expiresIn lifetime: Duration
+    ) throws -> TransactionStep {
+        put(key, try Bytes(json: value), expiresIn: lifetime)
+    }
 }
 
 extension Bytes {
-    fileprivate init(json value: some Encodable) throws {
+    /// Encodes a value as JSON, for any call that takes a value. The keys of objects are sorted, so
+    /// that a condition can compare the bytes.
+    ///
+    /// - Throws: ``TenonError/Kind/invalid`` if `value` cannot be encoded.
+    public init(json value: some Encodable) throws {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = .sortedKeys
         do {
-            self.init(Array(try JSONEncoder().encode(value)))
+            self.init(Array(try encoder.encode(value)))
         } catch {
             throw TenonError(
                 .invalid, .notApplied, "the value cannot be encoded as JSON: \(error)")
+        }
+    }
+
+    /// Returns the value that these bytes encode as JSON, for example in the change of a watch.
+    ///
+    /// - Throws: ``TenonError/Kind/malformedValue`` if the bytes are not JSON of this type.
+    public func decoded<Value: Decodable>(as type: Value.Type) throws -> Value {
+        do {
+            return try JSONDecoder().decode(type, from: Data(array))
+        } catch {
+            throw TenonError(
+                .malformedValue, .notApplied, "the stored value is not JSON of \(type): \(error)")
         }
     }
 }
@@ -60,11 +132,6 @@ extension StoredValue {
     ///
     /// - Throws: ``TenonError/Kind/malformedValue`` if the value is not JSON of this type.
     public func decoded<Value: Decodable>(as type: Value.Type) throws -> Value {
-        do {
-            return try JSONDecoder().decode(type, from: Data(bytes.array))
-        } catch {
-            throw TenonError(
-                .malformedValue, .notApplied, "the stored value is not JSON of \(type): \(error)")
-        }
+        try bytes.decoded(as: type)
     }
 }

@@ -211,10 +211,12 @@ extension TransactionResult {
 }
 
 extension Transaction {
-    /// The key ranges of all conditions and steps. The range of a single key ends at the key's
-    /// successor.
+    /// The key ranges of all conditions, scans and steps. The range of a single key ends at the
+    /// key's successor.
     var ranges: [(from: Bytes, to: Bytes?)] {
-        conditions.map { ($0.key, $0.key.successor) }
+        let read: [(from: Bytes, to: Bytes?)] =
+            conditions.map { ($0.key, $0.key.successor) } + scanned.map { ($0.lower, $0.upper) }
+        return read
             + (then + `else`).compactMap { step in
                 if case .deleteRange(let from, let to) = step { return (from, to) }
                 return step.key.map { ($0, $0.successor) }

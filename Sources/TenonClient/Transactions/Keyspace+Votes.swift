@@ -155,6 +155,11 @@ extension Keyspace {
     {
         let tablets = try await tablets(deadline)
         guard let first = tablets.first else { throw noTablet }
+        var transaction = transaction
+        transaction.scanned = transaction.scanned.flatMap { range in
+            tablets.map { range.clipped(to: KeyInterval(lower: $0.lower, upper: $0.upper)) }
+                .filter { !$0.isEmpty }
+        }
         do {
             return try TransactionRun(transaction, age: age) { key in
                 let tablet = tablets.index(in: first.keyspace, holding: key).map { tablets[$0] }

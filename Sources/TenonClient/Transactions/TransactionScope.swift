@@ -9,9 +9,7 @@ internal import TenonWire
 public final class TransactionScope {
     private let keyspace: Keyspace
     private let deadline: Instant
-    /// The values that were read from the cluster.
-    private var reads: [Bytes: StoredValue?] = [:]
-    private var writes: [Operation] = []
+    private var view = TransactionView()
 
     fileprivate init(_ keyspace: Keyspace, _ deadline: Instant) {
         self.keyspace = keyspace
@@ -30,15 +28,58 @@ public final class TransactionScope {
     /// Reads the values of several keys like ``get(_:)``, with one request for each tablet.
     public func getMany(_ keys: [some BytesConvertible]) async throws -> [StoredValue?] {
         let keys = keys.map(\.tenonBytes)
-        let missing = Set(keys).filter { reads[$0] == nil }.sorted()
+        let missing = Set(keys).filter { !view.knows($0) }.sorted()
         if !missing.isEmpty {
             let timeout = Duration.nanoseconds(deadline.since(ClientLoop.now).nanoseconds)
             let found = try await keyspace.readMany(missing, timeout: timeout)
-            for (key, response) in zip(missing, found) { reads[key] = .some(response.value) }
+            for (key, response) in zip(missing, found) { view.read(key, response.value) }
         }
-        return keys.map { key in
-            writes.filter { $0.key == key }.reduce(reads[key] ?? nil) { $1.applied(to: $0) }
+        return keys.map(view.value)
+    }
+
+    /// Reads the keys of a range in order, with the effect of the closure's earlier writes.
+    ///
+    /// If another client adds, changes or deletes a key of the range before the commit, the closure
+    /// runs again. If the scan stops at its limit, the keys after the last item do not count.
+    ///
+    /// - Parameters:
+    ///   - range: The keys and the direction.
+    ///   - limit: The largest number of items; nil for the whole range.
+    /// - Throws: ``TenonError/Kind/tooLarge`` if the closure reads more than 4,096 keys,
+    ///   ``TenonError/Kind/invalid`` for an empty range or a cluster below logic version 4, and the
+    ///   errors of ``get(_:)``.
+    public func scan(_ range: ScanRange = ScanRange(), limit: Int? = nil) async throws -> [Item] {
+        let limit = limit ?? .max
+        guard limit >= 0 else {
+            throw TenonError(.invalid, .notApplied, "the limit is \(limit), and must be 0 or more")
         }
+        var pages = try await TransactionPages(of: range, in: keyspace, deadline)
+        var items: [Item] = []
+        var pageLimit = min(limit, Keyspace.pageLimit)
+        while items.count < limit, let page = try await pages.next(limit: pageLimit) {
+            items += try view.read(
+                page.items, in: page.range, isReversed: range.isReversed, limit: limit - items.count
+            )
+            // The closure's own deletions can hide many stored keys.
+            pageLimit = min(4 * pageLimit, Keyspace.pageLimit)
+        }
+        return items
+    }
+
+    /// Reads the keys with a prefix, like ``scan(_:limit:)``.
+    public func scan(prefix: some BytesConvertible, isReversed: Bool = false, limit: Int? = nil)
+        async throws -> [Item]
+    {
+        try await scan(ScanRange(prefix: prefix, isReversed: isReversed), limit: limit)
+    }
+
+    /// Reads the keys from `from` up to `to`, which is not included, like ``scan(_:limit:)``.
+    public func scan(
+        from: some BytesConvertible, to: some BytesConvertible, isReversed: Bool = false,
+        limit: Int? = nil
+    ) async throws -> [Item] {
+        let range = ScanRange(from: from.tenonBytes, to: to.tenonBytes, isReversed: isReversed)
+        return try await scan(range, limit: limit)
     }
 
     /// Sets the value of a key. With `lifetime`, the cluster deletes the value after this time.
@@ -48,12 +89,12 @@ public final class TransactionScope {
     ) {
         let step: TransactionStep =
             lifetime.map { .put(key, value, expiresIn: $0) } ?? .put(key, value)
-        writes.append(step.operation)
+        view.write(step.operation)
     }
 
     /// Deletes a key.
     public func delete(_ key: some BytesConvertible) {
-        writes.append(TransactionStep.delete(key).operation)
+        view.write(TransactionStep.delete(key).operation)
     }
 
     /// Adds to a number. The closure does not read the key, so other additions cause no new run.
@@ -64,7 +105,7 @@ public final class TransactionScope {
         _ amount: Int64, to key: some BytesConvertible,
         within bounds: ClosedRange<Int64> = .min ... .max
     ) {
-        writes.append(TransactionStep.add(amount, to: key, within: bounds).operation)
+        view.write(TransactionStep.add(amount, to: key, within: bounds).operation)
     }
 
     /// Adds to a number like ``add(_:to:within:)``, and keeps or sets its lifetime.
@@ -72,30 +113,44 @@ public final class TransactionScope {
         _ amount: Int64, to key: some BytesConvertible,
         within bounds: ClosedRange<Int64> = .min ... .max, lifetime: SumLifetime
     ) {
-        writes.append(.add(lifetime.addition(amount, to: key.tenonBytes, within: bounds)))
+        view.write(.add(lifetime.addition(amount, to: key.tenonBytes, within: bounds)))
     }
 
     /// Commits the writes, on the condition that all read values are unchanged.
     ///
     /// - Returns: Whether the values were unchanged.
     fileprivate func commit(withWrites: Bool) async throws(TenonError) -> Bool {
-        let steps = withWrites ? writes : []
+        var transaction = view.premise
+        if withWrites { transaction.then = view.writes }
         // A single linearizable read needs no confirmation.
-        guard !steps.isEmpty || reads.count > 1 else { return true }
-        let seen = reads.sorted { $0.key < $1.key }
-        let conditions = seen.map {
-            KeyCondition(key: $0.key, condition: $0.value.map { .version($0.version) } ?? .absent)
-        }
+        guard !transaction.then.isEmpty || view.readCount > 1 else { return true }
+        let added = withWrites ? view.addedKeys : []
         // After a failure, the current versions tell a changed value from a failed addition.
-        let adds = steps.contains { if case .add = $0 { true } else { false } }
-        let result = try await keyspace.run(
-            Transaction(
-                conditions: conditions, then: steps,
-                else: adds ? seen.map { .get(key: $0.key) } : []), deadline)
-        guard !result.succeeded, adds,
-            result.results.map(\.storedValue?.version) == seen.map(\.value?.version)
-        else { return result.succeeded }
+        if !added.isEmpty, transaction.scanned.isEmpty {
+            transaction.else = transaction.conditions.map { .get(key: $0.key) }
+        }
+        let result = try await keyspace.run(transaction, deadline)
+        guard !result.succeeded, !added.isEmpty else { return result.succeeded }
+        let isFinal =
+            transaction.scanned.isEmpty
+            ? zip(transaction.conditions, result.results).allSatisfy {
+                $0.condition.holds(of: $1.storedValue)
+            } : try await confirmsFailedAddition(to: added)
+        guard isFinal else { return false }
         throw TenonError(.conditionFailed, .notApplied, Keyspace.additionFailed, at: result.at)
+    }
+
+    /// Returns whether an addition fails at an instant at which all reads hold. No step can read a
+    /// range, so this takes a second transaction, which writes nothing.
+    private func confirmsFailedAddition(to keys: [Bytes]) async throws(TenonError) -> Bool {
+        var transaction = view.premise
+        transaction.then = keys.map { .get(key: $0) }
+        do {
+            let values = try await keyspace.run(transaction, deadline).results.map(\.storedValue)
+            return zip(keys, values).contains(where: view.additionFails)
+        } catch {
+            throw TenonError(error.kind, .notApplied, error.message, retryAfter: error.retryAfter)
+        }
     }
 }
 
@@ -130,6 +185,9 @@ extension Keyspace {
                 ending = .success(try await body(scope))
             } catch let error where !(error is TenonError || error is CancellationError) {
                 ending = .failure(error)
+            } catch let error as TenonError where error.kind == .malformedValue {
+                // Reads that contradict each other can lead the closure to the wrong type.
+                ending = .failure(error)
             }
             let hasReturned = if case .success = ending { true } else { false }
             if try await scope.commit(withWrites: hasReturned) { return try ending.get() }
@@ -140,18 +198,5 @@ extension Keyspace {
         }
         throw TenonError(
             .conflict, .notApplied, "other clients changed the read keys until the deadline")
-    }
-}
-
-extension Operation {
-    /// Returns the value of this write's key after the write, as a closure sees it.
-    fileprivate func applied(to current: StoredValue?) -> StoredValue? {
-        switch self {
-        case .put(_, let value, _), .putExpiring(_, let value, _):
-            StoredValue(bytes: value, version: .zero)
-        case .add(let addition):
-            addition.sum(with: current).map { StoredValue(bytes: $0, version: .zero) } ?? current
-        default: nil
-        }
     }
 }

@@ -212,7 +212,8 @@ struct PendingCall {
 extension Transaction {
     /// An upper bound of the size of the encoded command, in bytes.
     package var byteCount: Int {
-        conditions.reduce(16) { $0 + 16 + $1.key.count + $1.condition.byteCount }
+        let ranges = scanned.reduce(0) { $0 + 32 + $1.lower.count + ($1.upper?.count ?? 0) }
+        return conditions.reduce(16 + ranges) { $0 + 16 + $1.key.count + $1.condition.byteCount }
             + then.reduce(0) { $0 + $1.byteCount } + `else`.reduce(0) { $0 + $1.byteCount }
     }
 }

@@ -40,6 +40,8 @@ package final class ReadSet {
     /// The index of the store's last flush at the first look-up; nil before.
     private var flush: LogIndex?
     private var loaded: PinnedBlocks?
+    /// The search of the last command that has scanned ranges.
+    private var phantoms: PhantomSearch?
     /// The blocks for which the running command waits.
     private(set) var awaited: BlockRead?
 
@@ -61,6 +63,7 @@ package final class ReadSet {
 
     /// Takes the blocks of a load. The next look-up releases them.
     package func add(_ blocks: LoadedBlocks) {
+        if let phantoms, phantoms.awaited != nil { return phantoms.add(blocks) }
         loaded = loaded ?? PinnedBlocks()
         loaded?.add(blocks)
     }
@@ -173,6 +176,30 @@ package final class ReadSet {
         unfinished += keys.reversed().map { LookUp(key: $0, isDemanded: true) }
         awaited = lookUp(in: machine)
         return awaited == nil
+    }
+
+    /// Continues the search in the scanned ranges of the command at `version`. Returns false if the
+    /// command must pause.
+    func searchRanges(
+        of transaction: Transaction, at version: Timestamp, in store: Store, _ run: inout EntryRun
+    ) -> Bool {
+        if phantoms?.version != version { phantoms = PhantomSearch(for: transaction, at: version) }
+        while let phantoms, !phantoms.isFinished {
+            guard awaited == nil, run.hasRoom() else { return false }
+            let work = phantoms.step(in: store)
+            run.workBytes += work
+            copiedBytes += work
+            awaited = phantoms.awaited
+        }
+        return true
+    }
+
+    /// Whether the finished search of the command at `version` has found a phantom.
+    func hasPhantom(at version: Timestamp) -> Bool {
+        guard let phantoms, phantoms.version == version, phantoms.isFinished else {
+            preconditionFailure("the command at \(version) has not searched its ranges")
+        }
+        return phantoms.hasFound && !isPlanted(.phantomPasses)
     }
 
     func endCommand() {

@@ -187,7 +187,7 @@ extension StateMachine {
             defer { run.workBytes += store.memtableBytes - before + locks.workBytes(of: operation) }
             outcome =
                 owns(operation)
-                ? try runRare(operation, of: header.session, at: version, run)
+                ? try runRare(operation, of: header.session, at: version, &run)
                 : .notRun(.outsideTablet)
         }
         try reader.finish()
@@ -261,10 +261,15 @@ extension StateMachine {
     }
 
     private func runRare(
-        _ operation: Operation, of session: Session?, at version: Timestamp, _ run: EntryRun
+        _ operation: Operation, of session: Session?, at version: Timestamp, _ run: inout EntryRun
     ) throws(DecodingError) -> Outcome? {
         if isLocked(operation) || meetsDueValue(operation, at: version, run) {
             return .notRun(.locked)
+        }
+        if let steps = operation.steps, !steps.scanned.isEmpty,
+            !run.reads.searchRanges(of: steps, at: version, in: store, &run)
+        {
+            return nil
         }
         switch operation {
         case .deleteRange(let from, let to):

@@ -33,7 +33,9 @@ extension StateMachine {
             return $0.condition.holds(
                 ofNewest: run.reads.value(of: $0.key, withBytesIf: count, in: store))
         }
-        guard holds else { return nil }
+        guard holds, transaction.scanned.isEmpty || !run.reads.hasPhantom(at: version) else {
+            return nil
+        }
         let plan = plan(transaction.then, at: version, run)
         return plan.hasFailedAddition ? nil : plan
     }

@@ -7,9 +7,17 @@ package struct LockRequest: Hashable, Sendable {
     package private(set) var writes: [Bytes] = []
     /// The ranges that the command deletes. They are sorted, and do not overlap.
     package private(set) var ranges: [KeyInterval] = []
+    /// The ranges that the command has scanned. They are sorted, and do not overlap.
+    package private(set) var scanned: [KeyInterval] = []
 
-    /// The number of keys and ranges.
-    package var count: Int { reads.count + writes.count + ranges.count }
+    /// The number of keys that scans count for, because their check visits all written keys.
+    private static let scanWeight = 64
+
+    /// The number of keys and ranges, as a measure of the work of a check.
+    package var count: Int {
+        reads.count + writes.count + ranges.count
+            + (scanned.isEmpty ? 0 : scanned.count + LockRequest.scanWeight)
+    }
 
     /// Collects the keys of `operation`. Both lists of a transaction count.
     package init(_ operation: Operation) {
@@ -23,36 +31,14 @@ package struct LockRequest: Hashable, Sendable {
         let written = Set(writes)
         writes = written.sorted()
         reads = Set(reads).subtracting(written).sorted()
-        mergeRanges()
+        if !ranges.isEmpty { ranges = ranges.merged() }
+        scanned = transaction.scanned
     }
 
-    package init(reads: [Bytes], writes: [Bytes]) {
+    package init(reads: [Bytes], writes: [Bytes], scanned: [KeyInterval] = []) {
+        self.scanned = scanned
         self.reads = reads
         self.writes = writes
-    }
-
-    private mutating func mergeRanges() {
-        var merged: [KeyInterval] = []
-        for range in ranges.sorted(by: { $0.lower < $1.lower }) where !range.isEmpty {
-            guard let last = merged.last, last.contains(range.lower) else {
-                merged.append(range)
-                continue
-            }
-            merged[merged.count - 1].upper = last.upper.flatMap { end in
-                range.upper.map { max(end, $0) }
-            }
-        }
-        ranges = merged
-    }
-
-    /// Whether one of the ranges contains `key`.
-    fileprivate func deletes(_ key: Bytes) -> Bool {
-        var (low, high) = (0, ranges.count)
-        while low < high {
-            let middle = (low + high) / 2
-            if ranges[middle].lower <= key { low = middle + 1 } else { high = middle }
-        }
-        return low > 0 && ranges[low - 1].contains(key)
     }
 
     private mutating func add(_ operation: Operation) {
@@ -69,6 +55,7 @@ package struct LockRequest: Hashable, Sendable {
 package struct LockTable {
     private var writers: [Bytes: TransactionID] = [:]
     private var readers: [Bytes: Set<TransactionID>] = [:]
+    private var scanners = RangeLocks()
 
     package init() {}
 
@@ -78,7 +65,16 @@ package struct LockTable {
         for key in request.reads { readers[key, default: []].insert(id) }
     }
 
+    /// The number of locks on ranges.
+    var rangeCount: Int { scanners.count }
+
+    /// Locks the scanned ranges of `request` against writers.
+    mutating func lockRanges(of request: LockRequest, for id: TransactionID) {
+        if !request.scanned.isEmpty { scanners.lock(request.scanned, for: id) }
+    }
+
     mutating func unlock(_ request: LockRequest, of id: TransactionID) {
+        if !request.scanned.isEmpty { scanners.unlock(id) }
         for key in request.writes {
             let holder = writers.removeValue(forKey: key)
             precondition(holder == id, "a transaction releases a lock that it does not hold")
@@ -99,22 +95,33 @@ package struct LockTable {
             if let id = writers[key] { holders.insert(id) }
             if let ids = readers[key] { holders.formUnion(ids) }
         }
+        if scanners.count > 0 { holders.formUnion(scanners.holders(against: request)) }
+        if !request.scanned.isEmpty {
+            // Tidy: the result is a set.
+            for (key, id) in writers where request.scanned.covers(key) { holders.insert(id) }
+        }
         guard !request.ranges.isEmpty else { return holders }
         // Tidy: the result is a set.
-        for (key, id) in writers where request.deletes(key) { holders.insert(id) }
+        for (key, id) in writers where request.ranges.covers(key) { holders.insert(id) }
         // Tidy: the result is a set.
-        for (key, ids) in readers where request.deletes(key) { holders.formUnion(ids) }
+        for (key, ids) in readers where request.ranges.covers(key) { holders.formUnion(ids) }
         return holders
     }
 
     /// Returns the work of checking the ranges of `operation`, as bytes that take as long to write.
     func workBytes(of operation: Operation) -> Int {
-        let count = writers.count + readers.count
+        let count = writers.count + readers.count + scanners.count
         guard count > 0 else { return 0 }
         let steps = operation.steps.map { $0.then + $0.else } ?? [operation]
-        return steps.contains { if case .deleteRange = $0 { true } else { false } } ? 16 * count : 0
+        let hasRanges =
+            operation.steps?.scanned.isEmpty == false
+            || steps.contains { if case .deleteRange = $0 { true } else { false } }
+        return 16 * (hasRanges ? count : scanners.count)
     }
 
-    func isLocked(_ key: Bytes) -> Bool { writers[key] != nil || readers[key] != nil }
+    func isLocked(_ key: Bytes) -> Bool {
+        writers[key] != nil || readers[key] != nil || scanners.contains(key)
+    }
+
     func writer(of key: Bytes) -> TransactionID? { writers[key] }
 }

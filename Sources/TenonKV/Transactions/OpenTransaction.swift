@@ -82,17 +82,22 @@ struct OpenTransaction: Hashable {
     ) {
         self.header = header
         self.vote = vote
+        let scanned = locks.scanned.map {
+            KeyInterval(lower: $0.lower.compacted(), upper: $0.upper?.compacted())
+        }
+        let keys = locks.reads + locks.writes + scanned.map(\.lower) + scanned.compactMap(\.upper)
         self.locks = LockRequest(
-            reads: locks.reads.map { $0.compacted() }, writes: locks.writes.map { $0.compacted() })
+            reads: locks.reads.map { $0.compacted() }, writes: locks.writes.map { $0.compacted() },
+            scanned: scanned)
         self.then = then.map(\.compacted)
         self.otherwise = otherwise.map(\.compacted)
         byteCount =
-            (locks.reads + locks.writes).reduce(0) { $0 + Self.keyOverheadBytes + $1.count }
+            keys.reduce(0) { $0 + Self.keyOverheadBytes + $1.count }
             + (then + otherwise).reduce(0) { $0 + $1.key.count + ($1.value?.count ?? 0) }
     }
 
     /// Layout: header · vote · read keys · written keys · two lists of writes. Each list begins
-    /// with a count 4.
+    /// with a count 4. If the transaction has scanned, its ranges follow.
     func encode(to writer: inout ByteWriter) {
         header.encode(to: &writer)
         vote.encode(to: &writer)
@@ -104,15 +109,17 @@ struct OpenTransaction: Hashable {
             writer.uint32(UInt32(writes.count))
             for write in writes { write.encode(to: &writer) }
         }
+        if !locks.scanned.isEmpty { locks.scanned.encodeScanned(to: &writer) }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         let header = try TransactionHeader(from: &reader)
         let vote = try Decision(from: &reader)
-        let locks = LockRequest(reads: try reader.keys(), writes: try reader.keys())
-        self.init(
-            header, vote: vote, locks: locks, then: try reader.writes(),
-            otherwise: try reader.writes())
+        let (reads, writes) = (try reader.keys(), try reader.keys())
+        let (then, otherwise) = (try reader.writes(), try reader.writes())
+        let scanned = reader.remaining == 0 ? [] : try reader.scannedRanges()
+        let locks = LockRequest(reads: reads, writes: writes, scanned: scanned)
+        self.init(header, vote: vote, locks: locks, then: then, otherwise: otherwise)
     }
 }
 

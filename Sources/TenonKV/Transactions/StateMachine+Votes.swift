@@ -55,6 +55,9 @@ extension StateMachine {
         let decision = Decision(version: version, succeeded: then != nil)
         var locks = LockRequest(.transaction(part))
         if isPlanted(.sharedLocksLeftOut) { locks = LockRequest(reads: [], writes: locks.writes) }
+        if isPlanted(.rangeLocksLeftOut) {
+            locks = LockRequest(reads: locks.reads, writes: locks.writes)
+        }
         transactions.add(
             OpenTransaction(
                 header, vote: decision, locks: locks, then: then?.finalWrites ?? [],

@@ -17,6 +17,7 @@ struct TransactionTable {
     /// The bounds for open transactions. A change needs a new logic version (Rule S6).
     private static let openMax = 10_000
     private static let openBytesMax = 64 << 20
+    private static let openRangesMax = 1_024
     private static let tag: UInt8 = 3
 
     private let tablet: TabletID
@@ -33,9 +34,11 @@ struct TransactionTable {
 
     init(tablet: TabletID) { self.tablet = tablet }
 
-    /// Whether another transaction may open. The last transaction may exceed the bound of bytes.
+    /// Whether another transaction may open. The last transaction may exceed the bounds of bytes
+    /// and ranges.
     var hasSpace: Bool {
         open.count < TransactionTable.openMax && openBytes < TransactionTable.openBytesMax
+            && locks.rangeCount < TransactionTable.openRangesMax
     }
 
     func contains(_ id: TransactionID) -> Bool { open[id] != nil || commits[id] != nil }
@@ -46,6 +49,7 @@ struct TransactionTable {
         open[id] = transaction
         openBytes += transaction.byteCount
         locks.lock(transaction.locks, for: id)
+        locks.lockRanges(of: transaction.locks, for: id)
         noteChange(of: id)
     }
 

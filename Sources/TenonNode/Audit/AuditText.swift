@@ -74,7 +74,8 @@ extension Operation {
     var auditKeys: [Bytes] {
         if case .deleteRange(let from, _) = self { return [from] }
         guard let steps else { return key.map { [$0] } ?? [] }
-        return steps.conditions.map(\.key) + (steps.then + steps.else).flatMap(\.auditKeys)
+        return steps.conditions.map(\.key) + steps.scanned.map(\.lower)
+            + (steps.then + steps.else).flatMap(\.auditKeys)
     }
 }
 

@@ -211,6 +211,7 @@ extension Tablet {
         _ scan: ScanRequest, at scanned: Timestamp, next token: Bytes?,
         into output: inout TabletOutput
     ) {
+        guard scan.holdsHistory else { return }
         if scan.limit == 0 {
             history.holds.renew(scanned, now: times.lastTurn)
         } else {

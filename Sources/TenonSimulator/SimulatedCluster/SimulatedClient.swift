@@ -199,7 +199,7 @@ extension Operation {
     var firstKey: Bytes? {
         if case .deleteRange(let from, _) = self { return from }
         guard let steps else { return key }
-        return steps.conditions.first?.key
+        return steps.conditions.first?.key ?? steps.scanned.first?.lower
             ?? (steps.then + steps.else).lazy.compactMap(\.firstKey).first
     }
 }

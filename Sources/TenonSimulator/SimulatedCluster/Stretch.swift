@@ -185,6 +185,9 @@ extension Stretch {
         Transaction(
             conditions: short.conditions.map {
                 KeyCondition(key: key($0.key), condition: condition($0.condition))
+            },
+            scanned: short.scanned.map {
+                KeyInterval(lower: key($0.lower), upper: $0.upper.map { key($0) })
             }, then: short.then.map { operation($0) }, else: short.else.map { operation($0) })
     }
 

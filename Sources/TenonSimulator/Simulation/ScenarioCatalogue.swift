@@ -9,7 +9,7 @@ package enum ScenarioCatalogue {
         members, membersEverything, moves, time, relay, quietGroups, splits,
         splitSessions, cities, leases, stale, elsewhere, learners, witness,
         keyspaces, absences, scans, evictions, borders, stalls,
-        backlogs, revocations, transactions, participants, aging,
+        backlogs, revocations, transactions, participants, aging, phantoms,
     ]
 
     /// Returns the scenario with this name; nil if there is none.
@@ -256,6 +256,14 @@ package enum ScenarioCatalogue {
         scenario.mix.gapMax = .seconds(1)
         scenario.mix.lasts = .milliseconds(50)...(.seconds(2))
         scenario.spareCount = 2
+        return scenario
+    }()
+
+    private static let phantoms: Scenario = {
+        var scenario = participants
+        scenario.name = "phantoms"
+        scenario.summary = "Transactions that scan, while tablets are split and moved."
+        scenario.workloads = [BookingWorkload.name]
         return scenario
     }()
 

@@ -1,0 +1,119 @@
+internal import TenonCore
+
+/// The keyspace as one run of a transaction's closure sees it: its reads, with its own writes on
+/// top.
+///
+/// - Invariant: The first read of a key counts, also if a scan has passed the key without finding
+///   it. So ``premise`` vouches for every value that the closure has seen.
+struct TransactionView {
+    /// The largest size of the keys and values that scans may keep, in bytes.
+    private static let scannedBytesMax = 128 << 20
+
+    private(set) var writes: [Operation] = []
+    private var writesOfKey: [Bytes: [Operation]] = [:]
+    private var reads: [Bytes: StoredValue?] = [:]
+    /// The ranges in which ``reads`` has every key with a value, as a normal list.
+    private var scanned: [KeyInterval] = []
+    private var scannedBytes = 0
+    /// The number of single keys and of pages that were read.
+    private(set) var readCount = 0
+
+    /// A transaction without steps, which succeeds if all reads would have the same results.
+    var premise: Transaction {
+        let conditions = reads.sorted { $0.key < $1.key }.map {
+            KeyCondition(key: $0.key, condition: $0.value.map { .version($0.version) } ?? .absent)
+        }
+        return Transaction(conditions: conditions, scanned: scanned, then: [])
+    }
+
+    /// The keys of the additions, in order.
+    var addedKeys: [Bytes] {
+        Set(writes.compactMap { if case .add = $0 { $0.key } else { nil } }).sorted()
+    }
+
+    /// Whether the stored value of `key`, or its absence, is known.
+    func knows(_ key: Bytes) -> Bool { reads[key] != nil || scanned.covers(key) }
+
+    /// Returns the value of a known key, with the effect of the writes so far.
+    func value(of key: Bytes) -> StoredValue? { replay(key, on: reads[key] ?? nil).value }
+
+    /// Whether an addition fails if `key` has the value `stored` before the transaction.
+    func additionFails(to key: Bytes, on stored: StoredValue?) -> Bool {
+        replay(key, on: stored).hasFailed
+    }
+
+    mutating func write(_ operation: Operation) {
+        writes.append(operation)
+        if let key = operation.key { writesOfKey[key, default: []].append(operation) }
+    }
+
+    /// Takes the stored value of a key that was not known.
+    mutating func read(_ key: Bytes, _ value: StoredValue?) {
+        reads[key] = .some(value)
+        readCount += 1
+    }
+
+    /// Takes all stored keys of `range`, and returns the first `limit` items as the closure sees
+    /// them. If the limit is reached, the transaction does not depend on the keys after the last
+    /// item.
+    ///
+    /// - Throws: `tooLarge` if no commit could confirm all reads.
+    mutating func read(_ stored: [Item], in range: KeyInterval, isReversed: Bool, limit: Int)
+        throws(TenonError) -> [Item]
+    {
+        var found: [Bytes: StoredValue] = [:]
+        for item in stored where !knows(item.key) { found[item.key] = item.value }
+        var keys = Set(found.keys).union(reads.keys.filter(range.contains))
+            .union(writesOfKey.keys.filter(range.contains)).sorted()
+        if isReversed { keys.reverse() }
+        var (items, passed): ([Item], KeyInterval) = ([], range)
+        for key in keys where items.count < limit {
+            let key = key.compacted()
+            if let value = found[key] {
+                reads[key] = value.compacted()
+                scannedBytes += key.count + value.bytes.count
+            }
+            if let value = value(of: key) { items.append(Item(key: key, value: value)) }
+        }
+        if items.count == limit, let last = items.last?.key {
+            if isReversed { passed.lower = last } else { passed.upper = last.successor }
+        }
+        scanned = (scanned + [passed]).merged()
+        readCount += 1
+        try checkSize()
+        return items
+    }
+
+    private func checkSize() throws(TenonError) {
+        guard reads.count <= Limits.transactionOperationsMax,
+            scanned.count <= Limits.transactionRangesMax,
+            scannedBytes <= TransactionView.scannedBytesMax
+        else {
+            throw TenonError(
+                .tooLarge, .notApplied,
+                "a transaction can scan \(Limits.transactionOperationsMax) keys, "
+                    + "\(Limits.transactionRangesMax) separate ranges and "
+                    + "\(TransactionView.scannedBytesMax >> 20) MiB: pass a limit, or scan outside "
+                    + "of the transaction at the version of holdNewestVersion")
+        }
+    }
+
+    /// Applies the writes of a key to `stored`. A failed addition leaves the value unchanged.
+    private func replay(_ key: Bytes, on stored: StoredValue?)
+        -> (value: StoredValue?, hasFailed: Bool)
+    {
+        var (current, hasFailed) = (stored, false)
+        for write in writesOfKey[key] ?? [] {
+            switch write {
+            case .put(_, let value, _), .putExpiring(_, let value, _):
+                current = StoredValue(bytes: value, version: .zero)
+            case .add(let addition):
+                let sum = addition.sum(with: current)
+                current = sum.map { StoredValue(bytes: $0, version: .zero) } ?? current
+                hasFailed = hasFailed || sum == nil
+            default: current = nil
+            }
+        }
+        return (current, hasFailed)
+    }
+}

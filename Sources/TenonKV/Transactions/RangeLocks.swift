@@ -1,0 +1,72 @@
+internal import TenonCore
+
+/// The shared locks of open transactions on the ranges that they have scanned (Rule S10).
+struct RangeLocks {
+    private struct Lock {
+        let range: KeyInterval
+        let holder: TransactionID
+        /// The highest end of this lock and all earlier locks; nil for the end of all keys.
+        var reach: Bytes?
+    }
+
+    /// The locks in the order of their first keys.
+    private var locks: [Lock] = []
+
+    var count: Int { locks.count }
+
+    /// - Complexity: O(locks) for each range.
+    mutating func lock(_ ranges: [KeyInterval], for id: TransactionID) {
+        for range in ranges {
+            let place = locks.firstPlace { $0.range.lower > range.lower }
+            locks.insert(Lock(range: range, holder: id), at: place)
+        }
+        updateReaches()
+    }
+
+    mutating func unlock(_ id: TransactionID) {
+        locks.removeAll { $0.holder == id }
+        updateReaches()
+    }
+
+    private mutating func updateReaches() {
+        var reach: Bytes? = Bytes()
+        for place in locks.indices {
+            reach = reach.flatMap { end in locks[place].range.upper.map { max(end, $0) } }
+            locks[place].reach = reach
+        }
+    }
+
+    /// Whether a lock contains `key`. - Complexity: O(log locks).
+    func contains(_ key: Bytes) -> Bool {
+        let before = locks.firstPlace { $0.range.lower > key }
+        return before > 0 && locks[before - 1].reach.map { key < $0 } ?? true
+    }
+
+    /// Returns the transactions whose ranges `request` would write in.
+    ///
+    /// - Complexity: O(log locks) for each key. A request that meets a lock, or that deletes a
+    ///   range, visits all locks once.
+    func holders(against request: LockRequest) -> [TransactionID] {
+        let (keys, ranges) = (request.writes.filter(contains).sorted(), request.ranges)
+        guard !keys.isEmpty || !ranges.isEmpty else { return [] }
+        return locks.filter { lock in
+            let lower = lock.range.lower
+            let key = keys.firstPlace { $0 >= lower }
+            if key < keys.count, lock.range.contains(keys[key]) { return true }
+            let range = ranges.firstPlace { $0.upper.map { lower < $0 } ?? true }
+            return range < ranges.count && !ranges[range].clipped(to: lock.range).isEmpty
+        }.map(\.holder)
+    }
+}
+
+extension Array {
+    /// Returns the first index at which `isPast` holds, or `count`. It holds at all later indices.
+    fileprivate func firstPlace(where isPast: (Element) -> Bool) -> Int {
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low + high) / 2
+            if isPast(self[middle]) { high = middle } else { low = middle + 1 }
+        }
+        return low
+    }
+}
