@@ -1,4 +1,3 @@
-import Synchronization
 import TenonCore
 import TenonWire
 import Testing

@@ -14,22 +14,19 @@ internal import TenonWire
 ///
 /// `@unchecked Sendable`: only code on `eventLoop` accesses the variables.
 final class ClientLoop: @unchecked Sendable {
-    /// The number of resumed writers after which the loop sends their next calls. The nodes then
-    /// replicate these calls while the other writers run (Docs/Design/Client.md).
-    private static let writersPerSend = 128
-
     let eventLoop: any EventLoop
     let attempts = ConnectionAttempts()
     private let inbox: Inbox
     private let published = Locked<Directory?>(nil)
     private let publishedClock = Locked(ClusterClock())
     private let connectTimeout: TimeSpan
-    private let metrics = ClientMetrics()
 
     private var dispatch: Dispatch
-    /// The waiting tasks, by the slot of their call.
-    private var waiters: [Waiting?] = []
-    private var channels: [Int: any Channel] = [:]
+    private var tasks = WaitingTasks()
+    /// The effects of an earlier turn, whose memory the next turn uses.
+    private var spareEffects = Dispatch.Effects()
+    /// The open channels, by their link.
+    private var channels: [(any Channel)?] = []
     private var batch = Inbox.Batch()
     private var timer: Scheduled<Void>?
     private var timerAt = Instant.distantFuture
@@ -40,15 +37,6 @@ final class ClientLoop: @unchecked Sendable {
 
     private let certificateTime: @Sendable () -> WallTime
     private var nextReload = ClientLoop.now + CertificateFolder.checkInterval
-
-    /// A waiting task, the ID of its call, and the size, kind and start of the call.
-    private struct Waiting {
-        let id: RequestID
-        let waiter: Waiter
-        let byteCount: Int
-        let kind: RequestKind
-        let startedAt: Instant
-    }
 
     init(
         endpoints: [Endpoint], configuration: TenonClient.Configuration,
@@ -86,14 +74,14 @@ final class ClientLoop: @unchecked Sendable {
 
     /// Performs a call and waits for its result. A passed deadline or a cancellation ends the call
     /// with an error.
-    func perform(_ call: Call) async -> CallResult {
+    ///
+    /// - Parameter call: an autoclosure, because the closures below would copy a value.
+    func perform(_ call: @autoclosure () -> Call) async -> CallResult {
         let token = inbox.nextToken()
         return await withTaskCancellationHandler {
             await unsafe withUnsafeContinuation { continuation in
                 let waiter = unsafe Waiter(continuation)
-                submit(
-                    Inbox.Submission(
-                        token: token, call: call, byteCount: call.byteCount, waiter: waiter))
+                submit(call(), Inbox.Ticket(token: token, waiter: waiter))
                 // If the task was cancelled before the submission, the handler found no call to
                 // cancel.
                 if Task.isCancelled { cancel(token) }
@@ -103,11 +91,11 @@ final class ClientLoop: @unchecked Sendable {
         }
     }
 
-    private func submit(_ submission: Inbox.Submission) {
-        switch inbox.submit(submission) {
+    private func submit(_ call: consuming Call, _ ticket: Inbox.Ticket) {
+        switch inbox.submit(call, ticket) {
         case .taken: break
         case .takenCallLoop: eventLoop.execute { self.drain() }
-        case .refused(let error): submission.waiter.resume(.failure(error))
+        case .refused(let error): ticket.waiter.resume(.failure(error))
         }
     }
 
@@ -139,27 +127,8 @@ final class ClientLoop: @unchecked Sendable {
         eventLoop.assertInEventLoop()
         inbox.take(into: &batch)
         let now = ClientLoop.now
-        // A loop over the elements instead of their indices would copy each submission.
-        for index in batch.submissions.indices {
-            let token = batch.submissions[index].token
-            let id = dispatch.submit(batch.submissions[index].call, token: token, at: now)
-            keep(
-                Waiting(
-                    id: id, waiter: batch.submissions[index].waiter,
-                    byteCount: batch.submissions[index].byteCount,
-                    kind: batch.submissions[index].call.kind, startedAt: now))
-        }
-        if !batch.cancelled.isEmpty { dispatch.cancel(batch.cancelled) }
-        batch.submissions.removeAll(keepingCapacity: true)
-        batch.cancelled.removeAll()
+        tasks.start(&batch, in: &dispatch, at: now)
         act(now)
-    }
-
-    private func keep(_ waiting: Waiting) {
-        let slot = Dispatch.slot(of: waiting.id)
-        while waiters.count <= slot { waiters.append(nil) }
-        precondition(waiters[slot] == nil, "two calls in slot \(slot)")
-        waiters[slot] = waiting
     }
 
     /// Handles bytes of a link. When all bytes of the socket are read, ``turnEnded()`` follows.
@@ -204,50 +173,34 @@ final class ClientLoop: @unchecked Sendable {
     private func act(_ now: Instant) {
         if nextReload <= now { reloadCertificates() }
         if dispatch.nextWake <= now, !isShutDown { dispatch.wake(at: now) }
-        let effects = dispatch.takeEffects()
+        // A channel that closes calls this method again, so the effects are local.
+        var effects = exchange(&spareEffects, with: Dispatch.Effects())
+        dispatch.takeEffects(into: &effects)
         if effects.hasNewDirectory { published.withLock { $0 = dispatch.routes.directory } }
         publishedClock.withLock { $0 = dispatch.clock }
-        for link in effects.closes { channels.removeValue(forKey: link)?.close(promise: nil) }
+        for link in effects.closes where link < channels.count {
+            let channel = channels[link].take()
+            channel?.close(promise: nil)
+        }
         if !isShutDown {
             for link in effects.connects { connect(link) }
             for link in effects.flushes { flush(link) }
             armTimer(now)
         }
-        resume(effects.completions, at: now)
+        if !effects.completions.isEmpty {
+            tasks.resume(&effects.completions, of: inbox, at: now) {
+                eventLoop.execute { self.drain() }
+            }
+        }
+        spareEffects = effects
     }
 
     private func flush(_ link: Int) {
         let bytes = dispatch.takeOutbox(of: link)
-        guard !bytes.isEmpty, let channel = channels[link] else { return }
+        guard !bytes.isEmpty, link < channels.count, let channel = channels[link] else { return }
         var buffer = channel.allocator.buffer(capacity: bytes.count)
         buffer.writeBytes(bytes)
         channel.writeAndFlush(buffer, promise: nil)
-    }
-
-    private func resume(_ completions: [(id: RequestID, result: CallEnd)], at now: Instant) {
-        guard !completions.isEmpty else { return }
-        var bytes = 0
-        for completion in completions {
-            bytes += waiters[Dispatch.slot(of: completion.id)]?.byteCount ?? 0
-        }
-        // Release the capacity first, so that a resumed task can start its next call.
-        inbox.ended(calls: completions.count, bytes: bytes)
-        var writes = 0
-        for completion in completions {
-            let slot = Dispatch.slot(of: completion.id)
-            guard let waiting = waiters[slot], waiting.id == completion.id else {
-                preconditionFailure("call \(completion.id) ended and nobody waits for it")
-            }
-            waiters[slot] = nil
-            let result = CallResult(completion.result)
-            metrics.count(waiting.kind, result, after: now.since(waiting.startedAt))
-            waiting.waiter.resume(result)
-            guard waiting.kind.isWrite else { continue }
-            writes += 1
-            if writes.isMultiple(of: ClientLoop.writersPerSend) {
-                eventLoop.execute { self.drain() }
-            }
-        }
     }
 
     private func armTimer(_ now: Instant) {
@@ -264,6 +217,7 @@ final class ClientLoop: @unchecked Sendable {
     // MARK: Sockets
 
     private func connect(_ link: Int) {
+        while channels.count <= link { channels.append(nil) }
         let endpoint = dispatch.links[link].endpoint
         let incarnation = dispatch.links[link].incarnation
         let timeout = TimeAmount.nanoseconds(Int64(connectTimeout.nanoseconds))

@@ -8,18 +8,17 @@ internal import TenonDispatch
 /// If many calls arrive together, the event loop handles them in one turn. The lock is held only
 /// for an append or a swap, and never while a task is resumed.
 final class Inbox: Sendable {
-    /// A call with its waiting task.
-    struct Submission: Sendable {
+    /// The waiting task of a call, and the token that cancels the call.
+    struct Ticket: Sendable {
         let token: UInt64
-        let call: Call
-        /// The size of the call in bytes. See ``Call/byteCount``.
-        let byteCount: Int
         let waiter: Waiter
     }
 
     /// The calls and cancellations since the last ``take(into:)``.
     struct Batch: Sendable {
-        var submissions: [Submission] = []
+        var calls: [Call] = []
+        /// The ticket of each call.
+        var tickets: [Ticket] = []
         var cancelled: Set<UInt64> = []
     }
 
@@ -41,29 +40,33 @@ final class Inbox: Sendable {
         self.bytesMax = bytesMax
     }
 
-    /// The next step for the caller of ``submit(_:)``.
+    /// The next step for the caller of ``submit(_:_:)``.
     enum Admission {
         /// Do nothing: the event loop already has a task that empties the inbox.
         case taken
         /// Give the event loop a task that empties the inbox.
         case takenCallLoop
         /// Resume the waiter with this error.
-        case refused(TenonError)
+        indirect case refused(TenonError)
     }
 
     /// Returns a new token, by which a call can be cancelled.
     func nextToken() -> UInt64 { lastToken.wrappingAdd(1, ordering: .relaxed).newValue }
 
     /// Adds a call, or refuses the call if the client is closed or at its limits.
-    func submit(_ submission: Submission) -> Admission {
-        state.withLock { state in
+    func submit(_ call: consuming Call, _ ticket: Ticket) -> Admission {
+        let byteCount = call.byteCount
+        // A closure can move a value only out of an optional.
+        var moved: Call? = consume call
+        return state.withLock { state in
             guard !state.isClosed else { return .refused(Inbox.isShutDown) }
             guard state.callsInFlight < callsMax,
-                state.bytesInFlight == 0 || state.bytesInFlight + submission.byteCount <= bytesMax
+                state.bytesInFlight == 0 || state.bytesInFlight + byteCount <= bytesMax
             else { return .refused(overloaded(state.callsInFlight, state.bytesInFlight)) }
             state.callsInFlight += 1
-            state.bytesInFlight += submission.byteCount
-            state.batch.submissions.append(submission)
+            state.bytesInFlight += byteCount
+            if let call = moved.take() { state.batch.calls.append(call) }
+            state.batch.tickets.append(ticket)
             return Inbox.admission(&state)
         }
     }

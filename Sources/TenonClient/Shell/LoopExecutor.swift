@@ -1,13 +1,41 @@
 package import NIOCore
+internal import TenonCore
 
-/// Runs tasks on an event loop.
+/// Runs tasks on an event loop, in the order in which they become ready.
+///
+/// A task of the event loop costs an allocation and two queues, so each runs a batch of jobs.
 package final class LoopExecutor: TaskExecutor {
+    /// The largest number of jobs that run without other work of the event loop in between.
+    static let batchJobsMax = 128
+
+    private struct Queue {
+        /// The event loop has one task for each batch. Only the last batch may be incomplete.
+        var batches: [[UnownedJob]] = []
+        /// The empty memory of an earlier batch.
+        var spare: [UnownedJob] = []
+    }
+
     private let loop: any EventLoop
+    private let queue = Locked(Queue())
 
     package init(_ loop: any EventLoop) { self.loop = loop }
 
     package func enqueue(_ job: consuming ExecutorJob) {
         let job = UnownedJob(job)
-        loop.execute { unsafe job.runSynchronously(on: self.asUnownedTaskExecutor()) }
+        let beginsBatch = queue.withLock { queue in
+            let isFull = queue.batches.last.map { $0.count == LoopExecutor.batchJobsMax } ?? true
+            if isFull { queue.batches.append(exchange(&queue.spare, with: [])) }
+            queue.batches[queue.batches.count - 1].append(job)
+            return isFull
+        }
+        if beginsBatch { loop.execute { self.runBatch() } }
+    }
+
+    private func runBatch() {
+        var jobs = queue.withLock { $0.batches.removeFirst() }
+        let executor = unsafe asUnownedTaskExecutor()
+        for job in jobs { unsafe job.runSynchronously(on: executor) }
+        jobs.removeAll(keepingCapacity: true)
+        queue.withLock { [jobs] in $0.spare = jobs }
     }
 }

@@ -28,14 +28,14 @@ package struct Call: Sendable {
     }
 
     /// The content of the request.
-    let work: Work
+    private(set) var work: Work
     /// The destination of the request.
-    let route: Route
+    private(set) var route: Route
     /// The time at which the caller stops waiting.
     let deadline: Instant
     /// Whether any replica with sufficiently new data may answer (Rule S8).
     let mayBeStale: Bool
-    let context: CallContext?
+    private(set) var context: CallContext?
     /// The nodes that a stale read asks only if no other replica answers.
     package var avoided: [NodeID] = []
     /// The index of the endpoint that gets the first attempt of a call to a tablet, if its node
@@ -44,38 +44,49 @@ package struct Call: Sendable {
     /// Whether a refusal or a lost connection leads to another attempt. The simulator turns this
     /// off, because a successful retry would hide a wrong outcome of the first attempt.
     package var isRepeated = true
-    /// The kinds of answers that fit the request. They are stored, because each look into ``work``
-    /// also accesses its key.
+    // The following facts are stored, because each look into ``work`` also accesses its key.
+    /// The kinds of answers that fit the request.
     private let answers: AnswerKinds
+    /// Whether the outcome can be unknown after a failure.
+    let isWrite: Bool
+    /// The name of the operation, for metrics.
+    package let kind: RequestKind
+    /// The approximate size of the keys and values, in bytes.
+    package let byteCount: Int
 
     package init(work: Work, route: Route, deadline: Instant, context: CallContext? = nil) {
+        (answers, isWrite) = (work.answers, work.isWrite)
+        (kind, byteCount, mayBeStale) = (work.kind, work.byteCount, work.mayBeStale)
         self.context = context
         self.work = work
         self.route = route
         self.deadline = deadline
-        answers = work.answers
-        if case .ask(let body) = work {
-            mayBeStale = body.staleness != .none
-        } else {
-            mayBeStale = false
-        }
     }
 
     /// Whether the kind of `answer` fits the request. Any other kind violates the protocol.
     func accepts(_ answer: Answer) -> Bool { answers.isSuperset(of: answer.kind) }
 
-    /// Whether the request is a write, so that its outcome can be unknown after a failure.
-    var isWrite: Bool {
-        switch work {
+    /// Releases the keys and values of a call that has ended.
+    fileprivate mutating func vacate() {
+        (work, route, context) = (.ask(.describe), .anywhere, nil)
+    }
+}
+
+extension Call.Work {
+    fileprivate var mayBeStale: Bool {
+        if case .ask(let body) = self { body.staleness != .none } else { false }
+    }
+
+    fileprivate var isWrite: Bool {
+        switch self {
         case .write, .ask(.direct), .ask(.injectFault), .ask(.clearFaults), .ask(.acceptClock):
             true
         case .ask: false
         }
     }
 
-    /// The name of the operation, for metrics.
-    package var kind: RequestKind {
-        switch work {
+    fileprivate var kind: RequestKind {
+        switch self {
         case .write(.put): .put
         case .write(.delete): .delete
         case .write(.deleteRange): .deleteRange
@@ -84,9 +95,8 @@ package struct Call: Sendable {
         }
     }
 
-    /// The approximate size of the keys and values, in bytes.
-    package var byteCount: Int {
-        switch work {
+    fileprivate var byteCount: Int {
+        switch self {
         case .write(.put(let key, let value, _)): key.count + value.count
         case .write(let operation): operation.steps?.byteCount ?? 64
         case .ask(.getMany(let keys, _, _)): keys.reduce(0) { $0 + $1.count }
@@ -185,13 +195,13 @@ struct PendingCall {
         case pausing(until: Instant)
     }
 
-    /// The content of unused slots. It references no other memory.
+    /// The content of new slots. It references no other memory.
     static let vacant = PendingCall(
         owner: .directory,
         call: Call(work: .ask(.describe), route: .anywhere, deadline: .distantFuture),
         attempts: Attempts(isWrite: false))
 
-    let owner: Owner
+    var owner: Owner
     var call: Call
     /// The session of a write, unless its context names one. It is set with the first attempt, and
     /// all attempts use it (Rule S3).
@@ -207,6 +217,20 @@ struct PendingCall {
     /// after this request, the call fails. Nil while nothing is missing.
     var neededDirectory: Int?
     var attempts: Attempts
+
+    /// Fills an unused slot with `call`, and leaves an empty call behind.
+    mutating func begin(_ call: inout Call, for owner: Owner) {
+        swap(&self.call, &call)
+        self.owner = owner
+        attempts = Attempts(isWrite: self.call.isWrite)
+    }
+
+    /// Makes the slot unused.
+    mutating func vacate() {
+        call.vacate()
+        (session, stage, isScout, neededDirectory) = (nil, .unrouted, false, nil)
+        if !asked.isEmpty { asked = [] }
+    }
 }
 
 extension Transaction {

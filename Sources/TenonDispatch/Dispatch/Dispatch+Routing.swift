@@ -93,9 +93,9 @@ extension Dispatch {
     mutating func fetchDirectory(at now: Instant) {
         guard directoryCall == nil else { return }
         directoryRequests.begun += 1
-        let call = Call(
+        var call = Call(
             work: .ask(.describe), route: .anywhere, deadline: now + Dispatch.directoryTimeout)
-        let id = insert(call, owner: .directory)
+        let id = insert(&call, owner: .directory)
         directoryCall = id
         route(SlotMap<PendingCall>.slot(of: id), at: now)
     }
@@ -212,7 +212,7 @@ extension Dispatch {
         switch pending[slot].call.route {
         case .key(let name, let key):
             guard routes.hasDirectory else { return .directory }
-            guard let keyspace = routes.keyspace(named: name) else {
+            guard let keyspace = routes.selectKeyspace(named: name) else {
                 return .unknown(.noKeyspace(name, in: routes.directory))
             }
             guard let tabletIndex = routes.index(in: keyspace, holding: key) else {

@@ -62,7 +62,7 @@ extension Dispatch {
 
     private mutating func hasSent(on link: Int, at now: Instant) {
         links[link].sent(at: now)
-        if effects.flushes.last != link { effects.flushes.append(link) }
+        if !effects.flushes.contains(link) { effects.flushes.append(link) }
         wakeNoLater(than: now + Dispatch.watchInterval)
     }
 

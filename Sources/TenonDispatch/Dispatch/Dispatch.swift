@@ -7,10 +7,16 @@ internal import TenonWire
 /// `disconnected` and `wake`. The methods put the resulting actions into ``Effects``. This type has
 /// no socket, clock, lock or task, so tests can run it step by step.
 package struct Dispatch {
+    /// A call that has ended.
+    package struct Completion {
+        package let id: RequestID
+        package var result: CallEnd
+    }
+
     /// The actions that `ClientLoop` must perform after an event.
     package struct Effects {
         /// The calls that have ended, with their results.
-        package var completions: [(id: RequestID, result: CallEnd)] = []
+        package var completions: [Completion] = []
         /// The links whose socket must be opened.
         package var connects: [Int] = []
         /// The links whose socket must be closed. Later events of these sockets are ignored.
@@ -19,6 +25,15 @@ package struct Dispatch {
         package var flushes: [Int] = []
         /// Whether a new directory was installed.
         package var hasNewDirectory = false
+
+        package init() {}
+
+        /// Removes all actions, and keeps the memory of the frequent ones.
+        fileprivate mutating func removeAll() {
+            if !completions.isEmpty { completions.removeAll(keepingCapacity: true) }
+            if !flushes.isEmpty { flushes.removeAll(keepingCapacity: true) }
+            (connects, closes, hasNewDirectory) = ([], [], false)
+        }
     }
 
     /// The timeouts, the pauses and the place of a client.
@@ -121,14 +136,18 @@ package struct Dispatch {
 
     /// Removes and returns the pending actions.
     package mutating func takeEffects() -> Effects {
+        var taken = Effects()
+        takeEffects(into: &taken)
+        return taken
+    }
+
+    /// Replaces `taken` by the pending actions. The next actions use its old memory.
+    package mutating func takeEffects(into taken: inout Effects) {
         // Slots become reusable only here. `ClientLoop` stores the waiting tasks by slot, and
         // learns from these effects that their calls have ended.
         pending.reuseEmptied()
-        let taken = effects
-        effects = Effects()
-        // The next turn will probably complete a similar number of calls.
-        effects.completions.reserveCapacity(taken.completions.count)
-        return taken
+        taken.removeAll()
+        swap(&taken, &effects)
     }
 
     /// Removes and returns the bytes to send on a link.
@@ -143,7 +162,15 @@ package struct Dispatch {
     /// Starts a call and returns its ID. The result appears in ``Effects/completions``. The caller
     /// can cancel the call by its token.
     package mutating func submit(_ call: Call, token: UInt64, at now: Instant) -> RequestID {
-        let id = insert(call, owner: .caller(token))
+        var call = call
+        return submit(taking: &call, token: token, at: now)
+    }
+
+    /// Starts a call like ``submit(_:token:at:)``, but without a copy. Leaves an empty call behind.
+    package mutating func submit(taking call: inout Call, token: UInt64, at now: Instant)
+        -> RequestID
+    {
+        let id = insert(&call, owner: .caller(token))
         route(SlotMap<PendingCall>.slot(of: id), at: now)
         return id
     }
@@ -168,11 +195,10 @@ package struct Dispatch {
         effects.closes = Array(links.indices)
     }
 
-    /// Stores a call in a slot and returns its ID.
-    mutating func insert(_ call: Call, owner: PendingCall.Owner) -> RequestID {
+    /// Moves a call into a slot and returns its ID.
+    mutating func insert(_ call: inout Call, owner: PendingCall.Owner) -> RequestID {
         wakeNoLater(than: call.deadline)
-        return pending.insert(
-            PendingCall(owner: owner, call: call, attempts: Attempts(isWrite: call.isWrite)))
+        return pending.insert { $0.begin(&call, for: owner) }
     }
 
     /// Ends a call with an error, although an attempt may be under way.
@@ -184,18 +210,18 @@ package struct Dispatch {
     /// Ends the call in `slot`: closes its session, and passes the result to the owner.
     ///
     /// An error after a lost attempt never states that a write did not happen.
-    mutating func complete(_ slot: Int, _ result: CallEnd) {
-        var result = result
-        if case .failure(var error) = result, pending[slot].attempts.outcome == .unknown {
+    mutating func complete(_ slot: Int, _ end: consuming CallEnd) {
+        var result = consume end
+        if pending[slot].attempts.outcome == .unknown, case .failure(var error) = result {
             error.outcome = .unknown
             result = .failure(error)
         }
         if let session = pending[slot].session { sessions.close(session.sequence) }
         let owner = pending[slot].owner
         let id = pending.id(at: slot)
-        pending.remove(at: slot)
+        pending.remove(at: slot) { $0.vacate() }
         switch owner {
-        case .caller: effects.completions.append((id, result))
+        case .caller: effects.completions.append(Completion(id: id, result: result))
         case .directory: directoryEnded(result)
         }
     }

@@ -17,7 +17,7 @@ struct SlotMap<Element> {
         var element: Element
     }
 
-    /// The content of unused slots.
+    /// The content of new slots.
     private let vacant: Element
     private var slots: [Slot] = []
     private var free: [UInt32] = []
@@ -30,7 +30,7 @@ struct SlotMap<Element> {
     /// The number of slots, used and free.
     var capacity: Int { slots.count }
 
-    /// Creates an empty map. `vacant` fills the unused slots.
+    /// Creates an empty map. `vacant` fills the new slots.
     init(vacant: Element) { self.vacant = vacant }
 
     /// Returns the slot of an element, which may have been removed.
@@ -45,18 +45,16 @@ struct SlotMap<Element> {
         return slot
     }
 
-    /// Stores an element and returns its ID.
+    /// Lets `fill` turn the content of an unused slot into an element, and returns its ID.
     ///
     /// - Complexity: O(1) amortised.
-    mutating func insert(_ element: Element) -> RequestID {
+    mutating func insert(_ fill: (inout Element) -> Void) -> RequestID {
         count += 1
-        guard let slot = free.popLast() else {
-            slots.append(Slot(use: 1, isUsed: true, element: element))
-            return id(at: slots.count - 1)
-        }
-        slots[Int(slot)].isUsed = true
-        slots[Int(slot)].element = element
-        return id(at: Int(slot))
+        let slot = free.popLast().map { Int($0) } ?? slots.count
+        if slot == slots.count { slots.append(Slot(use: 1, isUsed: true, element: vacant)) }
+        slots[slot].isUsed = true
+        fill(&slots[slot].element)
+        return id(at: slot)
     }
 
     /// Returns the ID of the element in a slot from `0..<capacity`. For a free slot, this is the ID
@@ -74,10 +72,10 @@ struct SlotMap<Element> {
         _modify { yield &slots[slot].element }
     }
 
-    /// Removes the element from a used slot.
-    mutating func remove(at slot: Int) {
+    /// Removes the element from a used slot. `vacate` releases its memory.
+    mutating func remove(at slot: Int, _ vacate: (inout Element) -> Void) {
         precondition(slots[slot].isUsed, "removing from slot \(slot), which is empty")
-        slots[slot].element = vacant
+        vacate(&slots[slot].element)
         slots[slot].isUsed = false
         // The counter repeats after 2^32 uses, which take a day at 50,000 calls per second. By
         // then, no node still answers the old request.

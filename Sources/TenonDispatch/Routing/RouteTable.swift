@@ -27,8 +27,11 @@ package struct RouteTable {
     /// The distance of each node: the number of tiers of the client's locality that the node does
     /// not share.
     private var distances: [NodeID: Int] = [:]
-    private var indexOfTablet: [TabletID: Int] = [:]
+    /// The indices of all tablets, in the order of their IDs.
+    private var indicesByID: [Int] = []
     private var keyspaces: [String: KeyspaceID] = [:]
+    /// The keyspace of the last call. Most calls use it again, which saves the hash of its name.
+    private var selected: (name: String, id: KeyspaceID?) = ("", nil)
 
     /// Whether a directory has arrived. A comparison with nil would copy the directory.
     var hasDirectory: Bool { if case .some = directory { true } else { false } }
@@ -39,18 +42,15 @@ package struct RouteTable {
     /// - Parameter locality: The place of the client.
     mutating func install(_ directory: Directory, near locality: Locality = .unknown) {
         leaders = directory.tablets.map { tablet in
-            let known = indexOfTablet[tablet.id].map { leaders[$0] } ?? NodeID(0)
+            let known = index(of: tablet.id).map { leaders[$0] } ?? NodeID(0)
             return known == NodeID(0) ? tablet.leader : known
         }
         scoutAt = Array(repeating: .zero, count: leaders.count)
         references = directory.tablets.map {
             TabletReference(id: $0.id, keyspace: $0.keyspace, generation: $0.generation)
         }
-        indexOfTablet = [:]
-        for (tabletIndex, tablet) in directory.tablets.enumerated() {
-            indexOfTablet[tablet.id] = tabletIndex
-        }
-        keyspaces = [:]
+        indicesByID = references.indices.sorted { references[$0].id < references[$1].id }
+        (keyspaces, selected) = ([:], ("", nil))
         for keyspace in directory.keyspaces { keyspaces[keyspace.name] = keyspace.id }
         distances = [:]
         for node in directory.nodes {
@@ -84,8 +84,25 @@ package struct RouteTable {
     /// Returns the ID of a keyspace; nil if the directory does not contain the name.
     func keyspace(named name: String) -> KeyspaceID? { keyspaces[name] }
 
+    /// Returns the ID of a keyspace like ``keyspace(named:)``, and remembers it for the next call.
+    mutating func selectKeyspace(named name: String) -> KeyspaceID? {
+        if selected.name != name { selected = (name, keyspaces[name]) }
+        return selected.id
+    }
+
     /// Returns the index of a tablet in the directory.
-    func index(of tablet: TabletID) -> Int? { indexOfTablet[tablet] }
+    ///
+    /// - Complexity: O(log tablets).
+    func index(of tablet: TabletID) -> Int? {
+        var (low, high) = (0, indicesByID.count)
+        while low < high {
+            let middle = (low + high) / 2
+            let found = references[indicesByID[middle]].id
+            if found == tablet { return indicesByID[middle] }
+            if found < tablet { low = middle + 1 } else { high = middle }
+        }
+        return nil
+    }
 
     /// Returns the index of the tablet of `keyspace` that holds `key`.
     ///
@@ -125,7 +142,7 @@ package struct RouteTable {
 
     /// Records the leader that a node has named for a tablet; 0 means that the leader is unknown.
     mutating func learn(leader: NodeID, of tablet: TabletID) {
-        if let tabletIndex = indexOfTablet[tablet] { leaders[tabletIndex] = leader }
+        if let tabletIndex = index(of: tablet) { leaders[tabletIndex] = leader }
     }
 
     /// Removes a node as leader of all tablets, because the node is gone or silent.

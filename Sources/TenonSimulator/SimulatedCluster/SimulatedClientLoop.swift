@@ -62,7 +62,8 @@ final class SimulatedClientLoop {
             let bytes = dispatch.takeOutbox(of: link)
             if !bytes.isEmpty { connections[link]?.sendToNode(bytes) }
         }
-        for (id, end) in effects.completions {
+        for ended in effects.completions {
+            let (id, end) = (ended.id, ended.result)
             guard let call = waiting.take(), call.id == id else {
                 preconditionFailure("call \(id) ended and nobody waits for it")
             }

@@ -1,0 +1,70 @@
+internal import TenonCore
+internal import TenonDispatch
+internal import TenonWire
+
+/// The tasks that wait for the calls of a ``Dispatch``.
+///
+/// Calls and results have many references, so both methods move them out of their arrays instead of
+/// copying them.
+struct WaitingTasks {
+    /// A waiting task, the ID of its call, and the size, kind and start of the call.
+    private struct Waiting {
+        let id: RequestID
+        let waiter: Waiter
+        let byteCount: Int
+        let kind: RequestKind
+        let startedAt: Instant
+    }
+
+    /// The number of resumed writers after which the loop sends their next calls. The nodes then
+    /// replicate these calls while the other writers run (Docs/Design/Client.md).
+    private static let writersPerSend = LoopExecutor.batchJobsMax
+
+    private let metrics = ClientMetrics()
+    /// By the slot of the call.
+    private var waiting: [Waiting?] = []
+
+    /// Passes all calls and cancellations of `batch` to `dispatch`, and leaves the batch empty.
+    mutating func start(_ batch: inout Inbox.Batch, in dispatch: inout Dispatch, at now: Instant) {
+        for (place, ticket) in batch.tickets.enumerated() {
+            let (byteCount, kind) = (batch.calls[place].byteCount, batch.calls[place].kind)
+            let id = dispatch.submit(taking: &batch.calls[place], token: ticket.token, at: now)
+            let slot = Dispatch.slot(of: id)
+            while waiting.count <= slot { waiting.append(nil) }
+            precondition(waiting[slot] == nil, "two calls in slot \(slot)")
+            waiting[slot] = Waiting(
+                id: id, waiter: ticket.waiter, byteCount: byteCount, kind: kind, startedAt: now)
+        }
+        batch.calls.removeAll(keepingCapacity: true)
+        batch.tickets.removeAll(keepingCapacity: true)
+        if !batch.cancelled.isEmpty { dispatch.cancel(exchange(&batch.cancelled, with: [])) }
+    }
+
+    /// Resumes the tasks of the calls that have ended, and leaves `completions` empty.
+    ///
+    /// - Parameter scheduleSend: lets the event loop empty the inbox after the tasks so far.
+    mutating func resume(
+        _ completions: inout [Dispatch.Completion], of inbox: Inbox, at now: Instant,
+        scheduleSend: () -> Void
+    ) {
+        var (bytes, writes) = (0, 0)
+        for place in completions.indices {
+            bytes += waiting[Dispatch.slot(of: completions[place].id)]?.byteCount ?? 0
+        }
+        // Release the capacity first, so that a resumed task can start its next call.
+        inbox.ended(calls: completions.count, bytes: bytes)
+        for place in completions.indices {
+            let id = completions[place].id
+            guard let task = waiting[Dispatch.slot(of: id)].take(), task.id == id else {
+                preconditionFailure("call \(id) ended and nobody waits for it")
+            }
+            let result = CallResult(exchange(&completions[place].result, with: .success(.done)))
+            metrics.count(task.kind, result, after: now.since(task.startedAt))
+            task.waiter.resume(result)
+            guard task.kind.isWrite else { continue }
+            writes += 1
+            if writes.isMultiple(of: WaitingTasks.writersPerSend) { scheduleSend() }
+        }
+        completions.removeAll(keepingCapacity: true)
+    }
+}
