@@ -16,7 +16,7 @@ enum Patience {
 
     /// The commands that accept `--timeout`, and end as soon as they have their answers.
     private static let commands = [
-        "access", "audit", "cert renew", "cert revoke", "console", "debug", "delete",
+        "access", "add", "audit", "cert renew", "cert revoke", "console", "debug", "delete",
         "drill clear", "drill inject", "explain", "export", "get", "import", "keyspace", "node",
         "put", "scan", "slow", "status", "tablet", "topology", "verify",
     ].map { $0.split(separator: " ").map(String.init) }
