@@ -52,6 +52,11 @@ extension Node {
         if let workers = schedule.workers, workers.mayHelp(withTablets: visited.count) {
             for first in stride(from: 0, to: visited.count, by: TabletWorkers.groupMax) {
                 let group = visited[first...].prefix(TabletWorkers.groupMax)
+                // An election counts only from the end of its visit (Rule C9).
+                guard rests.electionCount + group.count <= Node.electionsMax else {
+                    for tablet in group { visit(tablet, now: now, wallTime: wallTime, time: time) }
+                    continue
+                }
                 for tablet in group {
                     var output = tablet.takeRequestOutput()
                     beginVisit(of: tablet, now: now, wallTime: wallTime, time: time, into: &output)
@@ -65,13 +70,16 @@ extension Node {
                 }
             }
         } else {
-            for tablet in visited {
-                var output = tablet.takeRequestOutput()
-                beginVisit(of: tablet, now: now, wallTime: wallTime, time: time, into: &output)
-                endVisit(of: tablet, now: now, time: time, into: &output)
-            }
+            for tablet in visited { visit(tablet, now: now, wallTime: wallTime, time: time) }
         }
         tablets.recycle(visited)
+    }
+
+    /// Visits a tablet without workers.
+    private func visit(_ tablet: Tablet, now: Instant, wallTime: WallTime, time: WallTime?) {
+        var output = tablet.takeRequestOutput()
+        beginVisit(of: tablet, now: now, wallTime: wallTime, time: time, into: &output)
+        endVisit(of: tablet, now: now, time: time, into: &output)
     }
 
     /// Runs a tablet's timers and its Raft group.
