@@ -16,6 +16,9 @@ struct EverydayCommandTests {
             #expect(await run("get a").contains("No cluster is named"))
             _ = await Binary.shell("ln -s .. '\(home)/.tenon'")
             #expect(await run("get a") == "1\n")
+            let unnamed = await Binary.shell(
+                "cd '\(home)' && TENON_ENDPOINTS= '\(Binary.path)' get a")
+            #expect(unnamed.contains("no endpoint given"))
 
             // The search opens no connection.
             let own = try Endpoint(cluster.endpoints)

@@ -50,10 +50,10 @@ struct ConnectionOptions: ParsableArguments {
     }
 
     /// Whether a cluster is named.
-    var hasEndpoints: Bool { !endpointText.isEmpty }
+    var hasEndpoints: Bool { endpointText?.isEmpty == false }
 
-    private var endpointText: String {
-        endpoints ?? ProcessInfo.processInfo.environment["TENON_ENDPOINTS"] ?? ""
+    private var endpointText: String? {
+        endpoints ?? ProcessInfo.processInfo.environment["TENON_ENDPOINTS"]
     }
 
     /// Returns the endpoints of the running nodes of the cluster in the current folder. Another
@@ -77,8 +77,8 @@ struct ConnectionOptions: ParsableArguments {
 
     /// The endpoints of `--endpoints`, of TENON_ENDPOINTS, or of the cluster in the current folder.
     private func parsedEndpoints() throws -> [Endpoint] {
-        // An empty option comes from an unset variable of a script, which means another cluster.
-        guard hasEndpoints || endpoints != nil else { return try Self.localEndpoints() }
+        // An empty list comes from an unset variable of a script, which means another cluster.
+        guard let endpointText else { return try Self.localEndpoints() }
         do {
             return try Endpoint.list(endpointText)
         } catch let error as TenonError {
