@@ -73,8 +73,9 @@ struct RulesCopy {
     mutating func announceSoon() { nextAnnouncement = .zero }
 
     /// Returns the message for all other nodes, if it is due. The founding rules need no message.
-    mutating func takeAnnouncement(now: Instant) -> AccessMessage? {
-        guard rules.version > .zero, now >= nextAnnouncement else { return nil }
+    mutating func takeAnnouncement(ifDueBy horizon: Instant? = nil, now: Instant) -> AccessMessage?
+    {
+        guard rules.version > .zero, horizon ?? now >= nextAnnouncement else { return nil }
         nextAnnouncement = now + RulesCopy.repeatInterval
         return .haveRules(rules.version, saved: savedVersion)
     }

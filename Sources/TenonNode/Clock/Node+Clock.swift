@@ -19,9 +19,7 @@ extension Node {
         clock.agreed.setMembers(identity.withoutLost(cluster.directory.nodes).map(\.id), at: now)
         clock.agreed.tick(at: now)
         noteClockState()
-        if clock.isQuestionDue(now: now) {
-            for link in peers.links { peers.send(.clockQuestion(askedAt: now), to: link.node) }
-        }
+        if clock.isQuestionDue(now: now) { askForClocks(now: now) }
         guard clock.isHandOverDue(now: now) else { return }
         let led = tablets.all.filter { $0.raft.role == .leader }
         guard !led.isEmpty else { return }
@@ -44,6 +42,10 @@ extension Node {
     /// Whether a peer has found its own wall clock wrong, now or a short time ago.
     func isClockDoubtful(on node: NodeID) -> Bool {
         heartbeats.index(of: node).map { heartbeats.peers[$0].pulse.isClockDoubtful } ?? false
+    }
+
+    func askForClocks(now: Instant) {
+        for link in peers.links { peers.send(.clockQuestion(askedAt: now), to: link.node) }
     }
 
     func clockAsked(by node: NodeID, askedAt: Instant, now: Instant) {
@@ -75,7 +77,7 @@ extension Node {
             if state.isOwnClockWrong {
                 clock.handOverSoon()
                 // The successors must know the reason before the directory asks them to hand back.
-                heartbeats.nextHeartbeat = .zero
+                heartbeats.pace.sendSoon()
                 notice(
                     .error, .clockWrong,
                     "this node's clock is \(clock.agreed.errorText): it leads nothing")

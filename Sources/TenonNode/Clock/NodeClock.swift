@@ -61,7 +61,12 @@ struct NodeClock {
     /// Whether to ask the other nodes for their clocks. A result of true restarts the interval.
     mutating func isQuestionDue(now: Instant) -> Bool {
         let isUrgent = !agreed.state.isKnown || agreed.state.isStopped
-        guard isUrgent || now >= nextQuestion else { return false }
+        return beginQuestion(ifDueBy: isUrgent ? .distantFuture : now, now: now)
+    }
+
+    /// Whether the regular question is due by `horizon`. A result of true restarts the interval.
+    mutating func beginQuestion(ifDueBy horizon: Instant, now: Instant) -> Bool {
+        guard horizon >= nextQuestion else { return false }
         nextQuestion = now + NodeClock.questionInterval
         return true
     }

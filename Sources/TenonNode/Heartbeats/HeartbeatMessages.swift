@@ -2,7 +2,7 @@ package import TenonCore
 package import TenonRaft
 import TenonWire
 
-/// A node's heartbeat to a peer, sent in every heartbeat interval, whatever the node's groups do.
+/// A node's heartbeat to a peer. ``HeartbeatPace`` chooses its times.
 ///
 /// The heartbeat proves that the sender runs (Rule C1), and names the nodes that the sender reaches
 /// (Rule C8). It also speaks for the sender's idle groups (Rule C9).

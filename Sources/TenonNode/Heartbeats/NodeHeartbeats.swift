@@ -19,15 +19,19 @@ struct NodeHeartbeats {
     }
 
     private(set) var peers: [Peer]
-    var nextHeartbeat = Instant.zero
+    var pace: HeartbeatPace
     /// Consensus messages of this turn that pass through a third node (Rule C8).
     var relays = RelayOutbox()
 
-    init(others: [NodeID]) {
+    init(others: [NodeID], timers: NodeConfiguration.Timers) {
+        pace = HeartbeatPace(timers)
         peers = others.sorted().map { Peer(node: $0) }
     }
 
-    func index(of node: NodeID) -> Int? { peers.firstIndex { $0.node == node } }
+    func index(of node: NodeID) -> Int? { peers.indices.first { peers[$0].node == node } }
+
+    /// Whether every peer has answered the last heartbeat.
+    var isAnswered: Bool { peers.indices.allSatisfy { peers[$0].pulse.answeredAt == pace.last } }
 
     /// Updates the peers after nodes joined or left the cluster.
     /// - Returns: the tablets whose groups may have to wake.

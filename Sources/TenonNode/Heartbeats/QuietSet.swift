@@ -43,6 +43,7 @@ struct QuietSet {
 
     var isEmpty: Bool { elements.isEmpty }
     var count: Int { elements.count }
+    var hasUnsentChanges: Bool { sentNumber != number }
     func contains(_ tablet: TabletID) -> Bool { elements[tablet] != nil }
     /// Returns the state in which the group became idle, as announced to the peer.
     func point(of tablet: TabletID) -> Raft.RestPoint? { elements[tablet]?.group.point }
@@ -102,7 +103,7 @@ struct QuietSet {
     /// Returns the changes that the peer was not sent yet, and counts them as sent. Returns nil if
     /// there are none, or if the peer's boot is unknown.
     mutating func takeChange(boot: BootNumber, epoch: Epoch) -> QuietChange? {
-        guard sentNumber != number, peerBoot > BootNumber(0) else { return nil }
+        guard hasUnsentChanges, peerBoot > BootNumber(0) else { return nil }
         precondition(sentNumber < number, "set \(sentNumber) was sent before set \(number)")
         // The changes after the last sent number are no longer all remembered.
         if sentNumber < base { sentNumber = 0 }

@@ -43,11 +43,28 @@ extension Node {
     /// Checks which peers are silent, and wakes the groups that must not stay idle. Sends changes
     /// of the sets of idle groups, and heartbeats if they are due.
     func continueHeartbeats(now: Instant) {
-        heartbeats.forEach { updateFreshness(of: &$0, now: now) }
+        let patience = patience
+        heartbeats.forEach { updateFreshness(of: &$0, patience: patience, now: now) }
         checkRests(now: now)
         sendChanges()
-        guard now >= heartbeats.nextHeartbeat else { return }
-        heartbeats.nextHeartbeat = now + configuration.timers.heartbeat
+        let isMissingAnswer = heartbeats.pace.areAnswersDue(now: now) && !heartbeats.isAnswered
+        guard isMissingAnswer || now >= heartbeats.pace.next else { return }
+        heartbeats.pace.sent(now: now, wallTime: clock.ownTime)
+        if isMissingAnswer { heartbeats.pace.hurry() }
+        schedule.expectHeartbeat(at: heartbeats.pace.next)
+        sendHeartbeats(now: now)
+        sendRegularMessages(dueBy: heartbeats.pace.next + configuration.timers.heartbeat, now: now)
+    }
+
+    /// Sends the messages of each second early, so that they share the frames of the heartbeats.
+    private func sendRegularMessages(dueBy horizon: Instant, now: Instant) {
+        if clock.beginQuestion(ifDueBy: horizon, now: now) { askForClocks(now: now) }
+        if let message = access.copy.takeAnnouncement(ifDueBy: horizon, now: now) {
+            for link in peers.links { tell(.access(message), to: link.node) }
+        }
+    }
+
+    private func sendHeartbeats(now: Instant) {
         let reaches = reachedNodes(now: now)
         for peer in heartbeats.peers {
             var heartbeat = NodeHeartbeat(
@@ -59,7 +76,9 @@ extension Node {
         }
     }
 
-    private func updateFreshness(of peer: inout NodeHeartbeats.Peer, now: Instant) {
+    private func updateFreshness(
+        of peer: inout NodeHeartbeats.Peer, patience: TimeSpan, now: Instant
+    ) {
         if let deadline = peer.following.deadline(after: patience), now >= deadline {
             reached(.quietGroupsWokenBySilence)
             rests.append(contentsOf: peer.following.giveUp())
@@ -120,7 +139,7 @@ extension Node {
         let boot = identity.boot
         let epoch = identity.epoch
         heartbeats.forEach { peer in
-            guard peers[peer.node]?.isUp == true else { return }
+            guard peer.leading.hasUnsentChanges, peers[peer.node]?.isUp == true else { return }
             if let change = peer.leading.takeChange(boot: boot, epoch: epoch) {
                 peers.send(.quietChange(change), to: peer.node)
             }
@@ -130,9 +149,10 @@ extension Node {
     /// The time of the next heartbeat, or an earlier time at which groups with a silent leader must
     /// wake.
     var heartbeatDeadline: Instant {
-        var due = heartbeats.nextHeartbeat
-        for peer in heartbeats.peers {
-            if let deadline = peer.following.deadline(after: patience) { due = min(due, deadline) }
+        var due = heartbeats.pace.next
+        let (patience, peers) = (patience, heartbeats.peers)
+        for place in peers.indices {
+            due = min(due, peers[place].following.deadline(after: patience) ?? due)
         }
         return due
     }
@@ -337,7 +357,10 @@ extension Node {
     /// these nodes have confirmed the announcement. A group with work leaves the sets, and the
     /// other nodes wake their replicas.
     func noteRest(_ tablet: Tablet, now: Instant) {
-        defer { noteElecting(tablet, now: now) }
+        defer {
+            noteElecting(tablet, now: now)
+            if !tablet.raft.isResting || tablet.tally.hasRequests { heartbeats.pace.hurry() }
+        }
         if let node = tablet.quiet.restsUnder, !tablet.raft.isResting || tablet.leaderNode != node {
             tablet.quiet.endRest()
             _ = heartbeats.with(node) { $0.following.leave(tablet.id) }

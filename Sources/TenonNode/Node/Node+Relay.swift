@@ -5,12 +5,6 @@ import TenonWire
 /// Consensus messages to an unreachable node, through a third node that reaches both (Rule C8). So
 /// a broken link between two nodes does not depose a leader.
 extension Node {
-    /// Time without a round trip after which this node looks for a relay. Leaders and followers act
-    /// on silence after twice this time, so the relay is found before that.
-    private var relayAfter: TimeSpan {
-        TimeSpan(nanoseconds: configuration.timers.electionMin.nanoseconds / 2)
-    }
-
     /// Sends a consensus message, directly or through a relay. Drops the message if an inquiry
     /// about `node` is open: that node must not make promises before its folder is checked
     /// (Rule I2).
@@ -29,6 +23,7 @@ extension Node {
         }
         // Relays would hide these planted faults, which show only if links are cut or slow.
         if isPlanted(.everyTimeoutRaisesTerm) || isPlanted(.slowestVoterCounts) { return }
+        let relayAfter = heartbeats.pace.relayAfter(now: now)
         guard heartbeats.findWays(now: now, bound: relayAfter) else { return }
         // A route has changed. Leaders must learn which followers are behind a relay, and such
         // followers keep their groups awake. But a late heartbeat still speaks for idle groups.
@@ -62,12 +57,15 @@ extension Node {
                 tablet.node(of: voter).map { $0 == leader || reaches($0) } ?? false
             }
         }
+        let relayAfter = heartbeats.pace.relayAfter(now: now)
         return hasDirectQuorum(id) { heartbeats.isFresh($0, now: now, bound: relayAfter) }
             && !hasDirectQuorum(successor) { heartbeats.isLinked(successor, to: $0) }
     }
 
     /// Returns the nodes that this node reaches directly. Heartbeats carry this list to the peers.
-    func reachedNodes(now: Instant) -> [NodeID] { heartbeats.fresh(now: now, bound: relayAfter) }
+    func reachedNodes(now: Instant) -> [NodeID] {
+        heartbeats.fresh(now: now, bound: heartbeats.pace.relayAfter(now: now))
+    }
 
     /// Handles relayed messages: passes them on to their receiver, or delivers them here.
     func heard(_ relayed: RelayedMessages, from node: NodeID, now: Instant) {
@@ -85,6 +83,9 @@ extension Node {
 
     private func pass(_ relayed: RelayedMessages, of node: NodeID, now: Instant) {
         let target = relayed.origin.receiver
+        // The sender keeps this route only while it gets recent heartbeats.
+        heartbeats.pace.hurry()
+        let relayAfter = heartbeats.pace.relayAfter(now: now)
         guard heartbeats.isFresh(target, now: now, bound: relayAfter) else { return }
         let bytes = relayed.bytesEstimate
         guard heartbeats.with(node, { $0.relayBudget.take(bytes, now: now) }) == true else {

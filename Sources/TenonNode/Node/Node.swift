@@ -109,7 +109,7 @@ package final class Node {
                 }.max() ?? WallTime(milliseconds: 0)))
         let others = members.filter { $0 != me }
         peers = PeerLinks(others: others)
-        heartbeats = NodeHeartbeats(others: others)
+        heartbeats = NodeHeartbeats(others: others, timers: start.configuration.timers)
         let founders = start.founders
         formation = Formation(
             me: me, members: founders?.map(\.id) ?? [me],

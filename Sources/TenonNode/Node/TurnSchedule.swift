@@ -4,6 +4,7 @@ import TenonCore
 struct TurnSchedule {
     /// Time between two rounds of upkeep, of the node and of a tablet with waiting requests.
     static let upkeepInterval = TimeSpan.milliseconds(100)
+    private static let upkeepIntervalMin = TimeSpan.milliseconds(60)
     /// Time after which a formation repeats messages that may be lost.
     private static let reminderInterval = TimeSpan.milliseconds(200)
 
@@ -14,6 +15,7 @@ struct TurnSchedule {
     /// Whether work is left for another turn.
     var wantsTurn = false
     private var nextUpkeep = Instant.zero
+    private var heartbeat = Instant.zero
     private var nextReminder = Instant.zero
 
     init(started: Instant, workers: TabletWorkers? = nil) {
@@ -27,8 +29,15 @@ struct TurnSchedule {
     mutating func beginUpkeepIfDue(now: Instant) -> Bool {
         guard now >= nextUpkeep else { return false }
         nextUpkeep = now + TurnSchedule.upkeepInterval
+        // A slightly shorter interval saves an idle node a wake-up.
+        if heartbeat >= now + TurnSchedule.upkeepIntervalMin {
+            nextUpkeep = min(nextUpkeep, heartbeat)
+        }
         return true
     }
+
+    /// Notes the time of the next heartbeat, whose turn the upkeep can share.
+    mutating func expectHeartbeat(at time: Instant) { heartbeat = time }
 
     /// Whether the formation should repeat its messages. Returning true starts the interval anew.
     mutating func beginReminderIfDue(now: Instant) -> Bool {
