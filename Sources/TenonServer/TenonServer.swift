@@ -38,6 +38,7 @@
 // - `TenonServer.swift` (this file): the start and the end of a node.
 // - `Monitor/NodeMonitoring.swift`: the way of metrics and events to the HTTP address.
 // - `Security/Entrance.swift`: the thread for TLS handshakes.
+// - `Network/Socket.swift`: the two halves of a connection, on an I/O thread and on the loop.
 // - `Network/InboundConnection.swift`: the first bytes of a connection, and the limits before them.
 // - `Network/PeerDialer.swift`: the links to other nodes, and their failures.
 // - `Files/PosixFileSystem.swift`: the system calls on files, and the handling of their errors.
@@ -178,7 +179,8 @@ package struct TenonServer: Sendable {
             let workers = WorkerThreads(count: settings.threads.workerThreads)
             let driver = NodeDriver(
                 node: Node(start: start, now: clock.now, workers: workers), in: folder,
-                logThread: LogThread(log: log), loop: loop, clock: clock, logger: logger,
+                logThread: LogThread(log: log), loop: loop, ioThreads: settings.threads.ioThreads,
+                clock: clock, logger: logger,
                 inbound: InboundBounds(descriptors: descriptors, memory: settings.memory),
                 faults: machine.faults, certificates: certificates, monitoring: monitoring)
             driver.start()

@@ -1,5 +1,6 @@
 import Foundation
 import Logging
+import NIOCore
 import TenonCore
 import TenonDirectory
 import TenonLocalCluster
@@ -15,17 +16,18 @@ import Testing
 
     /// Runs `body` beside a cluster of one node, which listens on the given port.
     private func withNode(
-        clientsMax: Int = 10_000, _ body: (Int) throws -> Void
+        ioThreads: Int, clientsMax: Int = 10_000, _ body: (Int) throws -> Void
     ) async throws {
         let port = try LoopbackPorts.free(1)[0]
         let settings = try await ServeSettings.load(
             flags: [
                 "name": "n1", "data": data, "listen": "127.0.0.1:\(port)",
                 "cluster": "n1=127.0.0.1:\(port)", "allow-volatile": "true", "insecure": "true",
+                "io-threads": "\(ioThreads)",
             ], file: nil, fileKeys: [])
         let server = TenonServer(settings: settings, logger: Logger(label: "test"))
         let (driver, listener) = try await server.begin()
-        driver.inbound.clientsMax = clientsMax
+        try await driver.loop.submit { driver.inbound.clientsMax = clientsMax }.get()
         let result = Result { try body(port) }
         try await server.end(driver, listener)
         try FileManager.default.removeItem(atPath: data)
@@ -55,9 +57,11 @@ import Testing
         return Int(status.counters.answerBytes)
     }
 
-    @Test func `a client of another cluster gets the words by which its watches end`() async throws
+    @Test(arguments: [0, 2])
+    func `a client of another cluster gets the words by which its watches end`(ioThreads: Int)
+        async throws
     {
-        try await withNode { port in
+        try await withNode(ioThreads: ioThreads) { port in
             try put("formed", "1", LoopbackClient(port: port))
             let hello = ClientHello(cluster: ClusterID(high: 6, low: 6), epoch: .first)
             let client = try LoopbackClient(port: port, preface: Preface.client) {
@@ -68,8 +72,9 @@ import Testing
         }
     }
 
-    @Test func `a peer is let in when there is no place for another client`() async throws {
-        try await withNode(clientsMax: 1) { port in
+    @Test(arguments: [0, 2])
+    func `a peer is let in when there is no place for another client`(ioThreads: Int) async throws {
+        try await withNode(ioThreads: ioThreads, clientsMax: 1) { port in
             let first = try LoopbackClient(port: port)
             #expect(throws: LoopbackClient.Failure.self) { try LoopbackClient(port: port) }
             let identity = PeerIdentity(
@@ -87,12 +92,15 @@ import Testing
         }
     }
 
-    @Test func `a client that reads nothing fills no memory, and gets every answer in the end`()
+    @Test(arguments: [0, 2])
+    func `a client that reads nothing fills no memory, and gets every answer in the end`(
+        ioThreads: Int
+    )
         async throws
     {
         let value = Bytes([UInt8](repeating: 7, count: 1 << 20))
         let readCount = 200
-        try await withNode { port in
+        try await withNode(ioThreads: ioThreads) { port in
             let writer = try LoopbackClient(port: port)
             try put("big", value, writer)
             let reader = try LoopbackClient(port: port)

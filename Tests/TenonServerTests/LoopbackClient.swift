@@ -59,7 +59,8 @@ final class LoopbackClient {
 
     deinit { _ = close(descriptor) }
 
-    private func send(_ bytes: [UInt8]) throws {
+    /// Sends bytes as they are.
+    func send(_ bytes: [UInt8]) throws {
         var sent = 0
         while sent < bytes.count {
             let count = unsafe bytes.withUnsafeBytes { raw in

@@ -80,7 +80,10 @@ enum HouseTable {
                 "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode", "TenonText",
                 "CTenon",
             ],
-            products: ["NIOCore", "NIOPosix", "Logging", "Configuration", "SystemPackage"],
+            products: [
+                "NIOConcurrencyHelpers", "NIOCore", "NIOPosix", "Logging", "Configuration",
+                "SystemPackage",
+            ],
             toolchain: ["Glibc", "Synchronization", "Dispatch", "FoundationEssentials"]),
         "TenonClient": Row(
             targets: [

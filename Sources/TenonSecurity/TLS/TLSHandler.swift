@@ -29,8 +29,6 @@ package final class TLSHandler: ChannelDuplexHandler {
         case closed
     }
 
-    /// An upper bound of the bytes that a record adds to its content.
-    private static let recordOverhead = 32
     /// The most bytes that may arrive during one step of the worker.
     private static let heldBytesMax = 256 << 10
 
@@ -161,9 +159,8 @@ package final class TLSHandler: ChannelDuplexHandler {
         case .closed: return promise?.fail(ChannelError.ioOnClosedChannel) ?? ()
         case .open: break
         }
-        let count = plain.readableBytes
         var output = context.channel.allocator.buffer(
-            capacity: count + Self.recordOverhead * (1 + count >> 14))
+            capacity: TLSSession.encryptedBytesMax(for: plain.readableBytes))
         do throws(SecurityError) {
             try session.encrypt(plain, into: &output)
             context.write(wrapOutboundOut(output), promise: promise)

@@ -32,6 +32,8 @@ package final class TLSSession: @unchecked Sendable {
     package static let firstByte: UInt8 = 0x16
     /// The most bytes in a record. Larger data passes in pieces, so OpenSSL's buffers stay small.
     private static let recordBytesMax = 16 << 10
+    /// An upper bound of the bytes that a record adds to its content.
+    private static let recordOverhead = 32
     /// The number of records after which a sender changes its key. AES-GCM is safe for 2^24.5
     /// records (RFC 8446, section 5.5), which a busy link sends within an hour.
     private static let recordsPerKeyDefault = 1 << 23
@@ -176,7 +178,8 @@ package final class TLSSession: @unchecked Sendable {
             unsafe BIO_ctrl_pending(SSL_get_rbio($0)) + Int(SSL_pending($0))
         }), waiting > 0 {
             var result: Int32 = 0
-            ERR_clear_error()
+            // Clearing an empty queue of errors costs far more than this check.
+            if ERR_peek_error() != 0 { ERR_clear_error() }
             unsafe plain.writeWithUnsafeMutableBytes(minimumWritableBytes: waiting) { space in
                 result = unsafe session.with {
                     unsafe SSL_read($0, space.baseAddress, Int32(clamping: space.count))
@@ -193,25 +196,51 @@ package final class TLSSession: @unchecked Sendable {
         return true
     }
 
+    /// Returns an upper bound of the size of the records for `count` bytes.
+    package static func encryptedBytesMax(for count: Int) -> Int {
+        count + recordOverhead * (1 + count / recordBytesMax)
+    }
+
+    /// Keeps about 34 KiB of buffers between records, which saves an allocation for each record.
+    package func keepBuffers() {
+        _ = unsafe session.with {
+            unsafe SSL_ctrl($0, SSL_CTRL_CLEAR_MODE, Int(SSL_MODE_RELEASE_BUFFERS), nil)
+        }
+    }
+
     /// Appends `plain` as encrypted records.
     package func encrypt(_ plain: ByteBuffer, into output: inout ByteBuffer) throws(SecurityError) {
+        let isDone = unsafe plain.withUnsafeReadableBytes { unsafe writeRecords($0, into: &output) }
+        guard isDone else { throw failure() }
+    }
+
+    /// Appends `bytes` as encrypted records.
+    package func encrypt(bytes: [UInt8], into output: inout ByteBuffer) throws(SecurityError) {
+        let isDone = unsafe bytes.withUnsafeBytes { unsafe writeRecords($0, into: &output) }
+        guard isDone else { throw failure() }
+    }
+
+    /// Returns false if OpenSSL has failed.
+    private func writeRecords(_ plain: UnsafeRawBufferPointer, into output: inout ByteBuffer)
+        -> Bool
+    {
         precondition(isEstablished, "data before the end of the handshake")
-        var rest = plain
-        while rest.readableBytes > 0 {
+        for start in stride(from: 0, to: plain.count, by: Self.recordBytesMax) {
             recordsSent += 1
             if recordsSent % recordsPerKey == 0 {
-                try require(
-                    unsafe session.with { unsafe SSL_key_update($0, SSL_KEY_UPDATE_NOT_REQUESTED) }
-                        == 1)
+                let result = unsafe session.with {
+                    unsafe SSL_key_update($0, SSL_KEY_UPDATE_NOT_REQUESTED)
+                }
+                guard result == 1 else { return false }
             }
-            let count = min(rest.readableBytes, Self.recordBytesMax)
-            let written = unsafe rest.withUnsafeReadableBytes { bytes in
-                unsafe session.with { unsafe SSL_write($0, bytes.baseAddress, Int32(count)) }
+            let count = min(plain.count - start, Self.recordBytesMax)
+            let written = unsafe session.with {
+                unsafe SSL_write($0, plain.baseAddress?.advanced(by: start), Int32(count))
             }
-            guard written == count else { throw failure() }
-            rest.moveReaderIndex(forwardBy: count)
+            guard written == count else { return false }
             takeOutput(into: &output)
         }
+        return true
     }
 
     // MARK: Failures

@@ -14,7 +14,10 @@ final class LogThread: @unchecked Sendable {
 
     init(log: consuming Log) { self.log = log }
 
-    func start() { pool.start() }
+    func start() {
+        pool.start()
+        pool.submit { _ in ThreadName.log.adopt() }
+    }
 
     /// Performs `work` on the log thread, then calls `done` on `loop` with the result.
     func perform(

@@ -12,7 +12,7 @@ extension NodeDriver {
     /// all other frames, which the node answers.
     func handleServerRequest(_ frame: Frame, _ connection: ConnectionID) -> Bool {
         guard frame.kind == .request, RequestBody.isForServer(frame.body),
-            let request = try? Request(from: frame.body), channel(of: connection) != nil
+            let request = try? Request(from: frame.body), isOpen(connection)
         else { return false }
         let reply: @Sendable (Answer) -> Void = { self.send($0, to: frame.id, on: connection) }
         let isSupported =
@@ -80,6 +80,7 @@ extension NodeDriver {
             loop.execute {
                 // The turn begins first, so that its measured time includes the reading.
                 self.wantTurn()
+                self.refreshCounters(now: self.now)
                 done.resume(returning: self.node.reading(now: self.now))
             }
         }

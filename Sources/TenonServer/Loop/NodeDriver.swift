@@ -17,18 +17,17 @@ import TenonWire
 /// caller is on `loop`.
 final class NodeDriver: @unchecked Sendable {
     let loop: any EventLoop
+    let sockets: SocketLoops
     let logger: Logger
     private let clock: any Clock
     let node: Node
     private let logThread: LogThread
     private let jobThreads: JobThreads
 
-    private var clients: [ConnectionID: any Channel] = [:]
-    /// Clients whose sockets had not taken all answers at the last check.
-    private var slowClients: Set<ConnectionID> = []
+    private var clients: [ConnectionID: Socket] = [:]
     private var peerLinks: [PeerLinkKey: PeerDialer] = [:]
     /// The newest link of each kind that a peer made to this node.
-    private var inboundPeers: [PeerLinkKey: any Channel] = [:]
+    private var inboundPeers: [PeerLinkKey: Socket] = [:]
     /// The refusals that ``noteRefusal(_:of:)`` has seen, at most ``refusalsToldMax``.
     private var refusalsTold: Set<String> = []
     private static let refusalsToldMax = 256
@@ -36,11 +35,12 @@ final class NodeDriver: @unchecked Sendable {
     private let turns: TurnScheduler
     /// The time at which the last turn was requested.
     private var turnRequestedAt = Instant.zero
-    /// The processor time of the event loop's thread at the end of the last turn, in microseconds.
-    private var cpuAtLastTurn: UInt64 = 0
-    private var timer: Scheduled<Void>?
-    private var timerDue = Instant.distantFuture
-    private var resources = ProcessResources()
+    private var meter = TurnMeter()
+    private let timer: LoopTimer
+    private var counterRounds = Cadence(.milliseconds(100))
+    /// Less than the interval of the node's upkeep, so that no round of an idle node is skipped.
+    private var healthRounds = Cadence(.milliseconds(90))
+    private var backlogRounds = Cadence(.seconds(1))
     /// The reason why the node ended; nil while the node runs. An ended node sends nothing.
     private(set) var haltReason: String?
     private let halted: EventLoopPromise<ServerError?>
@@ -56,7 +56,7 @@ final class NodeDriver: @unchecked Sendable {
 
     init(
         node: consuming Node, in folder: NodeFolder, logThread: LogThread, loop: any EventLoop,
-        clock: any Clock,
+        ioThreads: Int, clock: any Clock,
         logger: Logger, inbound: InboundBounds, faults: NodeFaults?,
         certificates: NodeCertificates?, monitoring: NodeMonitoring
     ) {
@@ -72,6 +72,8 @@ final class NodeDriver: @unchecked Sendable {
         faultyNames = faults == nil ? nil : FaultyNames(dataFolder: folder.directory)
         self.monitoring = monitoring
         turns = TurnScheduler(on: loop)
+        timer = LoopTimer(on: loop, delayMin: .milliseconds(1))
+        sockets = SocketLoops(threads: ioThreads, beside: loop)
         halted = loop.makePromise(of: ServerError?.self)
         security = certificates.map { NodeSecurity($0, dataFolder: folder.directory, driver: self) }
         faults?.linksChanged = { [weak self] in
@@ -90,8 +92,8 @@ final class NodeDriver: @unchecked Sendable {
 
     /// Requests a turn, which runs after the events that the loop is handling now.
     func wantTurn() {
-        loop.preconditionInEventLoop()
         guard !turns.isScheduled, haltReason == nil else { return }
+        loop.preconditionInEventLoop()
         turnRequestedAt = clock.now
         turns.schedule { self.turn() }
     }
@@ -103,35 +105,28 @@ final class NodeDriver: @unchecked Sendable {
         let effects = node.turn(now: clock.now, wallTime: clock.wallTime)
         perform(effects)
         guard haltReason == nil else { return }
-        noteTurn(since: requestedAt, effects)
-        refreshCounters()
-        if node.wantsAnotherTurn { wantTurn() }
-        scheduleTimer()
+        let now = clock.now
+        noteTurn(now.since(requestedAt), effects)
+        if healthRounds.beginIfDue(now: now) {
+            monitoring.observer.pulse(unreadyReasons: node.unreadyReasons(now: now), at: time)
+        }
+        if backlogRounds.beginIfDue(now: now) { reportBacklogs(now: now) }
+        if node.wantsAnotherTurn { wantTurn() } else { setTimer(now: now) }
     }
 
-    private func noteTurn(since requestedAt: Instant, _ effects: Effects) {
-        // Between two turns, the loop sleeps or reads the input of the next turn.
-        let cpu = ProcessResources.threadCPUMicroseconds
+    private func noteTurn(_ span: TimeSpan, _ effects: Effects) {
         let bytes =
             effects.peerOutput.reduce(0) { $0 + $1.bytes.count }
             + effects.clientOutput.reduce(0) { $0 + $1.bytes.count }
-        node.observe(
-            turn: clock.now.since(requestedAt), cpuMicroseconds: cpu - cpuAtLastTurn,
-            bytesSent: bytes)
-        cpuAtLastTurn = cpu
+        node.observe(turn: span, cpuMicroseconds: meter.note(turn: span), bytesSent: bytes)
     }
 
-    /// Schedules the node's next turn. One timer is enough: if the timer fires too early, the turn
-    /// finds no work.
-    private func scheduleTimer() {
-        let due = node.nextDeadline
-        guard due < timerDue else { return }
-        timer?.cancel()
-        timerDue = due
-        let delay = max(1_000_000, due.since(clock.now).nanoseconds)
-        timer = loop.scheduleTask(in: .nanoseconds(Int64(clamping: delay))) {
-            self.timerDue = .distantFuture
-            self.wantTurn()
+    /// Schedules the node's next turn. Most deadlines move on before they are due, and the timer
+    /// then follows without a turn.
+    private func setTimer(now: Instant) {
+        timer.set(for: node.nextDeadline, now: now) {
+            let now = self.clock.now
+            if now < self.node.nextDeadline { self.setTimer(now: now) } else { self.wantTurn() }
         }
     }
 
@@ -148,21 +143,24 @@ final class NodeDriver: @unchecked Sendable {
                 self.wantTurn()
             }
         }
+        let now = clock.now
         for output in effects.peerOutput {
-            peerLinks[PeerLinkKey(node: output.node, stream: output.stream)]?.send(output.bytes)
+            let key = PeerLinkKey(node: output.node, stream: output.stream)
+            peerLinks[key]?.send(output.bytes, now: now)
         }
         for output in effects.clientOutput {
             if pass(output.bytes, to: output.connection) {
                 send(output.bytes, on: output.connection)
             }
         }
+        sockets.flush()
         for job in effects.jobs { start(job) }
         security?.perform(effects)
         if let wanted = effects.peersWanted { keepLinks(to: wanted) }
         for (connection, reason) in effects.clientsToClose { closeClient(connection, reason) }
         for (peer, _) in effects.peersToClose {
             for stream in [PeerStream.consensus, .bulk] {
-                inboundPeers[PeerLinkKey(node: peer, stream: stream)]?.close(promise: nil)
+                inboundPeers[PeerLinkKey(node: peer, stream: stream)]?.close()
             }
         }
     }
@@ -232,7 +230,7 @@ final class NodeDriver: @unchecked Sendable {
     func stop() {
         loop.execute {
             self.stopGracefully()
-            self.timer?.cancel()
+            self.timer.cancel()
         }
         jobThreads.stop()
         logThread.stop()
@@ -291,27 +289,26 @@ final class NodeDriver: @unchecked Sendable {
     var inbound: InboundBounds
     var takesClients: Bool { clients.count < inbound.clientsMax }
 
-    func clientOpened(_ channel: any Channel, hello: ClientHello, as credential: Credential)
+    func clientOpened(_ socket: Socket, hello: ClientHello, as credential: Credential)
         -> ConnectionID
     {
         loop.preconditionInEventLoop()
         let connection = ConnectionID(nextConnection)
         nextConnection += 1
-        clients[connection] = channel
+        clients[connection] = socket
         node.clientOpened(connection, hello: hello, as: credential, now: clock.now)
         wantTurn()
         return connection
     }
 
-    func clientSent(_ frame: Frame, _ connection: ConnectionID) {
+    func clientSent(_ frame: Frame, _ connection: ConnectionID, now: Instant) {
         if handleServerRequest(frame, connection) || !passFrame(on: connection) { return }
         wantTurn()
-        // All requests of a turn get the time at which the turn was requested, so the clock is read
-        // only once.
-        node.received(frame, from: connection, now: turnRequestedAt)
+        refreshCounters(now: now)
+        node.received(frame, from: connection, now: now)
     }
 
-    func channel(of connection: ConnectionID) -> (any Channel)? { clients[connection] }
+    func isOpen(_ connection: ConnectionID) -> Bool { clients[connection] != nil }
 
     /// Sends an answer of the server itself.
     func send(_ answer: Answer, to request: RequestID, on connection: ConnectionID) {
@@ -324,56 +321,45 @@ final class NodeDriver: @unchecked Sendable {
     }
 
     private func send(_ bytes: [UInt8], on connection: ConnectionID) {
-        guard let channel = clients[connection] else { return }
-        channel.writeAndFlush(channel.allocator.buffer(bytes: bytes), promise: nil)
-        if !channel.isWritable { reportUnread(connection, channel) }
+        guard let socket = clients[connection] else { return }
+        socket.send(bytes)
+        if socket.backlogBytes > 0 {
+            node.clientUnread(connection, bytes: socket.backlogBytes, now: clock.now)
+        }
     }
 
-    /// Resumes a client whose socket takes more, because the client has read answers.
-    func clientBecameWritable(_ connection: ConnectionID) {
-        guard let channel = clients[connection] else { return }
-        reportUnread(connection, channel)
+    /// Tells the node that answers have left, so that the client's reads can continue.
+    func clientRead(_ connection: ConnectionID, _ socket: Socket) {
+        node.clientUnread(connection, bytes: socket.backlogBytes, now: clock.now)
         if node.wantsAnotherTurn { wantTurn() }
     }
 
-    /// Tells the node how many bytes of answers the client's socket has not taken.
-    private func reportUnread(_ connection: ConnectionID, _ channel: any Channel) {
-        do {
-            let bytes = try channel.syncOptions?.getOption(.bufferedWritableBytes) ?? 0
-            node.clientUnread(connection, bytes: bytes, now: clock.now)
-            if bytes == 0 {
-                slowClients.remove(connection)
-            } else {
-                slowClients.insert(connection)
-            }
-        } catch {
-            // The channel is closed, and ``clientClosed(_:)`` follows.
-            slowClients.remove(connection)
+    /// Reports all backlogs, also empty ones. Otherwise a quiet client would seem to have stalled
+    /// long ago, as soon as a large answer waits for an I/O thread.
+    private func reportBacklogs(now: Instant) {
+        for (connection, socket) in clients {
+            node.clientUnread(connection, bytes: socket.backlogBytes, now: now)
         }
     }
 
     func clientClosed(_ connection: ConnectionID) {
         clients.removeValue(forKey: connection)
-        slowClients.remove(connection)
         faults?.clientCut.closed(connection)
         node.clientClosed(connection)
     }
 
     private func closeClient(_ connection: ConnectionID, _ reason: String) {
-        guard let channel = clients[connection] else { return }
+        guard let socket = clients[connection] else { return }
         logger.warning("closing client connection \(connection): \(reason)")
-        channel.close(promise: nil)
+        socket.close()
     }
 
-    /// Updates the health and the counters that need system calls, at most ten times per second.
-    private func refreshCounters() {
-        guard resources.isDue(now: turnRequestedAt) else { return }
-        monitoring.observer.pulse(unreadyReasons: node.unreadyReasons(now: clock.now), at: time)
-        for connection in slowClients {
-            if let channel = clients[connection] { reportUnread(connection, channel) }
-        }
-        node.counters.cpuMicroseconds = resources.cpuMicroseconds()
-        node.counters.memoryResidentBytes = resources.residentBytes()
+    /// Updates the counters that need system calls, before a request or a reading can see them.
+    /// Does so at most ten times per second.
+    func refreshCounters(now: Instant) {
+        guard counterRounds.beginIfDue(now: now) else { return }
+        node.counters.cpuMicroseconds = ProcessResources.cpuMicroseconds()
+        node.counters.memoryResidentBytes = ProcessResources.residentBytes()
         if let faults { node.counters.faultInjection = UInt64(1 + faults.count) }
     }
 
@@ -406,21 +392,21 @@ final class NodeDriver: @unchecked Sendable {
     /// I2).
     ///
     /// Answers to the peer use this node's own link, so that link connects at once.
-    func peerOpened(_ key: PeerLinkKey, _ channel: any Channel) {
-        inboundPeers.updateValue(channel, forKey: key)?.close(promise: nil)
+    func peerOpened(_ key: PeerLinkKey, _ socket: Socket) {
+        inboundPeers.updateValue(socket, forKey: key)?.close()
         peerLinks[key]?.connectNow()
     }
 
-    func peerClosed(_ key: PeerLinkKey, _ channel: any Channel) {
-        if inboundPeers[key] === channel { inboundPeers.removeValue(forKey: key) }
+    func peerClosed(_ key: PeerLinkKey, _ socket: Socket) {
+        if inboundPeers[key] === socket { inboundPeers.removeValue(forKey: key) }
     }
 
     func hello(to receiver: NodeID, stream: PeerStream) -> PeerHello {
         node.hello(to: receiver, stream: stream)
     }
 
-    func peerSent(_ frame: Frame, from peer: NodeID, _ stream: PeerStream) {
-        node.received(frame, from: peer, stream, now: clock.now)
+    func peerSent(_ frame: Frame, from peer: NodeID, _ stream: PeerStream, now: Instant) {
+        node.received(frame, from: peer, stream, now: now)
         wantTurn()
     }
 

@@ -3,20 +3,9 @@ internal import Glibc
 import TenonCore
 
 /// Reads the processor time and the memory of this process from the kernel.
-struct ProcessResources {
-    private static let interval = TimeSpan.milliseconds(100)
-    private var readAt: Instant?
-
-    /// Whether the last reading is at least 100 ms old. If so, counts this call as the next
-    /// reading.
-    mutating func isDue(now: Instant) -> Bool {
-        if let readAt, now.since(readAt) < ProcessResources.interval { return false }
-        readAt = now
-        return true
-    }
-
+enum ProcessResources {
     /// User and system time of all threads.
-    func cpuMicroseconds() -> UInt64 {
+    static func cpuMicroseconds() -> UInt64 {
         var usage = rusage()
         guard unsafe getrusage(__rusage_who_t(RUSAGE_SELF.rawValue), &usage) == 0 else { return 0 }
         let seconds = usage.ru_utime.tv_sec + usage.ru_stime.tv_sec
@@ -65,7 +54,7 @@ struct ProcessResources {
     static var allowsCoreDumps: Bool { ctenon_allows_core_dumps() != 0 }
 
     /// Resident memory: the second number of /proc/self/statm, in pages.
-    func residentBytes() -> UInt64 {
+    static func residentBytes() -> UInt64 {
         let descriptor = unsafe open("/proc/self/statm", O_RDONLY | O_CLOEXEC)
         guard descriptor >= 0 else { return 0 }
         defer { _ = close(descriptor) }

@@ -15,7 +15,9 @@ final class TurnScheduler {
 
     private let loop: any EventLoop
     /// Whether a turn is scheduled and has not begun.
-    private(set) var isScheduled = false
+    var isScheduled: Bool { turn != nil }
+    /// The scheduled turn. A closure that captured it would need an allocation.
+    private var turn: (() -> Void)?
     /// The start of the current series; nil if the next turn begins a new series.
     private var seriesStart: NIODeadline?
 
@@ -24,20 +26,21 @@ final class TurnScheduler {
     /// Runs `turn` after the events that the loop is handling now.
     func schedule(_ turn: @escaping () -> Void) {
         precondition(!isScheduled, "a second turn is scheduled before the first has begun")
-        isScheduled = true
-        loop.assumeIsolated().execute { self.runOrPause(turn) }
+        self.turn = turn
+        loop.assumeIsolated().execute { self.runOrPause() }
     }
 
-    private func runOrPause(_ turn: @escaping () -> Void) {
+    private func runOrPause() {
         let now = loop.now
         let start = seriesStart ?? now
         guard now < start + TurnScheduler.seriesMax else {
             seriesStart = nil
-            loop.assumeIsolated().scheduleTask(in: TurnScheduler.pause) { self.runOrPause(turn) }
+            loop.assumeIsolated().scheduleTask(in: TurnScheduler.pause) { self.runOrPause() }
             return
         }
-        isScheduled = false
-        turn()
+        let due = turn
+        turn = nil
+        due?()
         seriesStart = isScheduled ? start : nil
     }
 }

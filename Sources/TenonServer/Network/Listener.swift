@@ -24,7 +24,8 @@ struct Listener: Sendable {
         // The kernel's queue is not fair: a new client waits behind a whole flood. So the entrance
         // empties the queue before each round of handshakes, and its gate decides the order.
         let accepts = entrance == nil ? 4 : UInt(Listener.backlog)
-        return try await ServerBootstrap(group: entrance?.loop ?? driver.loop)
+        let children: any EventLoopGroup = entrance?.loop ?? driver.sockets.group
+        return try await ServerBootstrap(group: entrance?.loop ?? driver.loop, childGroup: children)
             .serverChannelOption(.backlog, value: Listener.backlog)
             .serverChannelOption(.maxMessagesPerRead, value: accepts)
             .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
@@ -39,9 +40,9 @@ struct Listener: Sendable {
             .bind(host: address.host, port: address.port).get()
     }
 
-    /// Makes a socket from the entrance a channel of the node's event loop.
+    /// Makes a socket from the entrance a channel of one of the ``SocketLoops``.
     private func adopt(_ arrival: Entrance.Arrival) {
-        ClientBootstrap(group: driver.loop)
+        ClientBootstrap(group: driver.sockets.group)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture { try serve(channel, arrival) }
             }
@@ -56,8 +57,10 @@ struct Listener: Sendable {
             .recvAllocator,
             value: AdaptiveRecvByteBufferAllocator(minimum: 4_096, initial: 4_096, maximum: 1 << 20)
         )
-        let pipeline = channel.pipeline.syncOperations
-        if let arrival { try pipeline.addHandler(TLSHandler(established: arrival.session)) }
-        try pipeline.addHandler(InboundConnection(driver: driver, peer: arrival?.peer))
+        let handler = SocketHandler(
+            .incoming, session: arrival?.session,
+            owner: InboundConnection(driver: driver, peer: arrival?.peer),
+            on: driver.sockets.loop(of: channel))
+        try channel.pipeline.syncOperations.addHandler(handler)
     }
 }

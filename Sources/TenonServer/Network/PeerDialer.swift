@@ -11,8 +11,8 @@ import TenonWire
 /// identity of the peer, and sends frames. When a link breaks, the dialer connects again, with
 /// growing pauses.
 ///
-/// `@unchecked Sendable`: only the driver's event loop uses this object.
-final class PeerDialer: @unchecked Sendable {
+/// `@unchecked Sendable`: only the driver's event loop uses the variables.
+final class PeerDialer: SocketOwner, @unchecked Sendable {
     private static let connectTimeout = TimeAmount.seconds(1)
     /// The longest time from a connection to its welcome. Another program may have taken the address.
     private static let welcomeTimeout = TimeAmount.seconds(10)
@@ -25,11 +25,11 @@ final class PeerDialer: @unchecked Sendable {
     let key: PeerLinkKey
     let address: NetworkAddress
     private let driver: NodeDriver
-    private var channel: (any Channel)?
+    private var socket: Socket?
     /// Whether the peer has welcomed this node.
     private var isUp = false
     /// Bytes that are not written to the socket yet.
-    private var unsentBytes = 0
+    private var unsentBytes: Int { socket?.backlogBytes ?? 0 }
     private var pause = PeerDialer.pauseMin
     private var isStopped = false
     private var lastProblem = ""
@@ -43,7 +43,9 @@ final class PeerDialer: @unchecked Sendable {
     /// Injects faults into the link; nil on a node without fault injection.
     private var shaper: LinkShaper?
     /// The timer that sends the frames that `shaper` has delayed.
-    private var delivery: Scheduled<Void>?
+    private let delivery: LoopTimer
+    /// The timer that ends a connection without a welcome.
+    private var welcomeTimer: Scheduled<Void>?
     /// The timer of the next attempt; nil if no attempt is scheduled.
     private var nextAttempt: Scheduled<Void>?
     /// Whether the hello is still to be sent, because an injected fault cuts the link.
@@ -53,18 +55,15 @@ final class PeerDialer: @unchecked Sendable {
         self.key = key
         self.address = address
         self.driver = driver
+        delivery = LoopTimer(on: driver.loop, delayMin: .microseconds(100))
     }
 
     /// Replaces the injected fault of this link. Nil ends the fault.
     func setFault(_ fault: LinkDisorder?) {
         if shaper == nil { shaper = LinkShaper(seed: UInt64.random(in: 0...UInt64.max)) }
         shaper?.change(to: fault, now: driver.now)
-        if let due = shaper?.nextDue {
-            delivery?.cancel()
-            delivery = nil
-            deliver(at: due)
-        }
-        if let channel, owesHello, shaper?.isCut == false { sayHello(on: channel) }
+        if let due = shaper?.nextDue { deliver(at: due) }
+        if owesHello { sayHello() }
     }
 
     /// Ends the pause and connects, for example because the peer has just connected to this node.
@@ -86,48 +85,49 @@ final class PeerDialer: @unchecked Sendable {
             return
         }
         let faulty = driver.faultyNames
-        ClientBootstrap(group: driver.loop)
+        let loop = driver.sockets.loop(for: key)
+        bootstrap(on: loop)
+            .connect(
+                to: faulty?.name(of: key.node, at: address.host) ?? address.host,
+                port: address.port, within: PeerDialer.connectTimeout, on: loop.eventLoop,
+                names: faulty?.resolver ?? .system
+            )
+            .hop(to: driver.loop).whenFailure { self.failed($0) }
+    }
+
+    private func bootstrap(on loop: SocketLoop) -> ClientBootstrap {
+        let newSession = driver.security?.clientSessionMaker()
+        let entrance = driver.security?.entrance
+        return ClientBootstrap(group: loop.eventLoop)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
                     try SilenceBound.peer.apply(to: channel)
-                    try self.addTLS(to: channel)
-                    try channel.pipeline.syncOperations.addHandler(
-                        PeerLinkHandler(dialer: self))
+                    let handler = SocketHandler(
+                        .outgoing, session: try newSession?(), owner: self, on: loop)
+                    if let entrance {
+                        let worker = TLSHandler.Worker(entrance.loop) { error in
+                            self.driver.loop.execute { self.noteRefusal("\(error)") }
+                        }
+                        try handler.addHandshake(to: channel, worker: worker)
+                    }
+                    try channel.pipeline.syncOperations.addHandler(handler)
                 }
             }
-            .connect(
-                to: faulty?.name(of: key.node, at: address.host) ?? address.host,
-                port: address.port, within: PeerDialer.connectTimeout, on: driver.loop,
-                names: faulty?.resolver ?? .system
-            )
-            .whenComplete { result in
-                if case .failure(let error) = result { self.failed(error) }
-            }
-    }
-
-    private func addTLS(to channel: any Channel) throws {
-        guard let security = driver.security else { return }
-        let worker = TLSHandler.Worker(security.entrance.loop) { self.noteRefusal("\($0)") }
-        let handler = TLSHandler(connecting: try security.newClientSession(), worker: worker) {
-            peer throws(SecurityError) in
-            if let problem = peer.problem(actingAs: self.key.node) ?? security.admit(self, peer) {
-                throw SecurityError(problem)
-            }
-        }
-        try channel.pipeline.syncOperations.addHandler(handler)
     }
 
     /// Ends the link. The node gets no further events, because another dialer may replace this one.
     func stop() {
         isStopped = true
-        channel?.close(promise: nil)
+        socket?.close()
     }
 
     /// Sends whole frames. Drops them if the link is down, or if too many bytes are unsent.
-    func send(_ bytes: [UInt8]) {
+    ///
+    /// - Parameter now: the end of the turn. So equally delayed links share a wake-up.
+    func send(_ bytes: [UInt8], now: Instant) {
         guard isUp else { return driver.linkHolds(key, unwrittenBytes: unsentBytes) }
-        switch shaper?.accept(bytes, now: driver.now) ?? .pass {
+        switch shaper?.accept(bytes, now: now) ?? .pass {
         case .pass: write(bytes)
         case .wait(let due): deliver(at: due)
         case .drop: break
@@ -137,61 +137,65 @@ final class PeerDialer: @unchecked Sendable {
 
     /// Schedules the sending of delayed frames.
     private func deliver(at due: Instant) {
-        guard delivery == nil else { return }
-        let delay = Int64(clamping: due.since(driver.now).nanoseconds)
-        delivery = driver.loop.scheduleTask(in: .nanoseconds(max(delay, 100_000))) {
-            self.delivery = nil
+        delivery.set(for: due, now: driver.now) {
             for bytes in self.shaper?.takeDue(at: self.driver.now) ?? [] { self.write(bytes) }
             if let next = self.shaper?.nextDue { self.deliver(at: next) }
         }
     }
 
     private func write(_ bytes: [UInt8]) {
-        guard let channel, unsentBytes + bytes.count <= PeerDialer.unsentBytesMax else { return }
-        unsentBytes += bytes.count
-        let count = bytes.count
-        let promise = channel.eventLoop.makePromise(of: Void.self)
-        promise.futureResult.whenComplete { result in
-            self.unsentBytes -= count
-            // A write can fail before the handler of the link learns of the error.
-            if case .failure(let error) = result { self.noteCutOff(error) }
-            self.driver.linkHolds(self.key, unwrittenBytes: self.unsentBytes)
-        }
-        channel.writeAndFlush(channel.allocator.buffer(bytes: bytes), promise: promise)
+        if unsentBytes + bytes.count <= PeerDialer.unsentBytesMax { socket?.send(bytes) }
     }
 
-    func connected(_ channel: any Channel) {
+    func handle(_ event: Socket.Event, of socket: Socket) {
+        // A name with several addresses can open a second connection, which has lost the race.
+        guard self.socket == nil || self.socket === socket else { return socket.close() }
+        switch event {
+        case .opened: connected(socket)
+        case .secured(let peer):
+            let problem = peer.problem(actingAs: key.node) ?? driver.security?.admit(self, peer)
+            if let problem { refuse(socket, because: problem) } else { sayHello() }
+        case .frame(let frame):
+            do { try received(frame) } catch { refuse(socket, because: "\(error)") }
+        case .malformed(let error): refuse(socket, because: "\(error)")
+        case .sent: driver.linkHolds(key, unwrittenBytes: unsentBytes)
+        case .failed(let error): noteFailure(error)
+        case .closed: disconnected()
+        case .preface, .readEnded: break
+        }
+    }
+
+    private func refuse(_ socket: Socket, because problem: String) {
+        noteRefusal(problem)
+        socket.close()
+    }
+
+    private func connected(_ socket: Socket) {
         // The dialer was stopped while it was connecting.
-        guard !isStopped else { return channel.close(promise: nil) }
-        guard driver.security != nil || channel.remoteAddress?.isLoopback == true else {
-            noteRefusal("with --insecure, a node connects only to this machine")
-            return channel.close(promise: nil)
+        guard !isStopped else { return socket.close() }
+        guard driver.security != nil || socket.remoteAddress?.isLoopback == true else {
+            return refuse(socket, because: "with --insecure, a node connects only to this machine")
         }
-        self.channel = channel
-        closeUnlessWelcomed(channel)
-        owesHello = shaper?.isCut ?? false
-        if !owesHello { sayHello(on: channel) }
-    }
-
-    private func closeUnlessWelcomed(_ channel: any Channel) {
-        let timer = driver.loop.scheduleTask(in: PeerDialer.welcomeTimeout) { [self] in
-            guard self.channel === channel, !isUp else { return }
+        self.socket = socket
+        welcomeTimer = driver.loop.scheduleTask(in: PeerDialer.welcomeTimeout) { [self] in
+            guard self.socket === socket, !isUp else { return }
             lastProblem = "\(address) accepts connections, but does not answer"
-            channel.close(promise: nil)
+            socket.close()
         }
-        channel.closeFuture.whenComplete { _ in timer.cancel() }
+        if driver.security == nil { sayHello() }
     }
 
-    private func sayHello(on channel: any Channel) {
-        owesHello = false
+    private func sayHello() {
+        owesHello = shaper?.isCut ?? false
+        guard !owesHello else { return }
         var writer = ByteWriter()
         writer.raw(Preface.peer)
         let hello = driver.hello(to: key.node, stream: key.stream)
         writer.frame(.peerHello) { hello.encode(to: &$0) }
-        channel.writeAndFlush(channel.allocator.buffer(bytes: writer.take()), promise: nil)
+        socket?.send(writer.take())
     }
 
-    func received(_ frame: Frame) throws {
+    private func received(_ frame: Frame) throws {
         guard !isStopped else { return }
         switch frame.kind {
         case .peerWelcome:
@@ -220,21 +224,17 @@ final class PeerDialer: @unchecked Sendable {
     }
 
     /// Notes the error that ends the connection.
-    func noteFailure(_ error: any Error) {
+    private func noteFailure(_ error: any Error) {
         if error is SecurityError { return noteRefusal("\(error)") }
         guard !isRefused else { return }
         lastProblem = "\(error)"
-        noteCutOff(error)
-    }
-
-    private func noteCutOff(_ error: any Error) {
         guard let error = error as? IOError else { return }
         isCutOff = isCutOff || [ETIMEDOUT, EHOSTUNREACH, ENETUNREACH].contains(error.errnoCode)
     }
 
     /// Notes that one end refused the other. The dialer continues to try, but slowly, and logs each
     /// reason only once.
-    func noteRefusal(_ problem: String) {
+    private func noteRefusal(_ problem: String) {
         lastProblem = problem
         isRefused = true
         guard key.stream == .consensus, driver.noteRefusal("link: " + problem, of: key.node) else {
@@ -244,13 +244,14 @@ final class PeerDialer: @unchecked Sendable {
     }
 
     /// Handles a closed connection: the peer's process ended, or one end refused the other.
-    func disconnected() {
+    private func disconnected() {
         // A failed handshake, a renewal and a failed network say nothing about the
         // peer's process. If they counted as a reset, followers would forget a healthy leader
         // (Rule C1).
         let isReset = isUp && !isRenewing && !isCutOff
         let isUrgent = isRenewing
-        channel = nil
+        socket = nil
+        welcomeTimer.take()?.cancel()
         (isUp, isRenewing, isCutOff, owesHello) = (false, false, false, false)
         shaper?.reset()
         driver.security?.forget(self)
@@ -300,37 +301,6 @@ extension PeerDialer: SecuredConnection {
     func distrust(because reason: String) {
         lastProblem = reason
         isRenewing = true
-        channel?.close(promise: nil)
-    }
-}
-
-/// Decodes the frames of a link, and passes them to the dialer.
-private final class PeerLinkHandler: ChannelInboundHandler {
-    typealias InboundIn = ByteBuffer
-
-    private let dialer: PeerDialer
-    private var decoder = FrameDecoder(frameBytesMax: 64 << 10)
-
-    init(dialer: PeerDialer) { self.dialer = dialer }
-
-    func channelActive(context: ChannelHandlerContext) { dialer.connected(context.channel) }
-
-    func channelInactive(context: ChannelHandlerContext) { dialer.disconnected() }
-
-    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
-        var buffer = unwrapInboundIn(data)
-        guard let bytes = buffer.readBytes(length: buffer.readableBytes) else { return }
-        decoder.append(bytes)
-        do {
-            while let frame = try decoder.next() { try dialer.received(frame) }
-        } catch {
-            dialer.noteRefusal("\(error)")
-            context.close(promise: nil)
-        }
-    }
-
-    func errorCaught(context: ChannelHandlerContext, error: any Error) {
-        dialer.noteFailure(error)
-        context.close(promise: nil)
+        socket?.close()
     }
 }

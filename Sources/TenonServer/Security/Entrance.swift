@@ -7,11 +7,11 @@ import TenonSecurity
 /// The thread that accepts connections and runs their TLS handshakes. It also computes the
 /// handshakes of outgoing links.
 ///
-///     port ─▶ HandshakeGate ─▶ HandshakeHandler ── socket and session ──▶ the node's event loop
+///     port ─▶ HandshakeGate ─▶ HandshakeHandler ── socket and session ──▶ SocketLoops
 ///             (this thread, at a low priority)
 ///
 /// The node's event loop gets a socket only after the other end has proved a certificate. So a
-/// flood of strangers cannot delay heartbeats, and requests need no further thread switch.
+/// flood of strangers cannot delay heartbeats.
 ///
 /// `@unchecked Sendable`: only `loop` uses the variables outside of the mutex.
 final class Entrance: @unchecked Sendable {

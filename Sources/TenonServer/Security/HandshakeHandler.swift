@@ -96,7 +96,7 @@ final class HandshakeHandler: ChannelInboundHandler {
         return output
     }
 
-    /// Passes the socket to the node's event loop. A channel cannot change its loop, so the node
+    /// Passes the socket to the ``SocketLoops``. A channel cannot change its loop, so the node
     /// gets a second descriptor of the socket.
     private func handOver(_ channel: any Channel, _ session: TLSSession) throws {
         var peer = try session.peer()

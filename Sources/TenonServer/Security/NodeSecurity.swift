@@ -113,9 +113,9 @@ final class NodeSecurity: @unchecked Sendable {
 
     // MARK: Connections
 
-    /// Returns a session for a link to another node.
-    func newClientSession() throws(SecurityError) -> TLSSession {
-        try TLSSession(.client, certificates.current, at: time)
+    /// Returns a function with which any thread creates the session of a link to another node.
+    func clientSessionMaker() -> @Sendable () throws -> TLSSession {
+        { [certificates, time] in try TLSSession(.client, certificates.current, at: time) }
     }
 
     /// Begins to watch a connection. Returns the reason if the certificate is not accepted.

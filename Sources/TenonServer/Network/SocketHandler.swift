@@ -1,0 +1,228 @@
+internal import NIOCore
+import TenonSecurity
+import TenonWire
+
+/// The half of a ``Socket`` that runs on the channel's event loop: it decrypts, cuts and checks
+/// frames, and encrypts. It knows nothing of the node.
+///
+/// `@unchecked Sendable`: only the channel's event loop uses the variables.
+final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
+    typealias InboundIn = ByteBuffer
+    typealias OutboundOut = ByteBuffer
+
+    /// An order of the ``Socket``.
+    enum Command: Sendable {
+        case send([UInt8])
+        case becomePeerLink
+        case close(lastBytes: [UInt8]?)
+    }
+
+    /// The end that has made the connection: the other end, or this node.
+    enum Direction { case incoming, outgoing }
+
+    /// The largest first frame of an incoming connection, in bytes.
+    private static let helloBytesMax = 4_096
+    /// The largest frame that arrives on an outgoing link, in bytes.
+    private static let welcomeBytesMax = 64 << 10
+    /// The time between two reports of a full socket's progress.
+    private static let reportInterval = TimeAmount.milliseconds(100)
+    /// The bytes that each read counts in addition to its content.
+    private static let readOverheadBytes = 256
+
+    let loop: SocketLoop
+    private let direction: Direction
+    /// Nil with `--insecure`.
+    private let session: TLSSession?
+    /// Nil once `socket` has the owner.
+    private var owner: (any SocketOwner)?
+    private var socket: Socket?
+    /// The place in the pipeline that takes encrypted bytes; nil after the end.
+    private var outlet: ChannelHandlerContext?
+
+    /// The first bytes of an incoming connection, until all eight are there.
+    private var preface: [UInt8]?
+    private var decoder: FrameDecoder
+    private var dropsInput = false
+
+    private var writtenBytes = 0
+    private var reportedBytes = 0
+    /// The next report; nil unless the socket is full.
+    private var reportTimer: Scheduled<Void>?
+
+    /// - Parameter session: established for an incoming connection. An outgoing link must call
+    ///   ``addHandshake(to:worker:)``.
+    init(_ direction: Direction, session: TLSSession?, owner: any SocketOwner, on loop: SocketLoop)
+    {
+        self.direction = direction
+        self.session = session
+        self.owner = owner
+        self.loop = loop
+        preface = direction == .incoming ? [] : nil
+        decoder = FrameDecoder(
+            frameBytesMax: direction == .incoming ? Self.helloBytesMax : Self.welcomeBytesMax)
+    }
+
+    /// Adds a handler that runs the handshake of an outgoing link, and decrypts the link's few
+    /// answers. The owner must send nothing before the event `secured`.
+    func addHandshake(to channel: any Channel, worker: TLSHandler.Worker) throws {
+        guard let session else { return }
+        session.keepBuffers()
+        let handshake = TLSHandler(connecting: session, worker: worker) { self.post(.secured($0)) }
+        try channel.pipeline.syncOperations.addHandler(handshake)
+        outlet = try channel.pipeline.syncOperations.context(handler: handshake)
+    }
+
+    // MARK: Start and end
+
+    func channelActive(context: ChannelHandlerContext) {
+        guard let owner = owner.take() else { return }
+        outlet = outlet ?? context
+        socket = Socket(self, owner: owner, remoteAddress: context.remoteAddress)
+        post(.opened)
+        // The last read of the handshake may have contained data.
+        if direction == .incoming, session != nil { receive(ByteBuffer()) }
+    }
+
+    func channelInactive(context: ChannelHandlerContext) {
+        (outlet, dropsInput) = (nil, true)
+        reportTimer.take()?.cancel()
+        post(.closed)
+        socket = nil
+    }
+
+    func handlerRemoved(context: ChannelHandlerContext) { outlet = nil }
+
+    func errorCaught(context: ChannelHandlerContext, error: any Error) { fail(error) }
+
+    private func fail(_ error: any Error) {
+        post(.failed(error))
+        outlet?.close(promise: nil)
+    }
+
+    private func post(_ event: Socket.Event, bytes: Int = 0) {
+        if let socket { loop.post(event, to: socket, bytes: bytes) }
+    }
+
+    // MARK: Input
+
+    func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        receive(unwrapInboundIn(data))
+    }
+
+    private func receive(_ input: ByteBuffer) {
+        guard !dropsInput else { return }
+        do {
+            let (bytes, isOpen) = try loop.buffers.content(
+                of: input, direction == .incoming ? session : nil)
+            decoder.append(removingPreface(from: bytes))
+            postFrames()
+            post(
+                .readEnded(incompleteBytes: decoder.pendingBytes),
+                bytes: bytes.count + Self.readOverheadBytes)
+            if !isOpen { outlet?.close(promise: nil) }
+        } catch {
+            var alert = ByteBuffer()
+            session?.takeOutput(into: &alert)
+            outlet?.writeAndFlush(wrapOutboundOut(alert), promise: nil)
+            fail(error)
+        }
+    }
+
+    /// Returns the bytes that follow the preface. Posts the preface when it is complete.
+    private func removingPreface(from bytes: [UInt8]) -> [UInt8] {
+        guard let earlier = preface.take() else { return bytes }
+        let all = earlier + bytes
+        guard all.count >= Preface.byteCount else {
+            preface = all
+            return []
+        }
+        post(.preface(Array(all[..<Preface.byteCount])))
+        return Array(all[Preface.byteCount...])
+    }
+
+    private func postFrames() {
+        do {
+            while !dropsInput, let frame = try decoder.next() {
+                // If the owner refuses the hello, it closes the socket within a batch.
+                if direction == .incoming { decoder.admitLongFrames() }
+                post(.frame(frame))
+            }
+        } catch {
+            dropsInput = true
+            post(.malformed(error))
+        }
+    }
+
+    // MARK: Output
+
+    /// Performs an order of the socket. Does nothing after the end of the connection.
+    func perform(_ command: Command) {
+        guard let outlet else { return }
+        do {
+            switch command {
+            case .send(let bytes):
+                let output = try loop.buffers.output(for: bytes, session)
+                outlet.writeAndFlush(wrapOutboundOut(output), promise: failureReport())
+                writtenBytes += bytes.count
+                reportProgress()
+            case .becomePeerLink:
+                try SilenceBound.peer.apply(to: outlet.channel)
+                session?.keepBuffers()
+            case .close(let lastBytes?):
+                precondition(direction == .incoming, "last bytes would be encrypted twice")
+                (dropsInput, decoder) = (true, FrameDecoder())
+                outlet.channel.close(after: try loop.buffers.output(for: lastBytes, session))
+            case .close(nil): outlet.close(promise: nil)
+            }
+        } catch {
+            fail(error)
+        }
+    }
+
+    /// Returns a promise for a write of an outgoing link. Only the promise gets a write's error,
+    /// which tells a failed network from an ended peer (Rule C1).
+    private func failureReport() -> EventLoopPromise<Void>? {
+        guard direction == .outgoing else { return nil }
+        let promise = loop.eventLoop.makePromise(of: Void.self)
+        promise.futureResult.whenFailure { if $0 is IOError { self.post(.failed($0)) } }
+        return promise
+    }
+
+    func channelWritabilityChanged(context: ChannelHandlerContext) {
+        guard context.channel.isWritable, let timer = reportTimer.take() else { return }
+        timer.cancel()
+        reportProgress()
+        setReading(true)
+    }
+
+    /// Tells the socket how many bytes have left, if the socket counts a backlog. A write buffer
+    /// below its upper limit counts as empty.
+    private func reportProgress() {
+        guard let channel = outlet?.channel else { return }
+        var heldBytes = 0
+        if !channel.isWritable {
+            // Only a closed channel has no options, and `closed` then follows.
+            heldBytes = (try? channel.syncOptions?.getOption(.bufferedWritableBytes)) ?? 0
+            if reportTimer == nil { awaitSpace() }
+        }
+        guard writtenBytes - reportedBytes >= Socket.backlogBytesMin else { return }
+        reportedBytes = max(reportedBytes, writtenBytes - heldBytes)
+        post(.sent(totalBytes: reportedBytes))
+    }
+
+    private func awaitSpace() {
+        setReading(false)
+        reportTimer = loop.eventLoop.scheduleTask(in: Self.reportInterval) {
+            self.reportTimer.take()?.cancel()
+            self.reportProgress()
+            if self.reportTimer == nil { self.setReading(true) }
+        }
+    }
+
+    /// Stops or continues the reading. A client that reads no answers may send no requests.
+    private func setReading(_ isReading: Bool) {
+        guard direction == .incoming else { return }
+        // This fails only on a closed channel, on which no more bytes arrive.
+        try? outlet?.channel.syncOptions?.setOption(.autoRead, value: isReading)
+    }
+}
