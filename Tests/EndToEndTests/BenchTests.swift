@@ -9,9 +9,21 @@ struct BenchTests {
             for size in ["100", "1000"] {
                 let run = try await cluster.tenon(
                     "bench", "--workload", "get", "--value-size", size, "--keys", "100",
-                    "--clients", "4", "--seconds", "0.2")
+                    "--clients", "4", "--client-threads", "3", "--seconds", "0.2")
                 #expect(run.exitCode == 0, "\(run.output)\(run.errors)")
             }
+        }
+    }
+
+    @Test func `nodes with I/O threads keep every value of clients on several threads`()
+        async throws
+    {
+        try await TestCluster.with(options: ["io-threads=2"]) { cluster in
+            let run = try await cluster.tenon(
+                "bench", "--workload", "mixed", "--value-size", "70000", "--keys", "20",
+                "--clients", "4", "--client-threads", "2", "--seconds", "0.2", "--json")
+            #expect(run.exitCode == 0, "\(run.output)\(run.errors)")
+            #expect(run.output.contains(#""clientThreads":2"#))
         }
     }
 
@@ -25,7 +37,7 @@ struct BenchTests {
             for (workload, history) in runs {
                 let run = try await cluster.tenon(
                     "bench", "--workload", workload, "--keys", "241", "--history", "\(history)",
-                    "--clients", "2", "--rest", "10ms", "--json")
+                    "--clients", "2", "--client-threads", "2", "--rest", "10ms", "--json")
                 #expect(run.exitCode == 0, "\(run.output)\(run.errors)")
                 #expect(run.output.contains(#""verified":true"#))
             }

@@ -25,31 +25,31 @@ struct AgingBench: Sendable {
     private var prefix: String { "\(keyPrefix)tenon-bench/\(kind.rawValue)/" }
 
     /// Runs the benchmark.
-    func run(_ client: TenonClient) async throws -> AgingReport {
+    func run(_ threads: BenchThreads) async throws -> AgingReport {
+        let client = threads.first
         let keyspace = client.keyspace(plan.keyspace)
         _ = try await keyspace.deleteRange(prefix: prefix)
         defer { Console.progressEnded() }
-        let executor = plan.executor == .client ? client.taskExecutor : nil
-        var workers = loads.map { AgingWorker($0, keyspace) }
+        var workers = loads.enumerated().map { AgingWorker($1, threads.keyspace(of: $0)) }
         let clients = workers.count
         let start = ContinuousClock.now
         for round in 1...history {
             Console.progress("writing: round \(round) of \(history)")
-            try await workers.run(on: executor) { try await $0.writeRound() }
+            try await workers.run(on: threads) { try await $0.writeRound() }
         }
         var report = AgingReport(self, afterWriting: workers, for: .now - start)
 
         Console.progress("resting for \(rest)")
         let (end, pause) = (ContinuousClock.now + rest, AgingBench.restingPace * clients)
-        try await workers.run(on: executor) { try await $0.rest(until: end, pause: pause) }
+        try await workers.run(on: threads) { try await $0.rest(until: end, pause: pause) }
 
         let before = try await StatusReport(asking: client)
-        try await workers.run(on: executor) {
+        try await workers.run(on: threads) {
             try await $0.measure(reads: max(1, AgingBench.finalReads / clients))
         }
         let after = try await StatusReport(asking: client)
         Console.progress("comparing all values")
-        try await workers.run(on: executor) { try await $0.compareAll() }
+        try await workers.run(on: threads) { try await $0.compareAll() }
         report.finish(workers, before: before, after: after)
         return report
     }
@@ -69,18 +69,18 @@ struct AgingBench: Sendable {
 extension [AgingWorker] {
     /// Lets all workers do `work` at the same time.
     fileprivate mutating func run(
-        on executor: (any TaskExecutor)?,
+        on threads: BenchThreads,
         _ work: @escaping @Sendable (inout AgingWorker) async throws -> Void
     ) async throws {
-        self = try await withThrowingTaskGroup(of: AgingWorker.self) { [self] group in
-            for worker in self {
-                group.addTask(executorPreference: executor) {
+        self = try await withThrowingTaskGroup(of: (Int, AgingWorker).self) { [self] group in
+            for (number, worker) in self.enumerated() {
+                group.addTask(executorPreference: threads.executor(of: number)) {
                     var worker = worker
                     try await work(&worker)
-                    return worker
+                    return (number, worker)
                 }
             }
-            return try await group.reduce(into: []) { $0.append($1) }
+            return try await group.reduce(into: self) { $0[$1.0] = $1.1 }
         }
     }
 }

@@ -50,7 +50,8 @@ struct AgingReport {
     var json: JSON {
         [
             "workload": .string(bench.kind.rawValue), "keyspace": .string(bench.plan.keyspace),
-            "clients": .integer(clients), "valueSize": .integer(bench.plan.keys.valueSize),
+            "clients": .integer(clients), "clientThreads": .integer(bench.plan.clientThreads),
+            "valueSize": .integer(bench.plan.keys.valueSize),
             "keys": .integer(bench.plan.keys.count), "history": .integer(bench.history),
             "liveBytes": .integer(liveBytes), "seconds": .decimal(seconds, digits: 3),
             "recordsPerSecond": .decimal(recordsPerSecond, digits: 1),

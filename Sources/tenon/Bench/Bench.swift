@@ -42,6 +42,7 @@ struct Bench: AsyncParsableCommand {
               tenon bench --local 3 --workload put --clients 256 --value-size 100 \\
                 --keys 1000000 --seconds 30
               tenon bench --keyspace accounts --key-prefix sh/ --workload get --clients 1
+              tenon bench --workload get --clients 1024 --client-threads 4
               tenon bench --local 3 --workload queue --clients 8 --keys 100000 --history 20
             """)
 
@@ -53,6 +54,10 @@ struct Bench: AsyncParsableCommand {
     var workload: BenchWorkload
     @Option(help: "The number of clients.")
     var clients = 256
+    @Option(
+        help: ArgumentHelp(
+            "Spread the clients over n threads, each with its own connections.", valueName: "n"))
+    var clientThreads = 1
     @Option(help: "Run the clients on the client library's thread, or on Swift's global executor.")
     var executor = BenchExecutor.client
     @Option(help: ArgumentHelp("The size of each value.", valueName: "bytes"))
@@ -101,6 +106,9 @@ struct Bench: AsyncParsableCommand {
         guard (1...10_000).contains(clients), keys > 0, seconds > 0, rate ?? 1 > 0 else {
             throw ValidationError(
                 "--clients must be from 1 to 10000, and --keys, --seconds and --rate above 0.")
+        }
+        guard (1...min(clients, 256)).contains(clientThreads) else {
+            throw ValidationError("--client-threads must be from 1 to 256, and at most --clients.")
         }
         guard (1...Limits.valueBytesMax).contains(valueSize) else {
             throw ValidationError("--value-size must be from 1 to \(Limits.valueBytesMax).")
@@ -200,16 +208,22 @@ struct Bench: AsyncParsableCommand {
 
     private func measure(_ client: TenonClient) async throws {
         let plan = BenchPlan(
-            workload: workload, keyspace: keyspace, clients: clients, executor: executor,
+            workload: workload, keyspace: keyspace, clients: clients, clientThreads: clientThreads,
+            executor: executor,
             keys: BenchKeys(
                 count: UInt64(keys), valueSize: valueSize, prefix: Bytes(keyPrefix)),
             seconds: seconds, rate: rate, isSkewed: skewed)
-        if let kind = workload.aging { return try await measure(kind, plan, client) }
+        try await BenchThreads.with(client, for: plan) { try await measure(plan, $0) }
+    }
+
+    private func measure(_ plan: BenchPlan, _ threads: BenchThreads) async throws {
+        if let kind = workload.aging { return try await measure(kind, plan, threads) }
         var pauseProbe: PauseProbe?
         try await reportingClusterErrors { pauseProbe = try probe.map(PauseProbe.init) }
         defer { pauseProbe?.stop() }
-        let report = try await BenchWatches(count: watches, plan: plan).during(like: client) {
-            try await BenchRun(client: client, plan: plan, probe: pauseProbe).run()
+        let report = try await BenchWatches(count: watches, plan: plan).during(like: threads.first)
+        {
+            try await BenchRun(threads: threads, plan: plan, probe: pauseProbe).run()
         }
         print(json ? report.json.text : report.text)
         guard report.isVerified else {
@@ -219,13 +233,13 @@ struct Bench: AsyncParsableCommand {
         }
     }
 
-    private func measure(_ kind: AgingLoad.Kind, _ plan: BenchPlan, _ client: TenonClient)
+    private func measure(_ kind: AgingLoad.Kind, _ plan: BenchPlan, _ threads: BenchThreads)
         async throws
     {
         let bench = AgingBench(
             kind: kind, plan: plan, keyPrefix: keyPrefix, history: history,
             rest: rest?.duration ?? .seconds(90))
-        let report = try await bench.run(client)
+        let report = try await bench.run(threads)
         print(json ? report.json.text : report.text)
         guard let violation = report.violation else { return }
         Console.error("\(violation): keep the data folders")

@@ -9,7 +9,7 @@ import TenonOperations
 
 /// A benchmark with its preparation, its measurement and its check.
 struct BenchRun {
-    let client: TenonClient
+    let threads: BenchThreads
     let plan: BenchPlan
     /// Watches the machine for pauses; nil without `--probe`.
     let probe: PauseProbe?
@@ -19,6 +19,7 @@ struct BenchRun {
     /// - Throws: an error before or after the measurement. The report counts the errors of measured
     ///   operations.
     func run() async throws -> BenchReport {
+        let client = threads.first
         let keyspace = client.keyspace(plan.keyspace)
         let data = BenchData(keyspace: keyspace, keys: plan.keys)
         if plan.workload != .put, plan.workload != .transfer { try await data.fillIn() }
@@ -26,7 +27,7 @@ struct BenchRun {
         let cpuBefore = BenchRun.cpuSeconds
         let watch = Stopwatch()
         let start = DrillClock.now
-        let results = await work(keyspace)
+        let results = await work()
         let seconds = watch.seconds
         let cpu = BenchRun.cpuSeconds - cpuBefore
         let pauses = probe?.pauses(since: start)
@@ -41,18 +42,19 @@ struct BenchRun {
         return report
     }
 
-    private func work(_ keyspace: Keyspace) async -> [BenchWorker.Result] {
+    private func work() async -> [BenchWorker.Result] {
         let start = ContinuousClock.now
-        let executor = plan.executor == .client ? client.taskExecutor : nil
         var random = SystemRandomNumberGenerator()
         return await withTaskGroup(of: BenchWorker.Result.self) { group in
             for number in 0..<plan.clients {
                 // Seeds that differ by the step of the generator give the same sequence, shifted.
                 // So the seeds are random.
                 let seed: UInt64 = random.next()
-                group.addTask(executorPreference: executor) {
-                    await BenchWorker(plan, keyspace, number: number, seed: seed)
-                        .run(from: start)
+                group.addTask(executorPreference: threads.executor(of: number)) {
+                    await BenchWorker(
+                        plan, threads.keyspace(of: number), number: number, seed: seed
+                    )
+                    .run(from: start)
                 }
             }
             var results: [BenchWorker.Result] = []
@@ -144,6 +146,7 @@ extension BenchReport {
         var members: [JSON.Member] = [
             .init("workload", .string(plan.workload.rawValue)),
             .init("keyspace", .string(plan.keyspace)), .init("clients", .integer(plan.clients)),
+            .init("clientThreads", .integer(plan.clientThreads)),
             .init("executor", .string(plan.executor.rawValue)),
             .init("valueSize", .integer(plan.keys.valueSize)),
             .init("keys", .integer(plan.keys.count)),

@@ -7,6 +7,8 @@ struct BenchPlan: Sendable {
     /// The name of the keyspace.
     let keyspace: String
     let clients: Int
+    /// The number of client objects that the clients share.
+    var clientThreads = 1
     let executor: BenchExecutor
     let keys: BenchKeys
     let seconds: Double
