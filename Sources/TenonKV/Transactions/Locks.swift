@@ -28,11 +28,24 @@ package struct LockRequest: Hashable, Sendable {
         reads = transaction.conditions.map(\.key)
         for step in transaction.then { add(step) }
         for step in transaction.else { add(step) }
-        let written = Set(writes)
-        writes = written.sorted()
-        reads = Set(reads).subtracting(written).sorted()
+        LockRequest.sortDistinct(&writes, without: [])
+        LockRequest.sortDistinct(&reads, without: writes)
         if !ranges.isEmpty { ranges = ranges.merged() }
         scanned = transaction.scanned
+    }
+
+    /// Sorts `keys` in place, and removes repetitions and the sorted keys `others`.
+    private static func sortDistinct(_ keys: inout [Bytes], without others: [Bytes]) {
+        if keys.count > 1 { keys.sort() }
+        var (kept, other) = (0, 0)
+        for place in keys.indices {
+            while other < others.count, others[other] < keys[place] { other += 1 }
+            if other < others.count, others[other] == keys[place] { continue }
+            if kept > 0, keys[kept - 1] == keys[place] { continue }
+            keys.swapAt(kept, place)
+            kept += 1
+        }
+        keys.removeLast(keys.count - kept)
     }
 
     package init(reads: [Bytes], writes: [Bytes], scanned: [KeyInterval] = []) {
