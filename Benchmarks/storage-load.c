@@ -41,13 +41,13 @@ static void open_db(const char *folder, size_t cache_bytes) {
     read_options = DB(readoptions_create)();
 #ifdef LEVELDB
     leveldb_options_set_cache(options, leveldb_cache_create_lru(cache_bytes));
-    leveldb_options_set_block_size(options, 16 << 10);
+    leveldb_options_set_block_size(options, 4 << 10);
     leveldb_options_set_filter_policy(options, leveldb_filterpolicy_create_bloom(10));
     leveldb_options_set_compression(options, leveldb_snappy_compression);
 #else
     rocksdb_block_based_table_options_t *table = rocksdb_block_based_options_create();
     rocksdb_block_based_options_set_block_cache(table, rocksdb_cache_create_lru(cache_bytes));
-    rocksdb_block_based_options_set_block_size(table, 16 << 10);
+    rocksdb_block_based_options_set_block_size(table, 4 << 10);
     rocksdb_block_based_options_set_filter_policy(
         table, rocksdb_filterpolicy_create_bloom_full(10));
     rocksdb_options_set_block_based_table_factory(options, table);

@@ -6,9 +6,10 @@ package struct StoreConfiguration: Sendable, Hashable {
     /// Size from which the memtable counts as full while the previous memtable cannot be flushed:
     /// ``memtableBytesMax`` to 1 GiB. Three times this size must fit into an ``Arena``.
     package var memtableBytesStall = 1 << 30
-    /// Size of a block before compression: 64 B to 1 MiB. Larger blocks compress better, but make
-    /// reads of single keys slower. A larger entry gets a block of its own.
-    package var blockBytes = 16 << 10
+    /// Size of a block before compression: 64 B to 1 MiB. Larger blocks compress better and need a
+    /// smaller index, but make reads of single keys slower. Blocks with long keys are up to four
+    /// times as large. A larger entry gets a block of its own. Readers accept any size.
+    package var blockBytes = 4 << 10
     /// Size at which a compaction ends a table and begins the next: 4 KiB to 1 GiB. Tables of level
     /// 0 have no maximum size.
     package var tableBytesMax = 32 << 20

@@ -1,3 +1,4 @@
+internal import Glibc
 package import TenonCore
 
 /// The key space of a key. Both spaces share the tables, and all system keys sort before all user
@@ -52,6 +53,12 @@ package struct StoreKey: Hashable, Comparable, Sendable, CustomStringConvertible
         return array
     }
 
+    /// Writes the prefixed form into `buffer`, and reuses its memory.
+    func copyPrefixed(to buffer: inout [UInt8]) {
+        if buffer.isEmpty { buffer.append(space.rawValue) } else { buffer[0] = space.rawValue }
+        unsafe bytes.withUnsafeBytes { unsafe buffer.replaceTail(after: 1, with: $0) }
+    }
+
     /// Creates the key whose prefixed form is `array`. Traps if the first byte is not a known tag.
     /// Readers of table files therefore check keys with ``isPrefixedKey(_:)``.
     init(prefixed array: [UInt8]) {
@@ -69,17 +76,30 @@ package struct StoreKey: Hashable, Comparable, Sendable, CustomStringConvertible
     }
 }
 
+/// Does the same as `compareBytes`, without a call into another module. A get compares about
+/// twenty keys.
+@inline(__always)
+func compareKeyBytes(_ left: UnsafeRawBufferPointer, _ right: UnsafeRawBufferPointer) -> Int {
+    if let one = left.baseAddress, let other = right.baseAddress {
+        let order = unsafe memcmp(one, other, min(left.count, right.count))
+        if order != 0 { return Int(order) }
+    }
+    return left.count - right.count
+}
+
 /// Compares two prefixed keys. The result is negative if `left` comes first, and 0 if both are
 /// equal.
+@inline(__always)
 func compareKeys(_ left: [UInt8], _ right: [UInt8]) -> Int {
     unsafe left.withUnsafeBytes { leftBytes in
         unsafe right.withUnsafeBytes { rightBytes in
-            unsafe compareBytes(leftBytes, rightBytes)
+            unsafe compareKeyBytes(leftBytes, rightBytes)
         }
     }
 }
 
 /// Compares two entries: by key, then by version, newest first.
+@inline(__always)
 func compareEntries(
     _ leftKey: [UInt8], _ leftVersion: Timestamp, _ rightKey: [UInt8], _ rightVersion: Timestamp
 ) -> Int {

@@ -53,10 +53,20 @@ package struct StoreItem: Hashable, Sendable {
 
 /// A page of a scan.
 package struct StorePage: Sendable {
-    package var items: [StoreItem] = []
+    package var rows = PageRows()
     /// The part of the range that is left to scan; nil at the end of the range.
     ///
     /// A page can end before it is full, and even without an item, so that no page takes long (Rule
     /// S9). To get more items, scan this range next.
     package var rest: StoreRange?
+
+    /// The rows as an array.
+    ///
+    /// - Complexity: O(rows).
+    package var items: [StoreItem] {
+        rows.indices.map {
+            StoreItem(
+                key: StoreKey(rows.space(at: $0), rows.key(at: $0)), stored: rows.value(at: $0))
+        }
+    }
 }

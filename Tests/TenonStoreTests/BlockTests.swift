@@ -102,6 +102,16 @@ struct BlockTests {
         }
     }
 
+    @Test(arguments: [1, 127, 128, 20_000], [0, 63, 64, 8_191, 8_192])
+    func `lengths on both sides of each varint size are read`(keyBytes: Int, valueBytes: Int) throws
+    {
+        let key = [UInt8](repeating: 1, count: keyBytes)
+        let value = Bytes([UInt8](repeating: 0xFF, count: valueBytes))
+        let block = try Block(build([(key, Timestamp(0xFF), value), (key, Timestamp(1), value)]))
+        let entry = try #require(block.newestEntry(of: key, at: Timestamp(1)))
+        #expect(Bytes(sharing: block.bytes, in: entry.value) == value && block.isEnd(entry.next))
+    }
+
     @Test("a block's content never changes (golden bytes)")
     func goldenContent() {
         let content = build([
@@ -238,7 +248,7 @@ struct BlockCacheTests {
 
     @Test("forgets the least recently used block and keeps its bound")
     func leastRecentlyUsed() throws {
-        let cache = BlockCache(bytesMax: 1_000)
+        let cache = BlockCache(bytesMax: 2_000)
         func key(_ number: UInt32) -> BlockKey {
             BlockKey(store: 1, block: number, table: TableNumber(1))
         }
@@ -247,8 +257,8 @@ struct BlockCacheTests {
         for number in 4..<6 { cache.insert(key(UInt32(number)), try makeBlock(200)) }
         #expect(cache.block(key(0)) != nil)
         #expect(cache.block(key(1)) == nil)
-        #expect(cache.bytes <= 1_000)
-        cache.insert(key(9), try makeBlock(2_000))
+        #expect(cache.bytes <= 2_000)
+        cache.insert(key(9), try makeBlock(4_000))
         #expect(cache.block(key(9)) == nil)
         cache.checkInvariants()
     }

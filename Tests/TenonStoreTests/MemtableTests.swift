@@ -30,11 +30,11 @@ struct MemtableTests {
             memtable.insert(key, Bytes(bytes), at: Timestamp(UInt64(step)))
         }
         memtable.checkInvariants()
-        let cursor = MemtableCursor(memtable)
+        var cursor = MergeCursor([memtable], [], [FileSupply]())
         cursor.seek(to: [], .newest)
         var found: [StoreKey] = []
         while cursor.state == .entry {
-            let key = StoreKey(prefixed: cursor.key)
+            let key = StoreKey(prefixed: cursor.entry.key)
             if found.last != key { found.append(key) }
             #expect(cursor.value == key.bytes)
             cursor.advance()

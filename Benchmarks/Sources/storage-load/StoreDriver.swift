@@ -24,6 +24,8 @@ final class StoreDriver {
     }
 
     private let store: Store
+    /// As in a node, a read pins blocks only after its first load.
+    private let noBlocks = PinnedBlocks(keeping: false)
     private let outbox = Outbox()
     private let flushes = DispatchQueue(label: "flushes")
     private let compactions = DispatchQueue(label: "compactions")
@@ -110,15 +112,17 @@ final class StoreDriver {
     /// How many records one page has.
     func scan(from key: Bytes, itemsMax: Int) throws -> Int {
         let range = StoreRange(from: .user(key), to: nil, itemsMax: itemsMax)
-        return try finish { store.scan(range, at: .newest, blocks: $0) }.items.count
+        return try finish { store.scan(range, at: .newest, blocks: $0) }.rows.count
     }
 
     private func finish<Value>(_ read: (PinnedBlocks) -> StoreRead<Value>) throws -> Value {
-        let blocks = PinnedBlocks()
+        var blocks = noBlocks
         while true {
             switch read(blocks) {
             case .ready(let value): return value
-            case .needs(let order): blocks.add(try order.run())
+            case .needs(let order):
+                if blocks === noBlocks { blocks = PinnedBlocks() }
+                blocks.add(try order.run())
             }
         }
     }

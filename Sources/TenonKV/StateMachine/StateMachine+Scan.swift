@@ -36,12 +36,25 @@ package struct ScanAnswer: Hashable, Sendable {
         package var value: StoredValue
     }
 
-    package var items: [Item]
+    fileprivate var rows = PageRows()
     /// The version of the read (Rule S7).
     package var at: Timestamp
     /// The token for the next page, an encoded ``PageToken``; nil at the end of the interval. An
     /// empty page can have a token, too: after many deleted keys, or at the end of the tablet.
     package var pageToken: Bytes?
+
+    /// The number of items.
+    package var count: Int { rows.count }
+
+    /// The item at `index`. Its key and value are slices of the page.
+    package subscript(index: Int) -> Item {
+        Item(key: rows.key(at: index), value: rows.value(at: index))
+    }
+
+    /// All items as an array.
+    ///
+    /// - Complexity: O(items).
+    package var items: [Item] { rows.indices.map { self[$0] } }
 }
 
 extension StateMachine {
@@ -60,7 +73,7 @@ extension StateMachine {
             guard !inside.isEmpty else {
                 // A request for another tablet must not look like an empty page.
                 guard place.interval.isEmpty else { return .ready(.failure(.outsideTablet)) }
-                return .ready(.success(ScanAnswer(items: [], at: place.point.shown)))
+                return .ready(.success(ScanAnswer(at: place.point.shown)))
             }
             let range = StoreRange(
                 from: .user(inside.lower), to: inside.upper.map { .user($0) },
@@ -97,9 +110,6 @@ extension StateMachine {
     private func answer(
         _ page: StorePage, _ place: ScanPlace, isReversed: Bool
     ) -> ScanAnswer {
-        let items = page.items.map {
-            ScanAnswer.Item(key: $0.key.bytes, value: $0.stored)
-        }
         let token: Bytes?
         if let rest = page.rest {
             let bound = isReversed ? rest.upper?.bytes : rest.lower.bytes
@@ -109,7 +119,7 @@ extension StateMachine {
         } else {
             token = borderToken(of: place.interval, isReversed: isReversed)
         }
-        return ScanAnswer(items: items, at: place.point.shown, pageToken: token)
+        return ScanAnswer(rows: page.rows, at: place.point.shown, pageToken: token)
     }
 
     /// Returns a token for the neighbor tablet if `interval` continues there, otherwise nil.

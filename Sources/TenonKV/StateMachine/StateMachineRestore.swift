@@ -65,7 +65,7 @@ package struct StateMachineRestore {
         case .needs(let read): return .needs(read)
         case .ready(let page) where StateMachine.isExpiryRow(range.lower.bytes):
             // The expiries stay in the store.
-            if !page.items.isEmpty || page.rest != nil { machine.expiries.noteUnknownRows() }
+            if page.rows.count > 0 || page.rest != nil { machine.expiries.noteUnknownRows() }
             ranges.removeFirst()
             return .more
         case .ready(let page):

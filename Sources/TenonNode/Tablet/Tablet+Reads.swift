@@ -151,7 +151,7 @@ extension Tablet {
             scan.version = scan.version ?? chosen
             return Tablet.makeAnswer(machine.scan(scan, blocks: blocks)) {
                 .page(
-                    $0.items.map { ScanItem(key: $0.key, value: $0.value) }, next: $0.pageToken,
+                    $0.wireItems, next: $0.pageToken,
                     at: ReadPoint(tablet: self.id, version: $0.at, age: age))
             }
         }

@@ -29,13 +29,16 @@ struct BlockEntry {
 /// all bytes except the last.
 ///
 /// The initializer checks all structures, so later reads need no error handling.
-final class Block: Sendable {
+struct Block: Sendable {
     /// Number of entries from a restart to the next.
     static let restartInterval = 16
 
     let bytes: [UInt8]
     private let entriesEnd: Int
     private let restartCount: Int
+
+    /// Creates a block without entries, for a cursor that stands nowhere yet.
+    init() { (bytes, entriesEnd, restartCount) = ([], 0, 0) }
 
     /// Reads the content of a data block. The caller has verified the checksum.
     ///
@@ -44,8 +47,7 @@ final class Block: Sendable {
     /// - Complexity: O(bytes).
     init(_ content: [UInt8]) throws(DecodingError) {
         guard content.count >= 8 else { throw .truncated }
-        var reader = ByteReader(content, in: content.count - 4..<content.count)
-        restartCount = Int(try reader.uint32())
+        restartCount = Int(UInt32(littleEndian: content.load(at: content.count - 4)))
         guard restartCount > 0, restartCount <= (content.count - 4) / 4 else {
             throw .malformed("\(restartCount) restarts in \(content.count) B")
         }
@@ -55,17 +57,20 @@ final class Block: Sendable {
     }
 
     /// Checks all entries. Each read beyond the cache pays for this check, so the keys are
-    /// assembled in a buffer of fixed size.
+    /// assembled in a buffer of fixed size. No key is longer than its block.
     private func check() throws(DecodingError) {
         let key = UnsafeMutableRawBufferPointer.allocate(
-            byteCount: StoreKey.boundBytesMax, alignment: 1)
+            byteCount: min(entriesEnd, StoreKey.boundBytesMax), alignment: 1)
         defer { unsafe key.deallocate() }
         var previous = (keyCount: 0, version: Timestamp.newest)
         var offset = 0
-        var restart = 0
+        var (restart, restartOffset) = (0, self.restart(0))
         while offset < entriesEnd {
-            let isRestart = restart < restartCount && self.restart(restart) == offset
-            if isRestart { restart += 1 }
+            let isRestart = offset == restartOffset
+            if isRestart {
+                restart += 1
+                restartOffset = restart < restartCount ? self.restart(restart) : entriesEnd
+            }
             guard let header = header(at: offset), header.shared <= previous.keyCount,
                 !isRestart || header.shared == 0
             else { throw .malformed("entry at \(offset)") }
@@ -91,6 +96,7 @@ final class Block: Sendable {
     /// Replaces the previous key, the first `count` bytes of `buffer`, by the key of an entry.
     ///
     /// - Returns: the order of both keys, which is positive if the entry's key comes later.
+    @inline(__always)
     private func replaceKey(
         in buffer: UnsafeMutableRawBufferPointer, count: Int, by header: Header
     ) -> Int {
@@ -99,8 +105,10 @@ final class Block: Sendable {
             "a key of \(header.keyCount) B that shares \(header.shared) of \(count) B")
         return unsafe bytes.withUnsafeBytes { all in
             let rest = unsafe UnsafeRawBufferPointer(rebasing: all[header.rest])
-            let order = unsafe compareBytes(
-                rest, UnsafeRawBufferPointer(rebasing: buffer[header.shared..<count]))
+            let old = unsafe UnsafeRawBufferPointer(rebasing: buffer[header.shared..<count])
+            // The first byte behind the shared prefix usually decides.
+            let isHigher = unsafe rest.count > 0 && old.count > 0 && rest[0] > old[0]
+            let order = isHigher ? 1 : unsafe compareKeyBytes(rest, old)
             unsafe UnsafeMutableRawBufferPointer(rebasing: buffer[header.shared...])
                 .copyMemory(from: rest)
             return order
@@ -108,7 +116,7 @@ final class Block: Sendable {
     }
 
     private func restart(_ index: Int) -> Int {
-        Int(UInt32(littleEndian: load(at: entriesEnd + 4 * index)))
+        Int(UInt32(littleEndian: bytes.load(at: entriesEnd + 4 * index)))
     }
 
     // MARK: Reading
@@ -118,6 +126,7 @@ final class Block: Sendable {
 
     /// Returns the entry at `offset`. Before the call, `key` is the previous entry's key;
     /// afterwards, `key` is the key of this entry.
+    @inline(__always)
     func entry(at offset: Int, key: inout [UInt8]) -> BlockEntry {
         guard let header = header(at: offset) else {
             preconditionFailure("an entry at \(offset) of \(entriesEnd) that was checked")
@@ -221,21 +230,13 @@ final class Block: Sendable {
         }
         let order = unsafe bytes.withUnsafeBytes { all in
             unsafe key.withUnsafeBytes { probe in
-                unsafe compareBytes(UnsafeRawBufferPointer(rebasing: all[header.rest]), probe)
+                unsafe compareKeyBytes(UnsafeRawBufferPointer(rebasing: all[header.rest]), probe)
             }
         }
         return order < 0 || (order == 0 && header.version > version)
     }
 
     // MARK: Parsing
-
-    /// Reads a number at `offset`, which need not be aligned.
-    private func load<Number: FixedWidthInteger & BitwiseCopyable>(at offset: Int) -> Number {
-        precondition(offset >= 0 && offset + MemoryLayout<Number>.size <= bytes.count)
-        return unsafe bytes.withUnsafeBytes {
-            unsafe $0.loadUnaligned(fromByteOffset: offset, as: Number.self)
-        }
-    }
 
     /// The fields of an entry, and the positions of its key and value.
     fileprivate struct Header {
@@ -253,12 +254,10 @@ final class Block: Sendable {
     @inline(__always)
     private func header(at offset: Int) -> Header? {
         var place = offset
-        guard let shared = varint(&place), let restCount = varint(&place),
-            let valueMark = varint(&place)
-        else { return nil }
+        guard let (shared, restCount, valueMark) = lengths(&place) else { return nil }
         let valueCount = valueMark >> 1
         guard place + 8 + restCount + valueCount <= entriesEnd else { return nil }
-        let version = UInt64(littleEndian: load(at: place))
+        let version = UInt64(littleEndian: bytes.load(at: place))
         let rest = place + 8..<place + 8 + restCount
         return Header(
             shared: shared, version: Timestamp(version),
@@ -266,11 +265,28 @@ final class Block: Sendable {
             rest: rest, value: rest.upperBound..<rest.upperBound + valueCount)
     }
 
+    /// Reads the three varints at the start of an entry. For keys below 128 B and values below
+    /// 8 KiB, they lie in one word. The restarts follow the entries, so this word exists.
+    @inline(__always)
+    private func lengths(_ place: inout Int) -> (shared: Int, rest: Int, valueMark: Int)? {
+        let word = Int(UInt32(littleEndian: bytes.load(at: place)))
+        let isLong = word & 0x80_0000 != 0
+        if word & (isLong ? 0x8000_8080 : 0x8080) == 0 {
+            place += isLong ? 4 : 3
+            let high = isLong ? word >> 24 : 0
+            return (word & 0x7F, word >> 8 & 0x7F, high << 7 | word >> 16 & 0x7F)
+        }
+        guard let shared = varint(&place), let rest = varint(&place), let mark = varint(&place)
+        else { return nil }
+        return (shared, rest, mark)
+    }
+
     /// Replaces the previous key by the key of this entry.
+    @inline(__always)
     private func take(_ header: Header, into key: inout [UInt8]) {
-        key.removeLast(key.count - header.shared)
         unsafe bytes.withUnsafeBytes {
-            unsafe key.append(contentsOf: UnsafeRawBufferPointer(rebasing: $0[header.rest]))
+            unsafe key.replaceTail(
+                after: header.shared, with: UnsafeRawBufferPointer(rebasing: $0[header.rest]))
         }
     }
 
@@ -291,69 +307,22 @@ final class Block: Sendable {
     }
 }
 
+extension [UInt8] {
+    /// Reads a number at `offset`, which need not be aligned.
+    @inline(__always)
+    fileprivate func load<Number: FixedWidthInteger & BitwiseCopyable>(at offset: Int) -> Number {
+        precondition(offset >= 0 && offset + MemoryLayout<Number>.size <= count)
+        return unsafe withUnsafeBytes {
+            unsafe $0.loadUnaligned(fromByteOffset: offset, as: Number.self)
+        }
+    }
+}
+
 extension BlockEntry {
     fileprivate init(_ header: Block.Header) {
         version = header.version
         isTombstone = header.isTombstone
         value = header.value
         next = header.value.upperBound
-    }
-}
-
-/// Builds the content of a data block.
-struct BlockBuilder {
-    private var writer = ByteWriter()
-    private var restarts: [UInt32] = []
-    private var lastKey: [UInt8] = []
-    private(set) var entryCount = 0
-
-    var isEmpty: Bool { entryCount == 0 }
-    /// Size of the content so far, in bytes.
-    var bytes: Int { writer.count + 4 * restarts.count + 4 }
-
-    /// Adds an entry, which must come after all entries added before.
-    mutating func add(_ key: [UInt8], _ version: Timestamp, isTombstone: Bool, _ value: Bytes) {
-        var shared = 0
-        if entryCount % Block.restartInterval == 0 {
-            restarts.append(UInt32(writer.count))
-        } else {
-            let limit = min(key.count, lastKey.count)
-            while shared < limit, key[shared] == lastKey[shared] { shared += 1 }
-        }
-        varint(shared)
-        varint(key.count - shared)
-        varint(value.count << 1 | (isTombstone ? 1 : 0))
-        writer.uint64(version.rawValue)
-        writer.raw(Bytes(sharing: key, in: shared..<key.count))
-        writer.raw(value)
-        lastKey.removeAll(keepingCapacity: true)
-        lastKey.append(contentsOf: key)
-        entryCount += 1
-    }
-
-    /// The content of the block, complete after ``end()``.
-    var content: [UInt8] { writer.bytes }
-
-    /// Appends the offsets of the restarts.
-    mutating func end() {
-        for restart in restarts { writer.uint32(restart) }
-        writer.uint32(UInt32(restarts.count))
-    }
-
-    /// Begins the next block, and reuses the memory of the previous block.
-    mutating func beginNext() {
-        writer.removeAll()
-        restarts.removeAll(keepingCapacity: true)
-        lastKey.removeAll(keepingCapacity: true)
-        entryCount = 0
-    }
-
-    private mutating func varint(_ value: Int) {
-        var rest = value
-        while rest >= 0x80 {
-            writer.uint8(UInt8(truncatingIfNeeded: rest) | 0x80)
-            rest >>= 7
-        }
-        writer.uint8(UInt8(truncatingIfNeeded: rest))
     }
 }

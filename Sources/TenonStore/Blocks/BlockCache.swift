@@ -87,7 +87,10 @@ private struct BlockRing {
     private var freeSlots: [Int] = []
     private var slotOfKey = BlockMap<Int32>()
 
-    private static func bytes(of block: Block) -> Int { block.bytes.count }
+    /// The approximate memory of a block's slot, its cells in the map and its allocation, in bytes.
+    private static let overheadBytes = 176
+
+    private static func bytes(of block: Block) -> Int { block.bytes.count + overheadBytes }
 
     subscript(key: BlockKey) -> Block? { slotOfKey[key].flatMap { slots[Int($0)].block } }
 

@@ -4,16 +4,14 @@ internal import TenonCore
 ///
 /// If a block is missing or damaged, the supply returns nil and records the reason. So cursors need
 /// no error handling for each entry.
-class BlockSupply {
-    /// Returns the block; nil if the cursor must stop before the block.
-    func block(_ index: Int, of table: Table) -> Block? {
-        preconditionFailure("block \(index) of table \(table.number) from no supply")
-    }
+protocol BlockSupply {
+    /// Returns the block for the cursor of a run; nil if the cursor must stop before the block.
+    mutating func block(_ index: Int, of table: Table, inRun run: Int) -> Block?
 }
 
 /// Returns blocks that are in memory: pinned, in the block cache, or in the kernel's page cache.
 /// Records the blocks that are missing (Rule S9).
-final class MemorySupply: BlockSupply {
+struct MemorySupply: BlockSupply {
     /// The neighbours to load together with a missing block.
     enum Readahead {
         case none
@@ -25,7 +23,8 @@ final class MemorySupply: BlockSupply {
     private let cache: CacheAccess
     private let readahead: Readahead
     /// The missing blocks, which the caller loads.
-    private(set) var missing = BlockRead()
+    var missing: BlockRead { lacking ?? BlockRead() }
+    private var lacking: BlockRead?
     /// Number of blocks decoded on the event loop, including blocks for earlier keys of the same
     /// transaction.
     private var decoded: Int
@@ -38,18 +37,21 @@ final class MemorySupply: BlockSupply {
         pinned.moveFresh(to: cache)
     }
 
-    /// Maximum number of blocks that a read decodes on the event loop, at 10 to 20 µs each.
+    /// Maximum number of blocks that a read decodes on the event loop, at a few microseconds each.
     ///
     /// Further blocks are decoded on another thread. That takes longer for the read itself, but
     /// other requests continue meanwhile. A scan may decode more blocks, because it restarts after
     /// each load and needs a block of every overlapping table.
-    private var decodedMax: Int { readahead == .none ? 4 : 24 }
+    private var decodedMax: Int { readahead == .none ? 4 : 96 }
+
+    /// For a scan, a large block counts once for each of these sizes that it contains.
+    private static let decodedUnitBytes = 4 << 10
 
     /// Maximum number of blocks, and of bytes on disk, to load for a single miss.
-    private static let readaheadBlocksMax = 64
+    private static let readaheadBlocksMax = 256
     private static let readaheadBytesMax = 1 << 20
 
-    override func block(_ index: Int, of table: Table) -> Block? {
+    mutating func block(_ index: Int, of table: Table, inRun _: Int = 0) -> Block? {
         let key = BlockKey(store: cache.store, block: UInt32(index), table: table.number)
         if let block = pinned.block(key) { return block }
         if let block = cache.block(key) {
@@ -57,16 +59,19 @@ final class MemorySupply: BlockSupply {
             return block
         }
         if decoded < decodedMax, let block = table.blockAtHand(index) {
-            decoded += 1
-            pinned.noteDecodedOnLoop()
+            let units = block.bytes.count / MemorySupply.decodedUnitBytes
+            let count = readahead == .none ? 1 : max(1, units)
+            decoded += count
+            pinned.noteDecodedOnLoop(count)
             cache.insert(key, block)
             pinned.pin(key, block)
             return block
         }
-        missing.add(
-            BlockRead.Part(
-                store: cache.store, table: table, blocks: wanted(index, of: table),
-                isBackward: readahead == .backward))
+        let part = BlockRead.Part(
+            store: cache.store, table: table, blocks: wanted(index, of: table),
+            isBackward: readahead == .backward)
+        if lacking == nil { lacking = BlockRead() }
+        lacking?.add(part)
         return nil
     }
 
@@ -74,7 +79,7 @@ final class MemorySupply: BlockSupply {
     /// blocks doubles with each load for the same read. So a long page needs few loads, and a short
     /// page loads few blocks in vain.
     private func wanted(_ index: Int, of table: Table) -> Range<Int> {
-        let count = min(MemorySupply.readaheadBlocksMax, 1 << min(pinned.rounds, 16))
+        let count = min(MemorySupply.readaheadBlocksMax, 4 << min(pinned.rounds, 16))
         var range = index..<index + 1
         while range.count < count, readahead != .none {
             let wider =
@@ -92,7 +97,7 @@ final class MemorySupply: BlockSupply {
 
 /// Reads blocks from table files, for jobs. Each read also loads the following blocks. Every cursor
 /// has a supply of its own, which keeps the blocks until its next read.
-final class FileSupply: BlockSupply {
+final class FileSupply {
     private var table: Table?
     private var first = 0
     private var blocks: [Block] = []
@@ -110,7 +115,8 @@ final class FileSupply: BlockSupply {
     /// Maximum bytes of a read from a file. A larger block is read alone.
     private static let readBytes = 256 << 10
 
-    override func block(_ index: Int, of table: Table) -> Block? {
+    /// Returns a block; nil after a ``failure``.
+    fileprivate func block(_ index: Int, of table: Table) -> Block? {
         do throws(StoreError) {
             return try load(index, of: table)
         } catch {
@@ -162,5 +168,12 @@ final class FileSupply: BlockSupply {
                 attempts += 1
             }
         }
+    }
+}
+
+/// A supply for each run of a merge.
+extension [FileSupply]: BlockSupply {
+    func block(_ index: Int, of table: Table, inRun run: Int) -> Block? {
+        self[run].block(index, of: table)
     }
 }

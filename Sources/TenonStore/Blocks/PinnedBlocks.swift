@@ -41,11 +41,11 @@ package final class PinnedBlocks {
         if blocks.insert(key, block) { bytes += block.bytes.count }
     }
 
-    func noteDecodedOnLoop() {
-        if isKeeping { decodedOnLoop += 1 }
+    func noteDecodedOnLoop(_ count: Int) {
+        if isKeeping { decodedOnLoop += count }
     }
 
-    func block(_ key: BlockKey) -> Block? { blocks[key] }
+    func block(_ key: BlockKey) -> Block? { isKeeping ? blocks[key] : nil }
 
     /// Adds the blocks that were loaded since the last call of this method to `cache`.
     func moveFresh(to cache: CacheAccess) {

@@ -96,13 +96,13 @@ private final class TableSurvey {
 
     /// Returns the entry at a random byte of the next part of the table.
     private func draw() throws(StoreError) -> GarbageSample {
-        let places = table.index.places
-        let total = places.last.map { $0.offset + $0.bytes } ?? 0
+        let total = table.index.offset(of: table.index.count)
         let offset = (drawn * total + Int(draws.below(UInt64(total)))) / drawCount
         drawn += 1
-        while places[block].offset + places[block].bytes <= offset { block += 1 }
+        while table.index.offset(of: block + 1) <= offset { block += 1 }
+        let place = table.index.place(of: block)
         let content = try supply.load(block, of: table)
-        let target = (offset - places[block].offset) * content.bytes.count / places[block].bytes
+        let target = (offset - place.offset) * content.bytes.count / place.bytes
         var key: [UInt8] = []
         var entry = content.entry(at: 0, key: &key)
         while entry.next <= target, !content.isEnd(entry.next) {

@@ -37,7 +37,7 @@ struct HistoryFilter {
     var bytesProbed: Int { others.map { $0.bytesDecoded + $1.bytesDecoded } ?? 0 }
 
     /// Whether the entry has another key than the previous entry.
-    func isNewKey(_ key: [UInt8]) -> Bool { lastVersion == nil || key != self.key }
+    func isNewKey(_ key: [UInt8]) -> Bool { lastVersion == nil || compareKeys(key, self.key) != 0 }
 
     /// Returns whether the merge keeps an entry. The caller passes all entries in order. Of several
     /// entries with the same key and version, only the first counts, which is the newest write.
@@ -45,8 +45,7 @@ struct HistoryFilter {
         _ key: [UInt8], _ version: Timestamp, isTombstone: Bool
     ) throws(StoreError) -> Bool {
         if isNewKey(key) {
-            self.key.removeAll(keepingCapacity: true)
-            self.key.append(contentsOf: key)
+            self.key.copy(from: key)
             isBelowFloor = false
         } else if version == lastVersion {
             return false

@@ -6,8 +6,7 @@ internal import TenonCore
 final class MergeInput {
     private let userRange: UserKeyRange?
     private let sliceBytes: Int
-    private let supplies: [FileSupply]
-    private var merge: MergeCursor
+    private var merge: MergeCursor<[FileSupply]>
     private var filter: HistoryFilter
     private var deletionsTaken = 0
     private(set) var entriesTaken = 0
@@ -21,23 +20,20 @@ final class MergeInput {
         let runs = plan.runs.map { $0.filter { !context.levels.isHidden($0, at: context.floor) } }
         bytesTotal = Levels.bytes(of: runs.joined())
         hasGarbage = bytesTotal < Levels.bytes(of: plan.runs.joined())
-        supplies = runs.map { _ in FileSupply() }
-        var cursors: [EntryCursor] = zip(runs, supplies).map { RunCursor($0, $1) }
         var deletions = runs.joined().flatMap(\.tombstones.deletions)
         if let memtable = plan.memtable {
-            cursors.insert(MemtableCursor(memtable), at: 0)
             deletions +=
                 memtable.logic >= .aging
                 ? memtable.tombstones.deletions : memtable.deletionsWithGaps
         }
         filter = HistoryFilter(
             for: plan, context, tombstones: RangeTombstones(deletions.rejoined()))
-        merge = MergeCursor(cursors)
+        merge = MergeCursor(plan.memtable.map { [$0] } ?? [], runs, runs.map { _ in FileSupply() })
         merge.seek(to: [], .newest)
     }
 
     /// Bytes read from the input tables so far.
-    var bytesRead: Int { supplies.reduce(0) { $0 + $1.bytesRead } }
+    var bytesRead: Int { merge.supply.reduce(0) { $0 + $1.bytesRead } }
 
     /// Passes the next slice to `output`. Without an output, only looks for garbage.
     ///
@@ -52,38 +48,38 @@ final class MergeInput {
             budget -= deletion.bytes
             deletionsTaken += 1
         }
-        while let cursor = merge.current {
-            if let userRange, userRange.excludes(cursor.key) {
+        while merge.state == .entry {
+            if let userRange, userRange.excludes(merge.entry.key) {
                 // Keys outside the range belong to other tablets. Skip the keys before the range,
                 // and end the merge behind the range.
                 hasGarbage = true
-                guard compareKeys(cursor.key, userRange.lower) < 0 else { break }
+                guard compareKeys(merge.entry.key, userRange.lower) < 0 else { break }
                 merge.seek(to: userRange.lower, .newest)
                 continue
             }
             guard budget > filter.bytesProbed else { return false }
             // The 32 bytes stand for the fixed cost of an entry, which matters most for small
             // entries.
-            budget -= 32 + cursor.key.count + cursor.valueCount
-            try take(cursor, into: output)
+            budget -= 32 + merge.entry.key.count + merge.entry.valueCount
+            try take(merge.entry, into: output)
             merge.advance()
         }
-        for supply in supplies {
+        for supply in merge.supply {
             if let failure = supply.failure { throw failure }
         }
-        precondition(!merge.isBlocked, "a merge that is blocked without a failure")
+        precondition(merge.state != .blocked, "a merge that is blocked without a failure")
         return true
     }
 
-    private func take(_ cursor: EntryCursor, into output: MergeOutput?) throws(StoreError) {
+    private func take(_ entry: CursorEntry, into output: MergeOutput?) throws(StoreError) {
         entriesTaken += 1
-        let isNewKey = filter.isNewKey(cursor.key)
-        guard try filter.keeps(cursor.key, cursor.version, isTombstone: cursor.isTombstone) else {
+        let isNewKey = filter.isNewKey(entry.key)
+        guard try filter.keeps(entry.key, entry.version, isTombstone: entry.isTombstone) else {
             return hasGarbage = true
         }
         // All versions of a key stay in the same table, so that the tables of a level do not
         // overlap.
-        if isNewKey { try output?.endTableIfDue(before: cursor.key) }
-        try output?.add(cursor)
+        if isNewKey { try output?.endTableIfDue(before: entry.key) }
+        try output?.add(entry, merge.value)
     }
 }

@@ -37,11 +37,11 @@ final class MergeOutput {
     /// Adds a range deletion, before the first entry.
     func add(_ deletion: RangeDeletion) { deletions.append(deletion) }
 
-    /// Adds the cursor's entry.
-    func add(_ cursor: EntryCursor) throws(StoreError) {
+    /// Adds an entry with its value.
+    func add(_ entry: CursorEntry, _ value: Bytes) throws(StoreError) {
         if writerBytes == nil { writer = try makeWriter() }
         writerBytes = try writer?.add(
-            cursor.key, cursor.version, isTombstone: cursor.isTombstone, cursor.value)
+            entry.key, entry.version, isTombstone: entry.isTombstone, value)
     }
 
     /// Ends the current table if it is large enough, or if `key` is the first key behind a border.

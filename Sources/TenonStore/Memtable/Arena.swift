@@ -90,23 +90,22 @@ internal import TenonCore
 
     /// Counts the numbers below `bound` among the 64 ascending numbers at `offset`.
     ///
-    /// The method compares the last numbers of eight groups, then the numbers of a single group,
+    /// The method compares the last numbers of groups of eight, then the numbers of one group,
     /// without branches. So the CPU can load several cache lines at the same time. A binary search
     /// would wait for each line.
     func countBelow(_ bound: UInt64, at offset: Int) -> Int {
         check(offset, 512)
+        let numbers = unsafe UnsafeRawPointer(base + offset)
         var groups = 0
-        for group in 0..<8 {
-            let last = unsafe base.loadUnaligned(
-                fromByteOffset: offset + 64 * group + 56, as: UInt64.self)
+        for group in 0..<7 {
+            let last = unsafe numbers.loadUnaligned(
+                fromByteOffset: 64 * group + 56, as: UInt64.self)
             groups &+= last < bound ? 1 : 0
         }
-        guard groups < 8 else { return 64 }
         var count = 8 * groups
-        let start = offset + 64 * groups
-        for place in 0..<7 {
-            let number = unsafe base.loadUnaligned(
-                fromByteOffset: start + 8 * place, as: UInt64.self)
+        let group = unsafe numbers + 64 * groups
+        for place in 0..<8 {
+            let number = unsafe group.loadUnaligned(fromByteOffset: 8 * place, as: UInt64.self)
             count &+= number < bound ? 1 : 0
         }
         return count
@@ -116,11 +115,6 @@ internal import TenonCore
     func pointer(to range: Range<Int>) -> UnsafeRawBufferPointer {
         check(range.lowerBound, range.count)
         return unsafe UnsafeRawBufferPointer(start: base + range.lowerBound, count: range.count)
-    }
-
-    /// A copy of the bytes of `range`.
-    func copy(of range: Range<Int>) -> [UInt8] {
-        unsafe [UInt8](pointer(to: range))
     }
 
     @inline(__always)

@@ -57,10 +57,10 @@ struct EntryArena: ~Copyable {
         Int(arena.uint32(at: entry + EntryArena.valueOffset) & 0x7FFF_FFFF)
     }
 
-    /// A copy of the entry's value.
-    func value(of entry: Int) -> Bytes {
+    /// The entry's value. The pointer is valid until the next ``append(_:_:at:)``.
+    func value(of entry: Int) -> UnsafeRawBufferPointer {
         let start = keyRange(of: entry).upperBound
-        return Bytes(arena.copy(of: start..<start + valueCount(of: entry)))
+        return unsafe arena.pointer(to: start..<start + valueCount(of: entry))
     }
 
     /// The entry's prefixed key. The pointer is valid until the next ``append(_:_:at:)``.
@@ -83,8 +83,9 @@ struct EntryArena: ~Copyable {
 
     /// Whether the entry comes before `probe`. The first `skip` bytes of both keys are known to be
     /// equal.
+    @inline(__always)
     func isBefore(_ entry: Int, _ probe: EntryProbe, skip: Int) -> Bool {
-        let order = unsafe compareBytes(
+        let order = unsafe compareKeyBytes(
             UnsafeRawBufferPointer(rebasing: key(of: entry)[skip...]),
             UnsafeRawBufferPointer(rebasing: probe.key[skip...]))
         return order < 0 || (order == 0 && version(of: entry) > probe.version)
@@ -113,10 +114,20 @@ struct EntryArena: ~Copyable {
 
     /// Returns eight bytes of the key, from byte `skip` on, as a big-endian number. Numbers and
     /// bytes have the same order. Zeros replace the bytes behind the end of the key.
+    @inline(__always)
     func head(skip: Int) -> UInt64 {
         if unsafe skip + 8 <= key.count {
             return unsafe UInt64(
                 bigEndian: key.loadUnaligned(fromByteOffset: skip, as: UInt64.self))
+        }
+        return paddedHead(skip: skip)
+    }
+
+    private func paddedHead(skip: Int) -> UInt64 {
+        if unsafe key.count >= 8 {
+            let start = unsafe key.count - 8
+            let last = unsafe key.loadUnaligned(fromByteOffset: start, as: UInt64.self)
+            return UInt64(bigEndian: last) << (8 * (skip - start))
         }
         var head: UInt64 = 0
         for place in skip..<skip + 8 {

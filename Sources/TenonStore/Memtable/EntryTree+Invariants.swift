@@ -44,7 +44,7 @@ extension EntryTree {
 
         /// Whether `probe` comes before an entry.
         private func isBefore(_ probe: EntryProbe, _ entry: Int) -> Bool {
-            let order = unsafe compareBytes(probe.key, entries.key(of: entry))
+            let order = unsafe compareKeyBytes(probe.key, entries.key(of: entry))
             return order < 0 || (order == 0 && probe.version > entries.version(of: entry))
         }
 

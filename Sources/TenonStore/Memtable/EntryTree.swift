@@ -132,8 +132,11 @@ struct EntryTree: ~Copyable {
     ) -> Int {
         var low = slot
         var high = count(of: node)
-        if head < UInt64.max {
-            high = nodes.countBelow(head + 1, at: node + EntryTree.headsOffset)
+        // Usually, the head belongs to a single slot or to all of them.
+        if self.head(of: node, high - 1) != head {
+            let isSingle = self.head(of: node, slot + 1) != head
+            high =
+                isSingle ? slot + 1 : nodes.countBelow(head + 1, at: node + EntryTree.headsOffset)
         }
         while low < high {
             let middle = (low + high) / 2

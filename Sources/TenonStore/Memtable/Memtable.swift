@@ -58,9 +58,10 @@ final class Memtable: @unchecked Sendable {
         precondition((value?.count ?? 0) < 1 << 31, "a value of \(value?.count ?? 0) B")
         tree.insert(key, value, at: version)
         entryCount += 1
-        if value == nil { tombstoneCount += 1 }
+        let isTombstone = value?.count == nil
+        if isTombstone { tombstoneCount += 1 }
         if sampler.isDue(after: Memtable.entryBytes + key.bytes.count + (value?.count ?? 0)) {
-            sampler.take(key.prefixed, at: version, isTombstone: value == nil)
+            sampler.take(key.prefixed, at: version, isTombstone: isTombstone)
         }
     }
 
@@ -121,18 +122,22 @@ final class Memtable: @unchecked Sendable {
     func valueCount(of node: Int) -> Int { tree.entries.valueCount(of: entry(node)) }
 
     /// A copy of the node's value.
-    func value(of node: Int) -> Bytes { tree.entries.value(of: entry(node)) }
+    func value(of node: Int) -> Bytes { Bytes(unsafe [UInt8](tree.entries.value(of: entry(node)))) }
+
+    /// Appends a copy of the node's value to `buffer`.
+    func appendValue(of node: Int, to buffer: inout [UInt8]) {
+        unsafe buffer.append(contentsOf: tree.entries.value(of: entry(node)))
+    }
 
     /// Copies the node's prefixed key into `key`, and reuses the buffer of `key`.
     func copyKey(of node: Int, to key: inout [UInt8]) {
-        key.removeAll(keepingCapacity: true)
-        unsafe key.append(contentsOf: tree.entries.key(of: entry(node)))
+        unsafe key.replaceTail(after: 0, with: tree.entries.key(of: entry(node)))
     }
 
     /// Whether the node's key is `key`.
     func hasKey(_ node: Int, _ key: [UInt8]) -> Bool {
         let own = unsafe tree.entries.key(of: entry(node))
-        return unsafe key.withUnsafeBytes { unsafe compareBytes(own, $0) == 0 }
+        return unsafe key.withUnsafeBytes { unsafe compareKeyBytes(own, $0) == 0 }
     }
 
     /// The first version above `version` that replaces or deletes `key`; nil if there is none.
@@ -143,6 +148,35 @@ final class Memtable: @unchecked Sendable {
         return earlier(
             newer.flatMap { hasKey($0, key) ? self.version(of: $0) : nil },
             tombstones.firstDeletion(of: key, after: version))
+    }
+
+    /// The node with the newest entry of `key` at or below `version`; nil if there is none.
+    func newestNode(of key: [UInt8], at version: Timestamp) -> Int? {
+        guard entryCount > 0, let node = firstNode(atOrAfter: key, version) else { return nil }
+        return hasKey(node, key) ? node : nil
+    }
+
+    // MARK: Cursors
+
+    /// Reads the first entry at or after (`key`, `version`) into `entry`.
+    func seek(_ entry: inout CursorEntry, to key: [UInt8], _ version: Timestamp) -> CursorState {
+        read(firstNode(atOrAfter: key, version), into: &entry)
+    }
+
+    /// Replaces `entry` by the next entry.
+    func advance(_ entry: inout CursorEntry) -> CursorState {
+        read(node(after: entry.place), into: &entry)
+    }
+
+    private func read(_ node: Int?, into found: inout CursorEntry) -> CursorState {
+        guard let node else { return .end }
+        let entry = entry(node)
+        found.place = node
+        found.version = tree.entries.version(of: entry)
+        found.valueCount = tree.entries.valueCount(of: entry)
+        found.isTombstone = tree.entries.isTombstone(entry)
+        unsafe found.key.replaceTail(after: 0, with: tree.entries.key(of: entry))
+        return .entry
     }
 
     // MARK: Node numbers

@@ -27,10 +27,17 @@ struct HiddenKeys {
 }
 
 extension Store {
+    /// Whether any memtable or table has a range deletion.
+    var hasRangeDeletions: Bool {
+        !memtable.tombstones.isEmpty || frozen?.memtable.tombstones.isEmpty == false
+            || !levels.tablesWithTombstones.isEmpty
+    }
+
     /// Returns a range deletion that hides an entry from a read at `time`; nil if there is none.
     func rangeDeletion(hiding key: [UInt8], _ version: Timestamp, at time: Timestamp)
         -> RangeDeletion?
     {
+        guard hasRangeDeletions else { return nil }
         let unflushed =
             memtable.tombstones.deletion(hiding: key, version, at: time)
             ?? frozen?.memtable.tombstones.deletion(hiding: key, version, at: time)

@@ -133,11 +133,11 @@ extension Memtable {
         guard !tombstones.isEmpty else { return [] }
         var written: [Timestamp: ArraySlice<[UInt8]>] = [:]
         for deletion in tombstones.deletions { written[deletion.version] = [] }
-        let cursor = MemtableCursor(self)
-        cursor.seek(to: [], .newest)
-        while cursor.state == .entry {
-            written[cursor.version]?.append(cursor.key)
-            cursor.advance()
+        var entry = CursorEntry()
+        var state = seek(&entry, to: [], .newest)
+        while state == .entry {
+            written[entry.version]?.append(entry.key)
+            state = advance(&entry)
         }
         var parts: [RangeDeletion?] = []
         for var deletion in tombstones.deletions.rejoined() {

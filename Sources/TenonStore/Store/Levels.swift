@@ -62,7 +62,7 @@ struct Levels: Sendable {
     func runs(_ lower: [UInt8], _ upper: [UInt8]) -> [[Table]] {
         var runs: [[Table]] = []
         for table in tables[0] where table.overlaps(lower, upper) { runs.append([table]) }
-        for level in tables.dropFirst() {
+        for level in tables.dropFirst() where !level.isEmpty {
             let overlapping = Levels.overlapping(lower, upper, in: level)
             if !overlapping.isEmpty { runs.append(Array(level[overlapping])) }
         }
@@ -94,7 +94,8 @@ struct Levels: Sendable {
         for table in tables[0] where table.covers(key) {
             guard body(table) else { return }
         }
-        for level in tables.dropFirst() {
+        for number in 1..<tables.count where !tables[number].isEmpty {
+            let level = tables[number]
             let index = Levels.firstTable(endingAfter: key, in: level)
             guard index < level.count, level[index].covers(key) else { continue }
             guard body(level[index]) else { return }

@@ -1,76 +1,114 @@
 internal import TenonCore
 
-/// Merges several sources into a single sequence, in order of key, then newest version first. If
+/// Merges memtables and runs into a single sequence, in order of key, then newest version first. If
 /// entries have the same key and version, the entry of the newest source comes first.
 ///
-/// The sources are sorted by their current entries. Each step moves the first source to its new
-/// position. This costs a single comparison if the source stays first.
-struct MergeCursor {
-    /// The sources that are on an entry, sorted by this entry. The newest source has age 0.
-    private var active: [(cursor: EntryCursor, age: Int)] = []
-    private let sources: [EntryCursor]
-    /// Whether a source waits for a block. Until the block is loaded, the next entry is unknown.
-    private(set) var isBlocked = false
+/// All parts are values that change in place, so a step inside a block allocates nothing. A caller
+/// that keeps a copy of ``entry`` or its key during a step causes an allocation.
+struct MergeCursor<Supply: BlockSupply> {
+    /// While a source waits for a block, the next entry is unknown.
+    private(set) var state = CursorState.end
+    /// The current entry, if ``state`` is `entry`.
+    private(set) var entry = CursorEntry()
+    private(set) var supply: Supply
+    private let memtables: [Memtable]
+    private var runs: [RunCursor]
+    /// The entries of the other sources as a binary heap: entry `n` comes before the entries
+    /// `2n + 1` and `2n + 2`.
+    private var waiting: [CursorEntry] = []
 
-    /// Creates a cursor over `sources`, newest first. Call ``seek(to:_:)`` before the first use.
-    init(_ sources: [EntryCursor]) { self.sources = sources }
+    /// Takes both kinds of sources newest first. Call ``seek(to:_:)`` before the first use.
+    init(_ memtables: [Memtable], _ runs: [[Table]], _ supply: Supply) {
+        self.memtables = memtables
+        self.runs = runs.indices.map { RunCursor(runs[$0], number: $0) }
+        self.supply = supply
+        waiting.reserveCapacity(memtables.count + runs.count)
+    }
 
-    /// The source with the current entry; nil at the end, or if a source is blocked.
-    var current: EntryCursor? { isBlocked ? nil : active.first?.cursor }
+    /// The run of the current entry; negative for a memtable.
+    private var run: Int { entry.source - memtables.count }
+
+    /// The current entry's value, empty for a tombstone. A value of a table shares its block.
+    @inline(__always)
+    var value: Bytes {
+        guard run >= 0 else { return memtables[entry.source].value(of: entry.place) }
+        return Bytes(sharing: runs[run].block.bytes, in: valueRange)
+    }
+
+    private var valueRange: Range<Int> { entry.place..<entry.place + entry.valueCount }
+
+    /// Appends a copy of ``value`` to `buffer`.
+    @inline(__always)
+    func appendValue(to buffer: inout [UInt8]) {
+        if run < 0 {
+            memtables[entry.source].appendValue(of: entry.place, to: &buffer)
+        } else {
+            buffer.append(valueRange, of: runs[run].block.bytes)
+        }
+    }
+
+    /// Whether the cursor is on a version of `key`.
+    @inline(__always)
+    func isOn(_ key: [UInt8]) -> Bool { state == .entry && compareKeys(entry.key, key) == 0 }
+
+    /// Whether the cursor is on a key below `bound`.
+    @inline(__always)
+    func isBelow(_ bound: [UInt8]) -> Bool { state == .entry && compareKeys(entry.key, bound) < 0 }
 
     /// Moves to the first entry at or after (`key`, `version`). Moves all sources, even if a source
     /// is blocked, so that all missing blocks are known at once.
     mutating func seek(to key: [UInt8], _ version: Timestamp) {
-        active.removeAll(keepingCapacity: true)
-        isBlocked = false
-        for (age, source) in sources.enumerated() {
-            source.seek(to: key, version)
-            place(source, age)
+        waiting.removeAll(keepingCapacity: true)
+        var isBlocked = false
+        for source in 0..<memtables.count + runs.count {
+            var found = CursorEntry(source: source)
+            let state =
+                source < memtables.count
+                ? memtables[source].seek(&found, to: key, version)
+                : runs[source - memtables.count].seek(&found, to: key, version, &supply)
+            if state == .entry { waiting.append(found) }
+            if state == .blocked { isBlocked = true }
         }
+        guard !isBlocked else { return state = .blocked }
+        for place in (0..<waiting.count / 2).reversed() { sink(place) }
+        takeWaiting()
     }
 
     /// Moves to the next entry.
-    mutating func advance() {
-        precondition(!isBlocked && !active.isEmpty, "a step of a cursor that stands nowhere")
-        let first = active[0]
-        first.cursor.advance()
-        if first.cursor.state == .entry {
-            sinkFirst()
-        } else {
-            active.removeFirst()
-            isBlocked = first.cursor.state == .blocked
-        }
-    }
-
-    private mutating func place(_ source: EntryCursor, _ age: Int) {
-        switch source.state {
-        case .entry:
-            active.insert((source, age), at: 0)
-            sinkFirst()
-        case .blocked: isBlocked = true
-        case .end: break
-        }
-    }
-
-    /// Moves the first source behind all sources that come before it.
     ///
-    /// - Complexity: O(log sources) comparisons.
-    private mutating func sinkFirst() {
-        guard active.count > 1, comesBefore(active[1], active[0]) else { return }
-        var (low, high) = (1, active.count - 1)
-        while low < high {
-            let middle = (low + high + 1) / 2
-            if comesBefore(active[middle], active[0]) { low = middle } else { high = middle - 1 }
-        }
-        let first = active.removeFirst()
-        active.insert(first, at: low)
+    /// - Complexity: One comparison if the source stays first, otherwise O(log sources).
+    mutating func advance() {
+        precondition(state == .entry, "a step of a cursor that is \(state)")
+        let run = run
+        state =
+            run < 0 ? memtables[entry.source].advance(&entry) : runs[run].advance(&entry, &supply)
+        if state == .entry { yieldToWaiting() } else if state == .end { takeWaiting() }
     }
 
-    private func comesBefore(
-        _ left: (cursor: EntryCursor, age: Int), _ right: (cursor: EntryCursor, age: Int)
-    ) -> Bool {
-        let order = compareEntries(
-            left.cursor.key, left.cursor.version, right.cursor.key, right.cursor.version)
-        return order < 0 || (order == 0 && left.age < right.age)
+    /// Drops ``entry``, and continues with the first waiting entry.
+    private mutating func takeWaiting() {
+        guard let last = waiting.popLast() else { return state = .end }
+        (entry, state) = (last, .entry)
+        yieldToWaiting()
+    }
+
+    /// Exchanges ``entry`` for the first waiting entry, if that one comes earlier.
+    private mutating func yieldToWaiting() {
+        guard !waiting.isEmpty, waiting[0].isBefore(entry) else { return }
+        swap(&entry, &waiting[0])
+        sink(0)
+    }
+
+    /// Moves a waiting entry down the heap, until it comes before both children.
+    private mutating func sink(_ start: Int) {
+        var heap = waiting.mutableSpan
+        var place = start
+        while 2 * place + 1 < heap.count {
+            var child = 2 * place + 1
+            if child + 1 < heap.count, heap[child + 1].isBefore(heap[child]) { child += 1 }
+            guard heap[child].isBefore(heap[place]) else { return }
+            heap.swapAt(place, child)
+            place = child
+        }
     }
 }

@@ -37,10 +37,7 @@ extension Store {
     package func newest(
         _ key: StoreKey, wantsBytes: (Int) -> Bool, inTables: () -> NewestValue?
     ) -> NewestValue? {
-        let key = key.prefixed
-        for memtable in memtables {
-            guard let node = memtable.firstNode(atOrAfter: key, .newest), memtable.hasKey(node, key)
-            else { continue }
+        if let (memtable, node) = withPrefixed(key, { newestNode(of: $0, at: .newest) }) {
             let (version, count) = (memtable.version(of: node), memtable.valueCount(of: node))
             guard !memtable.isTombstone(node), !isHidden(key, version) else { return nil }
             let bytes = wantsBytes(count) ? memtable.value(of: node) : nil
@@ -53,15 +50,20 @@ extension Store {
     package func newestInTables(
         _ key: StoreKey, _ search: inout TableSearch, blocks: PinnedBlocks
     ) -> StoreRead<NewestValue?> {
-        let key = key.prefixed
-        let supply = MemorySupply(pinned: blocks, cache: cache)
+        withPrefixed(key) { newestInTables(prefixed: $0, &search, blocks) }
+    }
+
+    private func newestInTables(
+        prefixed key: [UInt8], _ search: inout TableSearch, _ blocks: PinnedBlocks
+    ) -> StoreRead<NewestValue?> {
+        var supply = MemorySupply(pinned: blocks, cache: cache)
         let hash = BloomFilter.hash(of: key)
         var result = StoreRead<NewestValue?>.ready(nil)
         levels.forEachTable(covering: key) { table in
             guard table.filter.mayContain(hash), !search.passed.contains(table.number) else {
                 return true
             }
-            switch Store.newestEntry(of: key, at: .newest, in: table, supply) {
+            switch Store.newestEntry(of: key, at: .newest, in: table, &supply) {
             case .needs(let read): result = .needs(read)
             case .ready(nil):
                 search.passed.append(table.number)
@@ -73,6 +75,10 @@ extension Store {
             return false
         }
         return result
+    }
+
+    private func isHidden(_ key: StoreKey, _ version: Timestamp) -> Bool {
+        hasRangeDeletions && withPrefixed(key) { isHidden($0, version) }
     }
 
     private func isHidden(_ key: [UInt8], _ version: Timestamp) -> Bool {

@@ -2,79 +2,74 @@ internal import TenonCore
 
 /// Iterates over a run, which is a list of tables in key order without overlaps. A run is either a
 /// table of level 0, or a whole deeper level.
-final class RunCursor: EntryCursor {
+struct RunCursor {
     private let tables: [Table]
-    private let supply: BlockSupply
+    /// The number of the run for the supply.
+    private let number: Int
     private var table = 0
     private var blockIndex = 0
-    private var block: Block?
-    private var nextEntry = 0
-    private var valueRange = 0..<0
+    /// The block with the current entry.
+    private(set) var block = Block()
 
-    init(_ tables: [Table], _ supply: BlockSupply) {
+    init(_ tables: [Table], number: Int) {
         self.tables = tables
-        self.supply = supply
+        self.number = number
     }
 
-    override var valueCount: Int { valueRange.count }
-    override var value: Bytes {
-        guard let block else { return Bytes() }
-        return Bytes(sharing: block.bytes, in: valueRange)
-    }
-
-    override func seek(to key: [UInt8], _ version: Timestamp) {
+    /// Reads the first entry at or after (`key`, `version`) into `entry`.
+    mutating func seek(
+        _ entry: inout CursorEntry, to key: [UInt8], _ version: Timestamp,
+        _ supply: inout some BlockSupply
+    ) -> CursorState {
         table = Levels.firstTable(endingAfter: key, in: tables)
-        guard table < tables.count else { return state = .end }
-        let start = tables[table].index.firstBlock(atOrAfter: key, version)
-        guard load(start), let block else { return }
-        // If this block has no such entry, the result is the first entry of the next block or
-        // table.
-        if let entry = block.firstEntry(atOrAfter: key, version, key: &self.key) {
-            stand(on: entry)
-        } else {
-            nextEntry = .max
-            advance()
+        guard table < tables.count else { return .end }
+        let state = load(tables[table].index.firstBlock(atOrAfter: key, version), &supply)
+        guard state == .entry else { return state }
+        guard let found = block.firstEntry(atOrAfter: key, version, key: &entry.key) else {
+            return enterNextBlock(&entry, &supply)
         }
+        return entry.stand(on: found)
     }
 
-    override func advance() {
-        precondition(state == .entry, "a step of a cursor that is \(state)")
-        while let current = block, current.isEnd(nextEntry) {
-            guard load(blockIndex + 1) else { return }
-        }
-        guard let block else { return state = .end }
-        stand(on: block.entry(at: nextEntry, key: &key))
+    /// Replaces `entry`, which is the current entry, by the next one.
+    @inline(__always)
+    mutating func advance(
+        _ entry: inout CursorEntry, _ supply: inout some BlockSupply
+    ) -> CursorState {
+        let next = entry.place + entry.valueCount
+        if block.isEnd(next) { return enterNextBlock(&entry, &supply) }
+        return entry.stand(on: block.entry(at: next, key: &entry.key))
     }
 
-    /// Loads a block and moves before its first entry. The first block of the next table follows
-    /// the last block of a table. Returns false at the end, or if the supply has no block.
-    private func load(_ index: Int) -> Bool {
-        var index = index
-        while table < tables.count, index >= tables[table].index.count {
+    private mutating func enterNextBlock(
+        _ entry: inout CursorEntry, _ supply: inout some BlockSupply
+    ) -> CursorState {
+        let state = load(blockIndex + 1, &supply)
+        return state == .entry ? entry.stand(on: block.entry(at: 0, key: &entry.key)) : state
+    }
+
+    /// Loads a block. The first block of the next table follows the last block of a table.
+    private mutating func load(_ index: Int, _ supply: inout some BlockSupply) -> CursorState {
+        blockIndex = index
+        while table < tables.count, blockIndex >= tables[table].index.count {
             table += 1
-            index = 0
+            blockIndex = 0
         }
-        guard table < tables.count else {
-            state = .end
-            return false
-        }
-        guard let loaded = supply.block(index, of: tables[table]) else {
-            state = .blocked
-            return false
+        guard table < tables.count else { return .end }
+        guard let loaded = supply.block(blockIndex, of: tables[table], inRun: number) else {
+            return .blocked
         }
         block = loaded
-        blockIndex = index
-        nextEntry = 0
-        key.removeAll(keepingCapacity: true)
-        state = .entry
-        return true
+        return .entry
     }
+}
 
-    private func stand(on entry: BlockEntry) {
+extension CursorEntry {
+    fileprivate mutating func stand(on entry: BlockEntry) -> CursorState {
         version = entry.version
         isTombstone = entry.isTombstone
-        valueRange = entry.value
-        nextEntry = entry.next
-        state = .entry
+        place = entry.value.lowerBound
+        valueCount = entry.value.count
+        return .entry
     }
 }

@@ -36,46 +36,43 @@ extension Store {
         blocks: PinnedBlocks
     ) -> StoreRead<[VersionedChange]> {
         let supply = MemorySupply(pinned: blocks, cache: cache, readahead: .forward)
-        var merge = MergeCursor(cursors(of: walk, notBefore: versions.lowerBound, supply))
+        var merge = MergeCursor(memtables, runs(of: walk, notBefore: versions.lowerBound), supply)
         merge.seek(to: walk.key, walk.version)
         var found: [VersionedChange] = []
         var (steps, bytes, passed) = (0, 0, 0)
         defer { counters.scanSteps += steps }
-        while let cursor = merge.current, compareKeys(cursor.key, walk.upper) < 0 {
+        while merge.isBelow(walk.upper) {
             guard steps < configuration.scanStepsMax, bytes < bytesMax else {
                 return .ready(found)
             }
-            steps += 1 + Store.extraSteps(for: cursor.key)
-            let isSameKey = cursor.key == walk.key
+            steps += 1 + Store.extraSteps(for: merge.entry.key)
+            let (isSameKey, version) = (merge.isOn(walk.key), merge.entry.version)
             // Of several entries with the same key and version, only the first counts.
-            if versions.contains(cursor.version), !isSameKey || cursor.version <= walk.version {
-                found.append(cursor.change)
-                bytes += cursor.key.count + cursor.valueCount
+            if versions.contains(version), !isSameKey || version <= walk.version {
+                found.append(merge.change)
+                bytes += merge.entry.key.count + merge.entry.valueCount
             }
-            passed = isSameKey && !versions.contains(cursor.version) ? passed + 1 : 0
-            (walk.key, walk.version) = (cursor.key, cursor.version.previous)
+            passed = isSameKey && !versions.contains(version) ? passed + 1 : 0
+            walk.key.copy(from: merge.entry.key)
+            walk.version = version.previous
             if passed < Store.stepsBeforeSeek {
                 merge.advance()
             } else {
-                let isTooNew = cursor.version > versions.upperBound
+                let isTooNew = version > versions.upperBound
                 walk.version = isTooNew ? versions.upperBound : .zero
                 merge.seek(to: walk.key, walk.version)
             }
         }
-        if merge.isBlocked, steps == 0 { return .needs(supply.missing) }
-        walk.isFinished = !merge.isBlocked
+        if merge.state == .blocked, steps == 0 { return .needs(merge.supply.missing) }
+        walk.isFinished = merge.state != .blocked
         return .ready(found)
     }
 
-    /// Returns a cursor for each source that may contain entries from `version` on, newest first.
-    private func cursors(
-        of walk: VersionWalk, notBefore version: Timestamp, _ supply: MemorySupply
-    ) -> [EntryCursor] {
-        let runs = levels.runs(walk.key, walk.upper).map { run in
+    /// Returns the runs that may contain entries from `version` on, newest first.
+    private func runs(of walk: VersionWalk, notBefore version: Timestamp) -> [[Table]] {
+        levels.runs(walk.key, walk.upper).map { run in
             run.filter { $0.properties.newestVersion >= version }
         }
-        return memtables.map { MemtableCursor($0) }
-            + runs.filter { !$0.isEmpty }.map { RunCursor($0, supply) }
     }
 
     /// The number of steps that a range deletion counts for. Each is clipped and sorted.
@@ -145,11 +142,12 @@ extension RangeDeletion {
     }
 }
 
-extension EntryCursor {
+extension MergeCursor {
     /// A copy of the current entry, which keeps no block in memory.
     fileprivate var change: VersionedChange {
-        let key = Bytes(Array(key.dropFirst()))
+        let key = Bytes(Array(entry.key.dropFirst()))
         return VersionedChange(
-            isTombstone ? .delete(key: key) : .put(key: key, value: value.compacted()), at: version)
+            entry.isTombstone ? .delete(key: key) : .put(key: key, value: value.compacted()),
+            at: entry.version)
     }
 }

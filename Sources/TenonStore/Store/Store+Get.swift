@@ -12,8 +12,15 @@ extension Store {
         _ key: StoreKey, at time: Timestamp, blocks: PinnedBlocks
     ) -> StoreRead<StoredValue?> {
         checkReadTime(time)
-        let supply = MemorySupply(pinned: blocks, cache: cache)
-        return lookUp(key.prefixed, at: time, supply)
+        var supply = MemorySupply(pinned: blocks, cache: cache)
+        return withPrefixed(key) { lookUp($0, at: time, &supply) }
+    }
+
+    /// Calls `body` with the prefixed form of `key`, in memory that the next call reuses.
+    @inline(__always)
+    func withPrefixed<Result>(_ key: StoreKey, _ body: ([UInt8]) -> Result) -> Result {
+        key.copyPrefixed(to: &keyBuffer)
+        return body(keyBuffer)
     }
 
     /// Traps if `time` is below the history floor, because the data for such a read may be gone.
@@ -23,9 +30,9 @@ extension Store {
 
     /// Does the same as ``get(_:at:blocks:)`` for a prefixed key.
     func lookUp(
-        _ key: [UInt8], at time: Timestamp, _ supply: MemorySupply
+        _ key: [UInt8], at time: Timestamp, _ supply: inout MemorySupply
     ) -> StoreRead<StoredValue?> {
-        switch newestEntry(of: key, at: time, supply) {
+        switch newestEntry(of: key, at: time, &supply) {
         case .needs(let read): return .needs(read)
         case .ready(let found):
             guard let found, let value = found.value else { return .ready(nil) }
@@ -40,11 +47,9 @@ extension Store {
     /// Returns the newest entry of `key` at or below `time`. Searches the newest source first, and
     /// ends at the first entry.
     private func newestEntry(
-        of key: [UInt8], at time: Timestamp, _ supply: MemorySupply
+        of key: [UInt8], at time: Timestamp, _ supply: inout MemorySupply
     ) -> StoreRead<FoundEntry?> {
-        for memtable in memtables {
-            guard let node = memtable.firstNode(atOrAfter: key, time), memtable.hasKey(node, key)
-            else { continue }
+        if let (memtable, node) = newestNode(of: key, at: time) {
             let value = memtable.isTombstone(node) ? nil : memtable.value(of: node)
             return .ready((memtable.version(of: node), value))
         }
@@ -52,7 +57,7 @@ extension Store {
         var result = StoreRead<FoundEntry?>.ready(nil)
         levels.forEachTable(covering: key) { table in
             guard table.filter.mayContain(hash) else { return true }
-            result = Store.newestEntry(of: key, at: time, in: table, supply)
+            result = Store.newestEntry(of: key, at: time, in: table, &supply)
             if case .ready(nil) = result { return true }
             return false
         }
@@ -60,7 +65,7 @@ extension Store {
     }
 
     static func newestEntry(
-        of key: [UInt8], at time: Timestamp, in table: Table, _ supply: MemorySupply
+        of key: [UInt8], at time: Timestamp, in table: Table, _ supply: inout MemorySupply
     ) -> StoreRead<FoundEntry?> {
         let index = table.index.firstBlock(atOrAfter: key, time)
         guard index < table.index.count else { return .ready(nil) }
@@ -68,6 +73,15 @@ extension Store {
         guard let entry = block.newestEntry(of: key, at: time) else { return .ready(nil) }
         let value = entry.isTombstone ? nil : Bytes(sharing: block.bytes, in: entry.value)
         return .ready((entry.version, value))
+    }
+
+    /// The newest entry of `key` at or below `time` in the memtables; nil if there is none.
+    @inline(__always)
+    func newestNode(of key: [UInt8], at time: Timestamp) -> (memtable: Memtable, node: Int)? {
+        let active = memtable
+        if let node = active.newestNode(of: key, at: time) { return (active, node) }
+        guard let older = frozen?.memtable else { return nil }
+        return older.newestNode(of: key, at: time).map { (older, $0) }
     }
 
     /// The memtables, newest first.

@@ -118,9 +118,7 @@ extension Table {
     /// Size of the blocks that end before the first entry of `key`. The blocks begin at the start
     /// of the file and have no gaps, so this size is an offset.
     private func bytes(before key: [UInt8]) -> Int {
-        let block = index.firstBlock(atOrAfter: key, .newest)
-        if block < index.count { return index.places[block].offset }
-        return index.places.last.map { $0.offset + $0.bytes } ?? 0
+        index.offset(of: index.firstBlock(atOrAfter: key, .newest))
     }
 
     /// Returns the last key of the middle block in a range, and the size of all blocks in the

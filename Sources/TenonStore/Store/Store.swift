@@ -55,6 +55,8 @@ package final class Store {
     var levelZeroPace = WritePace()
     /// Counters of the jobs and writes so far.
     var counters = StoreCounters()
+    /// Memory for the prefixed key of a get (``withPrefixed(_:_:)``).
+    var keyBuffer: [UInt8] = []
 
     init(
         folder: StoreFolder, configuration: StoreConfiguration, cache: BlockCache,

@@ -153,16 +153,14 @@ final class Table: Sendable {
     /// - Throws: `damaged` if a block is wrong, `file` if a file call fails.
     func readBlocks(_ blocks: Range<Int>, backward: Bool = false) throws(StoreError) -> [Block] {
         guard !blocks.isEmpty else { return [] }
-        let first = index.places[blocks.lowerBound]
-        let last = index.places[blocks.upperBound - 1]
-        let start = first.offset
-        let bytes = Bytes(try Table.read(start..<last.offset + last.bytes, of: file))
+        let start = index.offset(of: blocks.lowerBound)
+        let bytes = Bytes(try Table.read(start..<index.offset(of: blocks.upperBound), of: file))
         var read: [Block] = []
         read.reserveCapacity(blocks.count)
         var decoded = 0
         for step in 0..<blocks.count where decoded < Table.decodedBytesMax {
-            let place = index.places[
-                backward ? blocks.upperBound - 1 - step : blocks.lowerBound + step]
+            let place = index.place(
+                of: backward ? blocks.upperBound - 1 - step : blocks.lowerBound + step)
             let framed = bytes[place.offset - start..<place.offset - start + place.bytes]
             let content = try BlockFrame.decode(framed, as: .data, at: place, file: file.path)
             decoded += content.count
@@ -182,7 +180,7 @@ final class Table: Sendable {
     /// Returns a verified and decompressed data block if its bytes are in memory. Never waits for
     /// the disk. Also returns nil if the block is damaged: a read by a job throws the reason.
     func blockAtHand(_ block: Int) -> Block? {
-        let place = index.places[block]
+        let place = index.place(of: block)
         guard place.bytes <= Table.atHandBytesMax,
             let framed = file.readWithoutWaiting(at: place.offset, count: place.bytes),
             BlockFrame.plainBytes(of: framed) <= Table.atHandBytesMax,
@@ -206,7 +204,7 @@ final class Table: Sendable {
 
     /// Size of consecutive data blocks on disk, in bytes.
     func bytes(of blocks: Range<Int>) -> Int {
-        index.places[blocks].reduce(0) { $0 + $1.bytes }
+        index.offset(of: blocks.upperBound) - index.offset(of: blocks.lowerBound)
     }
 
     /// Whether the table may contain or hide a key of the half-open range.

@@ -54,24 +54,31 @@ struct TableWriter {
     mutating func add(
         _ key: [UInt8], _ version: Timestamp, isTombstone: Bool, _ value: Bytes
     ) throws(StoreError) -> Int {
-        let isNewKey = isEmpty || key != lastKey
-        guard isEmpty || compareEntries(lastKey, lastVersion, key, version) < 0 else {
+        let order = isEmpty ? -1 : compareKeys(lastKey, key)
+        let isNewKey = order < 0
+        guard isNewKey || (order == 0 && version < lastVersion) else {
             throw .damaged(
                 file: file.path,
                 reason: "it would get an entry at \(version) after one at \(lastVersion)")
         }
-        if !block.isEmpty, key.count + value.count >= blockBytes { try endBlock() }
+        let fullBytes = bytesOfBlock(endingWith: key)
+        if !block.isEmpty, key.count + value.count >= fullBytes { try endBlock() }
         if isNewKey { keyHashes.append(BloomFilter.hash(of: key)) }
         block.add(key, version, isTombstone: isTombstone, value)
         if isEmpty { properties.lower = key }
-        lastKey.removeAll(keepingCapacity: true)
-        lastKey.append(contentsOf: key)
+        lastKey.copy(from: key)
         lastVersion = version
         properties.entryCount += 1
         properties.tombstoneCount += isTombstone ? 1 : 0
         properties.includeVersion(version)
-        if block.bytes >= blockBytes { try endBlock() }
+        if block.bytes >= fullBytes { try endBlock() }
         return writtenBytes + pending.count + block.bytes
+    }
+
+    /// The size at which a block ends. The index keeps the last key of each block in memory, so
+    /// keys of more than 32 bytes get larger blocks, up to four times the usual size.
+    private func bytesOfBlock(endingWith key: [UInt8]) -> Int {
+        blockBytes * min(max(key.count, 32), 128) / 32
     }
 
     private mutating func endBlock() throws(StoreError) {
