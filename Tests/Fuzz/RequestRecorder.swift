@@ -22,8 +22,7 @@ final class RequestRecorder: ChannelInboundHandler, RequestConsumer {
             channel.pipeline.fireChannelRead(ByteBuffer(bytes: bytes[start...].prefix(readBytes)))
             while recorder.demand == .pause {
                 recorder.demand = .head
-                reader.beginNextRequest(
-                    keepsParser: recorder.head.map(RequestReader.keepsParser) ?? false)
+                reader.beginNextRequest()
             }
         }
         _ = try? channel.finish()
@@ -35,9 +34,15 @@ final class RequestRecorder: ChannelInboundHandler, RequestConsumer {
     func errorCaught(context: ChannelHandlerContext, error: any Error) { demand = .discard }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        receive(unwrapInboundIn(data))
+    }
+
+    func takeHead() -> HTTPRequestHead? { head.take() }
+
+    func receive(_ part: HTTPServerRequestPart) {
         precondition(demand != .pause, "the reader has passed the end of a request")
         guard demand != .discard else { return }
-        switch unwrapInboundIn(data) {
+        switch part {
         case .head(let new): (head, body) = (new, [])
         case .body(let bytes): body += bytes.readableBytesView
         case .end:

@@ -26,6 +26,23 @@ import Testing
         }
     }
 
+    @Test func `a pattern matches only requests that differ in the visible bytes of the path`()
+        throws
+    {
+        let head = HTTPRequestHead(version: .http1_1, method: .GET, uri: "/a", headers: ["A": "b"])
+        let bytes = Array("GET /a HTTP/1.1\r\nA: b\r\n\r\n".utf8)
+        let pattern = try #require(HeadPattern(ByteBuffer(bytes: bytes), parsedAs: head))
+        for place in bytes.indices {
+            #expect(pattern.match(ByteBuffer(bytes: bytes[..<place])) == nil)
+            for byte in UInt8.min ... .max where byte != bytes[place] {
+                var (changed, expected) = (bytes, head)
+                (changed[place], expected.uri) = (byte, "/\(Unicode.Scalar(byte))")
+                let isMatch = place == 5 && (0x21...0x7E).contains(byte)
+                #expect(pattern.match(ByteBuffer(bytes: changed)) == (isMatch ? expected : nil))
+            }
+        }
+    }
+
     @Test func `unread events have a bound, and leave the memory for bodies alone`() {
         var bounds = HTTPBounds(connectionsMax: 8)
         var verdicts = [

@@ -32,7 +32,7 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
     private let number: Int
     private let server: HTTPServer
     /// Nil after the connection has closed.
-    private var channel: (any Channel)?
+    private var context: ChannelHandlerContext?
     private var transport: Transport
     private var phase = Phase.idle
     private let deadline: ConnectionDeadline
@@ -47,7 +47,8 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
     private var length = 0
     private var isHead = false
     private var keepsAlive = false
-    private var keepsParser = false
+    /// The last head, until the reader takes it.
+    private var lastHead: HTTPRequestHead?
     /// The bytes that ``HTTPBounds`` counts for the body of the current request.
     private var reservedBytes = 0
     /// The bytes that ``HTTPBounds`` counts for the head, and for requests that were sent ahead.
@@ -57,7 +58,6 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
 
     init(_ number: Int, on channel: any Channel, of server: HTTPServer) {
         self.number = number
-        self.channel = channel
         self.server = server
         deadline = ConnectionDeadline(of: channel)
         transport = Transport(
@@ -72,12 +72,14 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
         deadline.set(in: server.deadlines.firstHead)
     }
 
-    func handlerRemoved(context: ChannelHandlerContext) { reader = nil }
+    func handlerAdded(context: ChannelHandlerContext) { self.context = context }
+
+    func handlerRemoved(context: ChannelHandlerContext) { (reader, self.context) = (nil, nil) }
 
     func channelInactive(context: ChannelHandlerContext) {
         deadline.stop()
         waitingTask?.cancel()
-        channel = nil
+        self.context = nil
         // A running request still has its head and its body.
         if phase != .running { releaseBody() }
     }
@@ -99,8 +101,14 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        receive(unwrapInboundIn(data))
+    }
+
+    func takeHead() -> HTTPRequestHead? { lastHead.take() }
+
+    func receive(_ part: HTTPServerRequestPart) {
         do throws(Response) {
-            switch (unwrapInboundIn(data), phase) {
+            switch (part, phase) {
             case (.head(let head), .idle): try begin(head)
             case (.body(let bytes), .reading): try append(bytes)
             case (.end, .reading): run()
@@ -115,7 +123,7 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
 
     /// The input that this connection takes next.
     var demand: RequestReader.Demand {
-        guard channel != nil else { return .discard }
+        guard context != nil else { return .discard }
         return switch phase {
         case .idle: .head
         case .reading where length > 0: .body(bytesLeft: length - body.count)
@@ -127,7 +135,7 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
 
     /// Counts the input other than the body. If it does not fit, the current request is the last.
     func hold(input count: Int) -> Bool {
-        guard channel != nil else { return false }
+        guard context != nil else { return false }
         if server.bounds.resize(input: &inputBytes, to: count) { return true }
         stopReading(.busy("the node holds too many bytes of other requests"))
         return false
@@ -141,7 +149,7 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
 
     private func begin(_ head: HTTPRequestHead) throws(Response) {
         (phase, isHead, keepsAlive) = (.reading, head.method == .HEAD, head.isKeepAlive)
-        keepsParser = RequestReader.keepsParser(after: head)
+        lastHead = head
         length = head.headers.first(name: "Content-Length").map { Int($0) ?? .max } ?? 0
         do {
             let admitted = try server.site.admit(head, on: transport, after: &admission)
@@ -159,7 +167,7 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
             head.headers.first(name: "Expect")?.lowercased() == "100-continue"
         {
             let proceed = ByteBuffer(string: "HTTP/1.1 100 Continue\r\n\r\n")
-            channel?.writeAndFlush(proceed, promise: nil)
+            context?.writeAndFlush(NIOAny(proceed), promise: nil)
         }
     }
 
@@ -191,7 +199,7 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
     private func releaseBody() {
         server.bounds.release(exchange(&reservedBytes, with: 0))
         (body, request) = ([], nil)
-        if channel == nil { _ = server.bounds.resize(input: &inputBytes, to: 0) }
+        if context == nil { _ = server.bounds.resize(input: &inputBytes, to: 0) }
     }
 
     private func run() {
@@ -219,7 +227,7 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
     }
 
     private func openStream(for head: HTTPRequestHead) {
-        guard let channel else { return }
+        guard let channel = context?.channel else { return }
         keepsAlive = false
         stream = EventStream(on: channel, of: server, deadline, version: head.version) { [self] in
             do throws(Response) {
@@ -246,13 +254,13 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
     /// Sends an answer. `work` counts as running until the answer has left or is dropped.
     private func send(_ response: Response, ending work: HTTPBounds.Work? = nil) {
         releaseBody()
-        guard let channel else { return work.map { server.bounds.end($0) } ?? () }
+        guard let context else { return work.map { server.bounds.end($0) } ?? () }
         guard server.bounds.reserve(answer: response.body.count) else {
             return send(.withheld, ending: work)  // A small answer always fits.
         }
         phase = keepsAlive && phase != .closing ? .sending : .closing
         let bytes = server.issue(response, with: isHead ? .length : .body, keepsAlive: keepsAlive)
-        awaitTransfer(channel.writeAndFlush(bytes), of: response.body.count, ending: work)
+        awaitTransfer(context.writeAndFlush(NIOAny(bytes)), of: response.body.count, ending: work)
     }
 
     private func awaitTransfer(
@@ -272,14 +280,14 @@ final class HTTPConnection: ChannelInboundHandler, RequestConsumer, @unchecked S
     /// Ends an answer whose bytes have left the process. The next request begins only after
     /// this end. So a client that reads nothing has at most one answer in memory.
     private func sent() {
-        guard let channel else { return }
+        guard let context else { return }
         phase = phase == .sending && keepsAlive ? .idle : .closing
         let isLast = phase == .closing
         server.bounds.note(number, isBusy: false)
         deadline.set(in: isLast ? .seconds(1) : server.deadlines.nextHead)
         // A close with unread input resets the connection, and the answer may be lost.
-        if isLast { channel.close(mode: .output, promise: nil) }
-        reader?.beginNextRequest(keepsParser: keepsParser)
+        if isLast { context.close(mode: .output, promise: nil) }
+        reader?.beginNextRequest()
     }
 }
 

@@ -7,6 +7,10 @@ protocol RequestConsumer: AnyObject {
     var demand: RequestReader.Demand { get }
     /// Counts the bytes of input other than the body, and returns whether they fit.
     func hold(input count: Int) -> Bool
+    /// Handles a part of a request, as if the parser had sent it through the pipeline.
+    func receive(_ part: HTTPServerRequestPart)
+    /// Removes and returns the last head that the handler has received.
+    func takeHead() -> HTTPRequestHead?
 }
 
 /// Passes the bytes of a connection to NIO's parser, never beyond the end of the current request.
@@ -38,6 +42,7 @@ final class RequestReader: ChannelDuplexHandler {
     private var context: ChannelHandlerContext?
     /// Nil until the first bytes of a request that needs a new parser.
     private var parser: HTTPRequestDecoder?
+    private var pattern: HeadPattern?
     /// The bytes that the parser has not seen.
     private var waiting = ByteBuffer()
     /// The start of a field whose end the parser has not seen.
@@ -79,19 +84,15 @@ final class RequestReader: ChannelDuplexHandler {
     var hasInput: Bool { waiting.readableBytes > 0 }
 
     /// Whether NIO's parser surely continues after this request. Trailers can stop it, too.
-    static func keepsParser(after head: HTTPRequestHead) -> Bool {
+    private static func keepsParser(after head: HTTPRequestHead) -> Bool {
         head.method != .CONNECT && head.isKeepAlive && !head.headers.contains(name: "Upgrade")
             && !head.headers.contains(name: "Transfer-Encoding")
     }
 
     /// Continues after an answer.
-    ///
-    /// - Parameter keepsParser: the result of ``keepsParser(after:)`` for the answered request.
-    func beginNextRequest(keepsParser: Bool) {
+    func beginNextRequest() {
         (headBytes, framingBytes) = (0, 0)
-        guard let context else { return }
-        if !keepsParser { removeParser(context) }
-        advance(context)
+        if let context { advance(context) }
     }
 
     private func advance(_ context: ChannelHandlerContext) {
@@ -140,10 +141,27 @@ final class RequestReader: ChannelDuplexHandler {
 
     private func parse(_ piece: ByteBuffer, _ context: ChannelHandlerContext) throws {
         let demand = connection.demand
+        let isFirstPiece = headBytes == 0
         if demand == .head { headBytes += piece.readableBytes }
         guard headBytes + framingBytes <= Self.headBytesMax else {
             throw HTTPParserError.headerOverflow
         }
+        if isFirstPiece, let head = pattern?.match(piece) {
+            connection.receive(.head(head))
+            return connection.receive(.end(nil))
+        }
+        try decode(piece, context)
+        if case .chunks = demand {
+            framingBytes = connection.demand == demand ? framingBytes + piece.readableBytes : 0
+        }
+        guard connection.demand == .pause else { return }
+        guard let head = connection.takeHead(), Self.keepsParser(after: head) else {
+            return removeParser(context)
+        }
+        if isFirstPiece, let new = HeadPattern(piece, parsedAs: head) { pattern = new }
+    }
+
+    private func decode(_ piece: ByteBuffer, _ context: ChannelHandlerContext) throws {
         if parser == nil {
             parser = HTTPRequestDecoder()
             parser?.decoderAdded(context: context)
@@ -158,9 +176,6 @@ final class RequestReader: ChannelDuplexHandler {
             unfinished.discardReadBytes()
         } else {
             unfinished = ByteBuffer()
-        }
-        if case .chunks = demand {
-            framingBytes = connection.demand == demand ? framingBytes + piece.readableBytes : 0
         }
     }
 
