@@ -38,6 +38,7 @@ extension TenonClient {
         /// The folder with `client.pem`, `client.key` and `ca.pem`. If nil, the client uses the
         /// folder in the environment variable `TENON_CERTS`. Without both, a client with only
         /// loopback endpoints acts as `admin` of this user's cluster from `tenon cluster start`.
+        /// If no such cluster runs there, the client uses `./.tenon/certs/admin`.
         ///
         /// The client checks the files every 10 s, so a new certificate needs no restart.
         public var certificates: String?

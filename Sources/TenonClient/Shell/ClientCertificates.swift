@@ -9,7 +9,9 @@ extension TenonClient.Configuration {
         guard !isInsecure else { return nil }
         let named = certificates ?? ProcessInfo.processInfo.environment["TENON_CERTS"]
         if let named, !named.isEmpty { return CertificateFolder(named) }
-        return OwnCluster.find(at: endpoints)?.certificates
+        if let running = OwnCluster.find(at: endpoints) { return running.certificates }
+        let local = CertificateFolder("./.tenon/certs/admin", of: .client)
+        return local.exists ? local : nil
     }
 }
 

@@ -24,8 +24,8 @@ package struct OwnCluster {
         self.path = path
     }
 
-    /// Finds the cluster that runs at one of the endpoints, or else the cluster in the current
-    /// folder. Returns nil if an endpoint can be on another machine.
+    /// Finds the cluster that runs at one of the endpoints. Returns nil if an endpoint can be on
+    /// another machine.
     package static func find(at endpoints: [Endpoint]) -> OwnCluster? {
         guard endpoints.allSatisfy(\.isLoopback) else { return nil }
         // The list of processes is never out of date, unlike a file with the started clusters.
@@ -33,7 +33,7 @@ package struct OwnCluster {
         for name in names where !endpoints.isEmpty && Int(name) != nil {
             if let cluster = cluster(ofProcess: "/proc/" + name, at: endpoints) { return cluster }
         }
-        return here
+        return nil
     }
 
     /// The certificates of the client `admin`; nil if the cluster has none.

@@ -28,7 +28,11 @@ struct TableSample {
         let headed = all.filter { $0.namedHeader(options)?.width ?? 0 > 1 }
         let candidates = headed.isEmpty ? all : headed
         let most = candidates.map(\.evenRows).max() ?? 0
-        let best = candidates.filter { $0.evenRows == most }
+        var best = candidates.filter { $0.evenRows == most }
+        // Decimal commas can be more even than the real delimiter, if rows omit their empty cells.
+        if best[0].delimiter == UInt8(ascii: ",") {
+            best += candidates.filter { $0.evenRows < most && $0.splitRows.count >= most }
+        }
         // Cells rarely contain tabs, so tabs need no majority in a file that is called TSV.
         if options.likelyFormat == .tsv, candidates[0].delimiter == .tab, candidates[0].evenRows > 0
         {
@@ -43,9 +47,11 @@ struct TableSample {
         self = best[0]
     }
 
+    private var splitRows: [Row] { rows.filter { !$0.hasStrayQuote && $0.cells.count > 1 } }
+
     /// The largest number of rows that have the same number of cells, which is at least two.
     private var evenRows: Int {
-        let counts = rows.filter { !$0.hasStrayQuote && $0.cells.count > 1 }.map(\.cells.count)
+        let counts = splitRows.map(\.cells.count)
         return Dictionary(grouping: counts) { $0 }.values.map(\.count).max() ?? 0
     }
 

@@ -49,8 +49,10 @@ struct ConnectionOptions: ParsableArguments {
         return folder
     }
 
-    /// Whether a cluster is named.
-    var hasEndpoints: Bool { endpointText?.isEmpty == false }
+    /// Whether a cluster is named, or runs in the current folder.
+    var hasEndpoints: Bool {
+        endpointText.map { !$0.isEmpty } ?? ((try? Self.localEndpoints()) != nil)
+    }
 
     private var endpointText: String? {
         endpoints ?? ProcessInfo.processInfo.environment["TENON_ENDPOINTS"]
