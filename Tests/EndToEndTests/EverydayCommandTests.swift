@@ -29,7 +29,9 @@ struct EverydayCommandTests {
 
             _ = await Binary.shell("chmod 777 '\(cluster.folder)'")
             #expect(await run("get a").contains("No cluster is named"))
-            #expect(await run("get a --endpoints \(cluster.endpoints)").contains("requires TLS"))
+            #expect(OwnCluster.find(at: [own])?.path == nil)
+            // As in release 0.2.0-dev, named endpoints still get the certificates in ./.tenon.
+            #expect(await run("get a --endpoints \(cluster.endpoints)") == "1\n")
             _ = await Binary.shell("chmod 700 '\(cluster.folder)'")
             // Only root can give a folder away.
             if await Binary.shell("chown 65533 '\(cluster.folder)'").isEmpty {

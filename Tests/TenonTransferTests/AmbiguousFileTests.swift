@@ -5,6 +5,7 @@ import Testing
 @Suite struct AmbiguousFileTests {
     private static let refused: [(String, Int, String)] = [
         ("a;1,5\nb;2,5\n", 1, "--delimiter"), ("name,city\nalice,Oslo\n", 1, "--no-header"),
+        ("a;1,50\nb;2,50;\nc;3,50\n", 1, "--delimiter"),
         ("id,a,b\n1,2,3\n", 1, "--key"), ("a\t1\nb\tC:\\new\n", 2, "--dialect plain"),
         ("key,value\na,1,234\n", 2, "2 columns"), ("key,value\n\na\n", 3, "2 columns"),
         ("key,value\n,1\n", 2, "empty"), ("key,value\na,\"1\nb,2\n", 2, "never closed"),
