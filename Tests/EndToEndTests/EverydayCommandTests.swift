@@ -61,7 +61,8 @@ struct EverydayCommandTests {
             }
             try await cluster.succeed("delete", "--prefix", "k")
             #expect(try await cluster.succeed("scan", "--keys-only") == "n\n")
-            let page = try await cluster.succeed("scan", "--keys-only", "--json")
+            // A page ends with its tablet, and the first tablet is empty.
+            let page = try await cluster.succeed("scan", "--from", "k5", "--keys-only", "--json")
             #expect(page.contains(#""key":"n""#) && !page.contains("value"))
         }
     }
