@@ -36,9 +36,7 @@ extension Node {
     /// Whether the tablet of the audit log waits for its first replicas. Each attempt to write would
     /// then fetch the directory, which can be large.
     private var isAuditTabletNew: Bool {
-        let tablets = cluster.directory.tablets
-        guard let last = tablets.indices.last else { return false }
-        return tablets[last].keyspace == .audit && tablets[last].voters.isEmpty
+        cluster.directory.tablets.last.map { $0.keyspace == .audit && $0.voters.isEmpty } ?? false
     }
 
     /// Records a new connection of a client. Nodes connect only to join and to write the audit log.

@@ -46,7 +46,6 @@ struct LogAllowance {
 
     /// Whether only records that free space may be proposed. An eighth of the log is kept for them.
     /// Entries on their way to the log count as written.
-    @inline(__always)
     func isShort(_ log: LogQueue) -> Bool {
         if isPlanted(.fullLogPassesForWritten) { return false }
         let status = log.status

@@ -68,7 +68,6 @@ struct LogQueue {
 
     /// The next time at which ``takeWork(now:)`` has work even without an event; the distant future
     /// if there is none.
-    @inline(__always)
     var nextDeadline: Instant {
         guard writing == nil else { return .distantFuture }
         return min(sealAt ?? .distantFuture, waiting.isEmpty ? .distantFuture : retryAt)
