@@ -18,11 +18,12 @@ extension DirectoryState {
             throw invalid("there is a keyspace \(name) already: choose another name")
         }
         let policy = settings.applied(to: PlacementPolicy())
-        let keyspace = Directory.Keyspace(
+        var keyspace = Directory.Keyspace(
             id: numbers.keyspace, name: name,
             replicas: settings.replicas ?? Directory.Keyspace.replicas(for: policy.survive),
             retention: settings.retention ?? .zero, policy: policy,
             splitAboveBytes: settings.splitAboveBytes ?? Directory.Keyspace.splitAboveDefault)
+        keyspace.options = try options(of: keyspace, after: settings.options)
         try check(keyspace)
         let borders = policy.borders
         guard directory.keyspaces.count < Directory.keyspacesMax,
@@ -60,6 +61,7 @@ extension DirectoryState {
         keyspace.policy = settings.applied(to: keyspace.policy)
         keyspace.retention = settings.retention ?? keyspace.retention
         keyspace.splitAboveBytes = settings.splitAboveBytes ?? keyspace.splitAboveBytes
+        keyspace.options = try options(of: keyspace, after: settings.options)
         try checkSplitBound(keyspace)
         // Without `replicas`, only a larger loss to survive raises the number of voters.
         let least = settings.survive.map { Directory.Keyspace.replicas(for: $0) } ?? 1
@@ -105,6 +107,20 @@ extension DirectoryState {
         } catch {
             return error
         }
+    }
+
+    /// Checks the options of an order, and returns the keyspace's new options.
+    private func options(of keyspace: Directory.Keyspace, after changes: KeyspaceOptions)
+        throws(Refusal) -> KeyspaceOptions
+    {
+        guard changes.isEmpty || directory.logic.inForce >= .aging else {
+            throw invalid("the setting needs a finished upgrade: see `tenon upgrade status`")
+        }
+        if let tag = changes.tags.first(where: { !KeyspaceOptions.known.contains($0) }) {
+            throw invalid("this cluster does not know option \(tag.number): upgrade its nodes")
+        }
+        if let problem = KeyspaceQuota.problem(in: changes) { throw invalid(problem) }
+        return changes.applied(to: keyspace.options)
     }
 
     private func checkSplitBound(_ keyspace: Directory.Keyspace) throws(Refusal) {

@@ -87,7 +87,8 @@ package struct Directory: Hashable, Sendable {
     ///
     ///     cluster 16 · epoch 8 · member list digest 8 · version 8 · node count 4 · nodes ·
     ///     keyspace count 4 · keyspaces · tablet count 4 · tablets · drill count 4 · drills ·
-    ///     logic versions 4 · later fields (backup count 4 · backups · drop count 4 · drops)
+    ///     logic versions 4 · later fields (backup count 4 · backups · drop count 4 · drops ·
+    ///     the options of each keyspace)
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(cluster)
         writer.identifier(epoch)
@@ -96,7 +97,7 @@ package struct Directory: Hashable, Sendable {
         writer.uint32(UInt32(nodes.count))
         for node in nodes { node.encode(to: &writer) }
         writer.uint32(UInt32(keyspaces.count))
-        for keyspace in keyspaces { keyspace.encode(to: &writer) }
+        for keyspace in keyspaces { keyspace.encode(to: &writer, withOptions: false) }
         writer.uint32(UInt32(tablets.count))
         for tablet in tablets { tablet.encode(to: &writer) }
         writer.list(drills)
@@ -104,6 +105,7 @@ package struct Directory: Hashable, Sendable {
         writer.laterFields {
             $0.list(backups)
             $0.list(drops)
+            for keyspace in keyspaces { keyspace.options.encode(to: &$0) }
         }
     }
 
@@ -130,5 +132,9 @@ package struct Directory: Hashable, Sendable {
         guard !later.isAtEnd else { return }
         backups = try later.list("backups", atMost: BackupRecord.keptMax)
         drops = try later.list("drops", atMost: Directory.keyspacesMax)
+        guard !later.isAtEnd else { return }
+        for place in keyspaces.indices {
+            keyspaces[place].options = try KeyspaceOptions(from: &later)
+        }
     }
 }

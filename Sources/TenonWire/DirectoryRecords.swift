@@ -106,6 +106,7 @@ extension Directory {
         /// The size of a tablet above which the directory splits the tablet, in bytes. 0 disables
         /// these splits.
         package var splitAboveBytes: UInt64
+        package var options = KeyspaceOptions()
 
         /// The default of ``splitAboveBytes``. Nodes can copy a tablet of this size in seconds to a
         /// minute.
@@ -140,16 +141,22 @@ extension Directory {
 
         /// Layout:
         ///
-        ///     id 4 · replicas 1 · retention in nanoseconds 8 · dropped 1 · split above 8 ·
-        ///     name · policy
+        ///     id 4 · replicas 1 · retention in nanoseconds 8 · flags 1 (bit 0 dropped, bit 1
+        ///     options) · split above 8 · name · policy · options if flagged
         package func encode(to writer: inout ByteWriter) {
+            encode(to: &writer, withOptions: !options.isEmpty)
+        }
+
+        /// Without its options, the record is readable for clients of all releases.
+        func encode(to writer: inout ByteWriter, withOptions: Bool) {
             writer.identifier(id)
             writer.uint8(UInt8(replicas))
             writer.uint64(retention.nanoseconds)
-            writer.flag(isDropped)
+            writer.uint8((isDropped ? 1 : 0) | (withOptions ? 2 : 0))
             writer.uint64(splitAboveBytes)
             writer.lengthPrefixed(name)
             policy.encode(to: &writer)
+            if withOptions { options.encode(to: &writer) }
         }
 
         package init(from reader: inout ByteReader) throws(DecodingError) {
@@ -159,7 +166,11 @@ extension Directory {
                 throw .tooLong(field: "replicas", count: replicas, bound: Keyspace.replicasMax)
             }
             retention = TimeSpan(nanoseconds: try reader.uint64())
-            isDropped = try reader.flag("dropped")
+            let flags = try reader.uint8()
+            guard flags < 4 else {
+                throw .unknownKind(field: "flags of a keyspace", value: UInt64(flags))
+            }
+            isDropped = flags & 1 != 0
             splitAboveBytes = try reader.uint64()
             guard Keyspace.isSplitBound(splitAboveBytes) else {
                 throw .malformed("the size above which tablets are split")
@@ -168,6 +179,7 @@ extension Directory {
             // Release 0.1 had no audit log, and let users take its name (Rule U2).
             if name == AuditKeys.keyspace, id != .audit { name = "audit-of-release-0-1" }
             policy = try PlacementPolicy(from: &reader)
+            if flags & 2 != 0 { options = try KeyspaceOptions(announcedIn: &reader) }
         }
     }
 }

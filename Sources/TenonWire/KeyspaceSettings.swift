@@ -15,6 +15,8 @@ package struct KeyspaceSettings: Hashable, Sendable {
     /// The size of a tablet above which the directory splits the tablet, in bytes. 0 disables these
     /// splits.
     package var splitAboveBytes: UInt64?
+    /// The options that change.
+    package var options = KeyspaceOptions()
 
     package init(
         replicas: Int? = nil, retention: TimeSpan? = nil, survive: FailureLevel? = nil,
@@ -45,30 +47,32 @@ package struct KeyspaceSettings: Hashable, Sendable {
 
     /// Layout:
     ///
-    ///     given settings 2 · replicas 1 · retention in nanoseconds 8 · split above 8 · policy
+    ///     given settings 2 · replicas 1 · retention in nanoseconds 8 · split above 8 · policy ·
+    ///     options if given
     ///
     /// The first field has a bit for each given setting:
     ///
     ///     0 replicas · 1 retention · 2 survive · 3 homes · 4 failover · 5 reads ·
-    ///     6 acknowledgement · 7 local reads · 8 split above
+    ///     6 acknowledgement · 7 local reads · 8 split above · 9 options
     ///
     /// Settings that are not given are encoded as zero or as their default.
     package func encode(to writer: inout ByteWriter) {
         let said = [
             replicas != nil, retention != nil, survive != nil, homes != nil, failover != nil,
             reads != nil, acknowledgement != nil, localReadsWithin != nil,
-            splitAboveBytes != nil,
+            splitAboveBytes != nil, !options.isEmpty,
         ]
         writer.uint16(said.reversed().reduce(0) { $0 << 1 | ($1 ? 1 : 0) })
         writer.uint8(UInt8(clamping: replicas ?? 0))
         writer.uint64((retention ?? .zero).nanoseconds)
         writer.uint64(splitAboveBytes ?? 0)
         applied(to: PlacementPolicy()).encode(to: &writer)
+        if !options.isEmpty { options.encode(to: &writer) }
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
         let said = try reader.uint16()
-        guard said < 1 << 9 else {
+        guard said < 1 << 10 else {
             throw .unknownKind(field: "settings of a keyspace", value: UInt64(said))
         }
         let replicas = Int(try reader.uint8())
@@ -93,5 +97,6 @@ package struct KeyspaceSettings: Hashable, Sendable {
             acknowledgement: try ifSaid(64, policy.acknowledgement, else: plain.acknowledgement),
             localReadsWithin: try ifSaid(128, policy.localReadsWithin ?? .zero, else: .zero),
             splitAboveBytes: try ifSaid(256, splitAbove, else: 0))
+        if said & 512 != 0 { options = try KeyspaceOptions(announcedIn: &reader) }
     }
 }

@@ -130,6 +130,8 @@ extension RequestBody {
         switch self {
         case .backup, .direct(.backup): .backups
         case .compact, .lifetime: .aging
+        case .direct(.createKeyspace(_, let settings)), .direct(.alterKeyspace(_, let settings)):
+            settings.options.isEmpty ? .first : .aging
         case .scan(let scan): scan.holdsHistory ? .first : .aging
         case .write(let command) where !command.isEmpty:
             command[0] == CommandKind.raiseSessionFloor.rawValue ? .backups : .first

@@ -31,6 +31,7 @@ struct ClusterBuilder {
                 remedy: keepsPolicies ? "; or give --without-policies" : "")
             try cluster.requireDataRights(in: name)
         }
+        for order in optionOrders { try cluster.apply(order) }
         for order in plan?.rights ?? [] { try cluster.apply(.access(order)) }
         let unchecked = "without the role auditor or security, your rights for data are unchecked"
         return (plan?.notes ?? []) + (cluster.sender == nil ? [unchecked] : [])
@@ -48,8 +49,19 @@ struct ClusterBuilder {
         }
     }
 
-    /// Replaces the roles, grants and tokens. It plans again, because grants end during a long load.
+    /// The orders that set the options. They follow the load, which a quota would slow or refuse.
+    private var optionOrders: [DirectoryOrder] {
+        keyspaces.filter { !$0.settings.record.options.isEmpty }.map { keyspace, name in
+            var settings = KeyspaceSettings()
+            settings.options = keyspace.record.options
+            return .alterKeyspace(name: name, settings)
+        }
+    }
+
+    /// Sets the options, and replaces the roles, grants and tokens. It plans again, because grants
+    /// end during a long load.
     func finish() async throws {
+        for order in optionOrders { try await client.direct(order) }
         guard rules != nil, let plan = accessPlan(in: try await model()) else { return }
         for order in plan.rights { try await client.direct(.access(order)) }
     }
