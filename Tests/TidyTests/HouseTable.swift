@@ -113,6 +113,7 @@ enum HouseTable {
             ],
             products: ["ArgumentParser", "Histogram", "Logging", "UnixSignals"],
             toolchain: ["Glibc", "Synchronization", "Foundation", "Dispatch"]),
+        "TenonEtcdMessages": Row(targets: [], products: ["SwiftProtobuf"]),
         "tenon-sim": Row(
             targets: ["TenonSimulator", "TenonHistory", "TenonChecker", "TenonCore"],
             products: ["ArgumentParser"],

@@ -10,7 +10,9 @@ struct SourceTree: Sendable {
             .deletingLastPathComponent())
 
     /// The Swift files of this package's sources and tests, read once for all tests.
+    /// The output of the generator of Protocol Buffers is left out.
     static let sources = current.swiftFiles(under: "Sources")
+        .filter { !$0.path.hasSuffix(".pb.swift") }
     static let tests = current.swiftFiles(under: "Tests")
 
     /// The Swift files under a folder, in the order of their paths; none when there is no folder.
