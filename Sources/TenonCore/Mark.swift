@@ -135,6 +135,9 @@ package enum Mark: Int, CaseIterable, Sendable {
     case splitBeforeSnapshot
     case splitPlannedAnew
     case splitBySize
+    case splitByLoad
+    case movedByLoad
+    case earlyPreVoteAnswered
     case rangeReplacedBySnapshot
     case higherEpochDoubted
     case entriesAwaitedLink

@@ -122,6 +122,8 @@ package enum PlantedFault: Sendable {
     case resetBeforeRecord
     /// A node sends its copy of the directory in a single message, however long.
     case directoryUnpaged
+    /// The planner moves a busy tablet to any idle node, whatever the policy of its keyspace says.
+    case loadIgnoresPolicy
     /// The history floor rises above the version of a running scan (Rule S4).
     case historyNotHeld
     /// A leader accepts writes however much the store still has to merge.
@@ -148,6 +150,8 @@ package enum PlantedFault: Sendable {
     case exposedLayoutAllowed
     /// The planner does not return leadership to the home city.
     case leadersStayAway
+    /// The planner neither splits nor moves a tablet for its load.
+    case loadIgnored
     /// A majority within one site acknowledges writes, although the configuration requires two
     /// sites (Rule C6).
     case acknowledgedWithinSite
@@ -253,7 +257,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             switch self {
             case .acknowledgedInMemory, .transferTargetNotTold, .fullLogPassesForWritten,
                 .stalledLeaderStays, .isolatedLeaderServes, .silentLeaderKept,
-                .exposedLayoutAllowed, .leadersStayAway,
+                .exposedLayoutAllowed, .leadersStayAway, .loadIgnored,
                 .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts, .epochFenceOff,
                 .oldAuthorityTrusted, .deadClientAwaited, .newestLogicAtOnce, .backupSkipsPage,
                 .lastAddressForgotten, .logReaderAwaited:
@@ -266,6 +270,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
         /// known to reach them within a few seeds (Docs/Concepts/Simulation.md).
         package var isForTests: Bool {
             switch self {
+            case .loadIgnoresPolicy: true
             case .repeatedAppendRefused, .resetBeforeRecord, .identityMigratedFirst: true
             default: false
             }

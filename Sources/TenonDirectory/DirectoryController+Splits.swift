@@ -137,18 +137,27 @@ extension DirectoryController {
         return change
     }
 
-    /// Returns the tablet of a split request, or nil if the tablet must not be split now.
+    /// Returns the tablet of a split request, or nil if the tablet must not be split now. The split
+    /// must be worth its cost (`SizeSplits.isWorthIt`).
+    private func splittable(_ request: SplitRequest) -> TabletDescriptor? {
+        guard let tablet = splittable(request.tablet, in: request.generation, at: request.at),
+            let keyspace = state.directory.keyspace(tablet.keyspace),
+            SizeSplits.isWorthIt(request, above: keyspace.splitAboveBytes)
+        else { return nil }
+        return tablet
+    }
+
+    /// Returns a tablet if the directory may split it at `key` without an operator's order.
     ///
     /// The tablet's key range must still be the measured range, its members must be settled, and
-    /// the split must be worth its cost (`SizeSplits.isWorthIt`).
-    private func splittable(_ request: SplitRequest) -> TabletDescriptor? {
-        guard let tablet = state.tablet(request.tablet), tablet.id != .directory,
-            tablet.generation == request.generation, tablet.isSettled, !tablet.voters.isEmpty,
-            !state.isBeingSplit(tablet.id), request.at > tablet.lower,
-            request.at.count <= Limits.borderBytesMax,
-            tablet.upper.map({ request.at < $0 }) ?? true,
+    /// its keyspace must allow such splits.
+    func splittable(_ id: TabletID, in generation: Generation, at key: Bytes) -> TabletDescriptor? {
+        guard let tablet = state.tablet(id), tablet.id != .directory,
+            tablet.generation == generation, tablet.isSettled, !tablet.voters.isEmpty,
+            !state.isBeingSplit(tablet.id), key > tablet.lower, key.count <= Limits.borderBytesMax,
+            tablet.upper.map({ key < $0 }) ?? true,
             let keyspace = state.directory.keyspace(tablet.keyspace), !keyspace.isDropped,
-            SizeSplits.isWorthIt(request, above: keyspace.splitAboveBytes)
+            keyspace.splitAboveBytes > 0
         else { return nil }
         return tablet
     }

@@ -47,6 +47,7 @@ extension DirectoryController {
         guard beginPlan(areElectionsWaiting: areElectionsWaiting, now: now) else { return steps }
         let plan = plan(now: now)
         if !orders.isEmpty || !plan.steps.isEmpty || !plan.change.isEmpty { hasNews = true }
+        if moves.loadSteps.wantsSplits { hasNews = true }
         if !plan.change.isEmpty { steps.append(.write(plan.change)) }
         return steps + plan.steps.compactMap(message)
     }
@@ -61,6 +62,7 @@ extension DirectoryController {
             clearedChange(), homeSplitChange(), state.logicChange(folders: folders),
         ]
         if let change = changes.first(where: { !$0.isEmpty }) { return change }
+        if case let change = loadSplitChange(now: now), !change.isEmpty { return change }
         let change = sizeSplitChange(now: now)
         return change.isEmpty ? nil : change
     }

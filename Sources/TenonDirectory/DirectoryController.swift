@@ -43,7 +43,8 @@ package struct DirectoryController {
     var hasNews = true
     /// The nodes that answered at the last round.
     private var alive: [NodeID] = []
-    private var lastRound = Instant.zero
+    /// The start of the last round.
+    private(set) var lastRound = Instant.zero
     /// The time of the last round that was not shortened for elections.
     private var lastPlan = Instant.zero
     /// The planner's recent moves, which limit new moves.
@@ -117,6 +118,12 @@ package struct DirectoryController {
         }
         if let known = reports[report.id], known == report || known.isNewer(than: report) {
             return
+        }
+        // Clients cannot use either tablet of a split until the directory has recorded both.
+        if reports[report.id]?.generation != report.generation,
+            state.splits.contains(where: { $0.tablet == report.id && isDone($0, by: report) })
+        {
+            nextRound = .zero
         }
         reports[report.id] = report
         hasNews = true

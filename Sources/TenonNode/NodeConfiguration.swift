@@ -62,6 +62,14 @@ package struct NodeConfiguration: Sendable {
     package var retention = TimeSpan.seconds(60)
     /// The longest time for which a scan can hold the history floor back (Rule S4).
     package var scanRetention = TimeSpan.seconds(3_600)
+    /// The standard ``balanceAboveRate`` of a server: far below the capacity of a node.
+    package static let standardBalanceAboveRate = 2_500
+    /// The requests per second of the whole cluster from which tablets are split and moved for
+    /// their load; 0 for never.
+    package var balanceAboveRate = 0
+    /// The bytes that a leader keeps of a sampled key. Load never separates keys that share this
+    /// many bytes. Only simulations change this bound.
+    package var sampledKeyBytesMax = 256
     /// The timers of the Raft groups. They must be equal on all nodes (Rule C1).
     package var timers = Timers()
     /// The protocol versions that the node accepts from clients. Tests change this range to imitate

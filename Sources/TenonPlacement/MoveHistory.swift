@@ -83,7 +83,17 @@ package struct MoveHistory: Sendable {
     /// The target of each tablet whose members are changing.
     private var targets: [TabletID: Target] = [:]
 
+    /// The load that the nodes have reported.
+    package var load = LoadBook()
+    /// The steps for load, which have limits of their own.
+    package var loadSteps = LoadSteps()
+
     package init() {}
+
+    /// Whether a node may get leaderships for load. New and returned nodes must catch up first.
+    func takesLoad(_ node: NodeID) -> Bool {
+        !newNodes.contains(node) && !returnedNodes.contains(node) && !loadSteps.isShunned(node)
+    }
 
     /// Whether a replica of the tablet may move now, for balance. If so, the move is recorded.
     package mutating func beginBalanceMove(of tablet: TabletID, now: Instant) -> Bool {

@@ -163,7 +163,8 @@ package struct Placement: Sendable {
     /// for balance are counted separately.
     package static let transfersMax = 8
 
-    /// Returns the next steps. Repairs come first, then changes for the policy, then balance.
+    /// Returns the next steps. Repairs come first, then changes for the policy, then the balance
+    /// of load, then the balance of counts.
     ///
     /// - Complexity: O(tablets · nodes).
     package func steps(_ history: inout MoveHistory, now: Instant) -> [Step] {
@@ -179,6 +180,9 @@ package struct Placement: Sendable {
         planner.bringToPolicy(&history, now: now)
         planner.bringToAcknowledgement()
         planner.bringLearners(&history, now: now)
+        var round = LoadRound(planner, history, now: now)
+        round.run()
+        (planner, history) = (round.planner, round.history)
         planner.balanceReplicas(&history, now: now)
         planner.transferFromNodesThatMayNotLead()
         planner.sendLeadersHome(&history, now: now)

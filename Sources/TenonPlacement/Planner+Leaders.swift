@@ -41,6 +41,7 @@ extension Planner {
             }
             let stays = tablets[place].id == .directory && leaderCounts[from] >= Planner.manyLeaders
             return !stays && leaderCounts[from] >= fewest + 2
+                && !history.load.isPlacedByLoad(tablets[place].id, now: now)
         }.map { (since: history.ledSince(tablets[$0].id), place: $0) }
         var transfers = 0
         for (_, place) in candidates.sorted(by: <) {
@@ -82,7 +83,8 @@ extension Planner {
         return able.min { rank($0) < rank($1) }
     }
 
-    private mutating func transfer(_ place: Int, to node: Int) {
+    /// Adds the step that transfers the leadership of a tablet to a node.
+    mutating func transfer(_ place: Int, to node: Int) {
         if let from = self.index(of: tablets[place].leader) { leaderCounts[from] -= 1 }
         leaderCounts[node] += 1
         isHandled[place] = true

@@ -43,7 +43,8 @@ struct Planner {
     /// Returns the index of `node` in ``nodes``.
     func index(of node: NodeID) -> Int? { placesByID[node] }
 
-    private func places(_ members: [Member]) -> [Int] { members.compactMap { index(of: $0.node) } }
+    /// Returns the indexes of the members' nodes in ``nodes``.
+    func places(_ members: [Member]) -> [Int] { members.compactMap { index(of: $0.node) } }
 
     /// Returns the nodes, ranked by the policy of a tablet.
     mutating func view(of tablet: Placement.Tablet) -> PolicyLayout {
@@ -193,7 +194,7 @@ struct Planner {
     }
 
     /// Whether a tablet may have voters on `nodes`, by the same condition as ``mayHave(_:_:)``.
-    private func mayStand(on nodes: [NodeID], _ tablet: Placement.Tablet) -> Bool {
+    func mayStand(on nodes: [NodeID], _ tablet: Placement.Tablet) -> Bool {
         layout.acknowledgement(
             of: nodes, asked: tablet.policy.acknowledgement,
             inForce: tablet.acknowledgement.rule) != nil
@@ -344,7 +345,7 @@ struct Planner {
     /// Replaces the voter on the node `leaving` by a voter on the node `coming`.
     ///
     /// - Parameter isGranted: called last, and only if nothing else prevents the exchange.
-    private mutating func exchange(
+    mutating func exchange(
         _ place: Int, _ leaving: NodeID, for coming: NodeID, if isGranted: () -> Bool
     ) {
         var next = tablets[place].nextReplica
@@ -376,8 +377,11 @@ struct Planner {
         for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
             guard movesUnderWay < Placement.concurrentMovesMax else { return }
             let view = view(of: tablets[place])
-            guard let (from, to) = unevenPair(for: tablets[place], view) else { continue }
             let id = tablets[place].id
+            let staying = history.load.isPlacedByLoad(id, now: now) ? tablets[place].leader : nil
+            guard let (from, to) = unevenPair(for: tablets[place], view, keeping: staying) else {
+                continue
+            }
             exchange(place, from, for: to) { history.beginBalanceMove(of: id, now: now) }
         }
     }
@@ -387,15 +391,17 @@ struct Planner {
     ///
     /// While a voter is down, the live voters stay. Otherwise, the replacement of the absent voter
     /// would copy the tablet back to the node that has just deleted it (Docs/Design/Tablets.md).
+    ///
+    /// - Parameter staying: a node whose voter must not move.
     private func unevenPair(
-        for tablet: Placement.Tablet, _ view: PolicyLayout
+        for tablet: Placement.Tablet, _ view: PolicyLayout, keeping staying: NodeID?
     ) -> (from: NodeID, to: NodeID)? {
         let voters = tablet.voters
         guard tablet.isSettled, places(voters).count == voters.count else { return nil }
         let before = view.cost(of: places(voters))
         let down = voters.filter { !isAlive($0) }
         var best: (rank: (Int, Int, UInt64), from: NodeID, to: NodeID)?
-        for member in down.isEmpty ? voters : down {
+        for member in down.isEmpty ? voters : down where member.node != staying {
             for place in ableToTake where !voters.contains(where: { $0.node == nodes[place].id }) {
                 let difference = load(member.node) - replicaCounts[place]
                 let rank = (

@@ -65,6 +65,12 @@ struct Serve: AsyncParsableCommand {
     var cacheBytes: String?
     @Option(help: "The size of the log entries kept for slow followers (default: 32MiB).")
     var retainedLogBytes: String?
+    @Option(
+        help: """
+            The requests/s of the cluster from which load splits and moves tablets; 0 for never \
+            (default: 2500, and 0 on loopback). Equal on all nodes.
+            """)
+    var balanceAbove: String?
     @Option(help: "The cores that decide the numbers of threads (default: all usable cores).")
     var cores: String?
     @Option(help: "Threads for sockets and TLS; 0 uses the event loop (default: by --cores).")
@@ -162,7 +168,7 @@ struct Serve: AsyncParsableCommand {
             ("join", join), ("join-token", joinToken), ("node-certs", nodeCerts),
             ("advertise", advertise),
             ("locality", locality), ("tablets", tablets), ("retention", retention),
-            ("scan-retention", scanRetention),
+            ("scan-retention", scanRetention), ("balance-above", balanceAbove),
             ("segment-bytes", segmentBytes), ("segments", segments),
             ("memtable-bytes", memtableBytes), ("cache-bytes", cacheBytes),
             ("retained-log-bytes", retainedLogBytes), ("log-level", logLevel),

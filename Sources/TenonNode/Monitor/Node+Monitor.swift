@@ -13,6 +13,7 @@ struct NodeMonitor {
     /// The number of replicas that the node had at its start.
     let replicasAtStart: Int
     var census = ReplicaCensus()
+    var loads = LoadReporter()
     var awaited = AwaitedReplicas()
     var contact = QuorumContact()
     var forecast = FailureForecast()

@@ -197,6 +197,9 @@ extension Node {
             return tablet.answer(waiter, .refusal(refusal), into: &output)
         }
         tablet.tally.countRequest(now: now)
+        if configuration.balanceAboveRate > 0 {
+            monitor.loads.count(request.body, on: tablet, now: now)
+        }
         let timeout = TimeSpan.milliseconds(Int(request.header.timeoutMilliseconds))
         switch request.body {
         case .accessReport:

@@ -1,6 +1,7 @@
 import TenonCore
 import TenonDirectory
 import TenonKV
+import TenonPlacement
 import TenonRaft
 import TenonWire
 
@@ -64,6 +65,9 @@ extension Node {
         case .report(let reports, let version):
             guard prepareController() else { return }
             for report in reports { controller.take(report, knowing: version) }
+        case .load(let report):
+            guard prepareController() else { return }
+            controller.take(report, from: node, threshold: configuration.balanceAboveRate, now: now)
         case .locality(let text):
             guard prepareController() else { return }
             controller.take(locality: text, of: node)
@@ -148,6 +152,11 @@ extension Node {
         members.nextRound = now + MemberWork.interval
         for id in members.targets.keys.sorted() { advance(id, now: now) }
         raiseFloors()
+        if logicInForce >= .aging,
+            let load = monitor.loads.takeReport(for: cluster.leader, of: tablets, now: now)
+        {
+            tell(.load(load), to: cluster.leader)
+        }
         report(now: now)
         takeOwnMessages(now: now)
     }

@@ -219,9 +219,11 @@ extension Node {
     /// Passes a message from a replica on `node` to the replica of the same tablet here.
     func step(_ message: RaftMessage, from node: NodeID, now: Instant) {
         // Before the cluster is formed, no replica votes (Rule I1).
-        guard isFormed, let tablet = scheduleTablet(message.tablet), tablet.takesMessages,
-            message.to == tablet.replica
-        else { return }
+        guard isFormed else { return }
+        guard let tablet = scheduleTablet(message.tablet) else {
+            return splits.earlyPreVotes.keep(message, from: node)
+        }
+        guard tablet.takesMessages, message.to == tablet.replica else { return }
         if !tablet.raft.membership.contains(message.from) {
             if handleNonMember(message, of: tablet, from: node) { return }
             tablet.contacts.note(message.from, on: node)

@@ -126,6 +126,7 @@ extension Node {
         notice(
             .info, .replicaCreated, tablet: record.tablet,
             "tablet \(record.tablet): replica \(record.replica) is made here")
+        if isRecorded { newTabletOpened(record.tablet, now: now) }
         wantTurn()
     }
 

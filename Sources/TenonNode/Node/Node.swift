@@ -195,7 +195,7 @@ package final class Node {
         snapshots.take(output, of: tablet.id)
         if output.isSnapshotInstallFailed { snapshotInstallFailed(tablet) }
         if output.isReportDue { reportDue(of: tablet) }
-        if output.isSplitDone { splits.watched.insert(tablet.id) }
+        if output.isSplitDone { splitDone(of: tablet) }
         if output.isNewTabletDue { continueNewTablet(of: tablet) }
         for (member, configuration) in output.departed {
             tellRemoved(tablet.id, member, provedBy: configuration)

@@ -48,6 +48,8 @@ package enum ClusterMessage: Sendable {
     /// To the directory's leader: the sender's ``Locality``, which differs from the directory's
     /// record.
     case locality(String)
+    /// To the directory's leader: the load of the sender's tablets. Needs ``LogicVersion/aging``.
+    case load(LoadReport)
 
     /// From the directory's leader to the nodes of a tablet's replicas: split the tablet.
     case splitTablet(TabletSplit)
@@ -111,6 +113,9 @@ extension ClusterMessage {
         case .askMembership(let tablet, let replica, let newest):
             encode(10, tablet, replica, to: &writer)
             writer.identifier(newest)
+        case .load(let report):
+            writer.uint8(70)
+            report.encode(to: &writer)
         case .locality(let text):
             writer.uint8(12)
             writer.lengthPrefixed(text)
@@ -188,6 +193,7 @@ extension ClusterMessage {
                 kind == 8
                 ? .removeReplica(tablet, replica, provedBy: configuration)
                 : .askMembership(tablet, replica, newest: configuration)
+        case 70: self = .load(try LoadReport(from: &reader))
         case 12:
             self = .locality(
                 try reader.lengthPrefixedText("locality", atMost: Limits.localityBytesMax))

@@ -18,6 +18,7 @@ struct SplitWork {
     var watched: Set<TabletID> = []
     /// Records of new replicas that are on their way to the log, by the tablet that was split.
     var recording: [TabletID: ReplicaRecord] = [:]
+    var earlyPreVotes = EarlyPreVotes()
     var nextRound = Instant.zero
     /// The time at which this node next measures the tablets that it leads.
     var nextSizes = Instant.zero
@@ -123,6 +124,22 @@ extension Node {
     }
 
     // MARK: After the entry is applied
+
+    /// Reports a split at once, because clients wait until the directory knows both tablets.
+    func splitDone(of tablet: Tablet) {
+        splits.watched.insert(tablet.id)
+        tablet.tally.load = nil
+        (splits.nextRound, members.nextRound) = (.zero, .zero)
+        wantTurn()
+    }
+
+    /// Lets the replica that a split has made take part in its first election at once.
+    func newTabletOpened(_ id: TabletID, now: Instant) {
+        splits.nextRound = .zero
+        guard let request = splits.earlyPreVotes.take(for: id) else { return }
+        reached(.earlyPreVoteAnswered)
+        step(request.message, from: request.sender, now: now)
+    }
 
     /// Watches the new tablets on this node. When a new tablet works by itself, the split tablet
     /// may trim its log again.

@@ -26,6 +26,8 @@ package struct ServeSettings: Sendable {
     package var locality = ""
     /// The number of data tablets in a new cluster.
     package var tablets = 1
+    /// See `NodeConfiguration.balanceAboveRate`.
+    private var balanceAboveRate = 0
     package var retentionMilliseconds = 60_000
     package var scanRetentionMilliseconds = 3_600_000
     /// Whether the node works without TLS, and takes every client for `admin`.
@@ -78,7 +80,7 @@ package struct ServeSettings: Sendable {
         ("scan-retention", .text), ("insecure", .flag),
         ("allow-volatile", .flag), ("segment-bytes", .size), ("segments", .integer),
         ("memtable-bytes", .size), ("cache-bytes", .size), ("memory-bytes", .size),
-        ("retained-log-bytes", .size), ("log-level", .text),
+        ("retained-log-bytes", .size), ("balance-above", .integer), ("log-level", .text),
         ("enable-fault-injection", .flag), ("distances", .text), ("node-certs", .text),
         ("join-token", .text), ("allow-core-dumps", .flag), ("http", .text), ("http-host", .text),
         ("http-token-alone", .flag), ("log-format", .text), ("slow", .text),
@@ -135,6 +137,7 @@ package struct ServeSettings: Sendable {
         settings.memory = try await MemoryBudget(
             totalBytes: size("memory-bytes", reader), cacheBytes: size("cache-bytes", reader))
         try await settings.takeUp(\.retainedLogBytes, reader.size("retained-log-bytes"))
+        try await settings.takeBalance(reader)
         settings.threads = try await ThreadPlan(reader)
         try await settings.takeMonitoring(reader)
         try await settings.takeUp(\.takesFaults, reader.flag("enable-fault-injection"))
@@ -167,6 +170,22 @@ package struct ServeSettings: Sendable {
                 problem: "it lists \(name) at \(listed), but this node advertises \(own): correct "
                     + "the list or --advertise")
         }
+    }
+
+    /// Reads `--balance-above`. Nodes at loopback addresses share a machine, so spreading their load
+    /// would only shrink their batches.
+    private mutating func takeBalance(_ reader: SettingReader) async throws(SettingError) {
+        guard let rate = try await reader.integer("balance-above") else {
+            let address = members.first { $0.name == name }?.address ?? advertised ?? listen
+            return balanceAboveRate =
+                address.isLoopback ? 0 : NodeConfiguration.standardBalanceAboveRate
+        }
+        guard rate >= 0 else {
+            throw SettingError(
+                setting: "balance-above",
+                problem: "\(rate) is negative: give requests per second, or 0 for never")
+        }
+        balanceAboveRate = rate
     }
 
     /// Reads the settings of the log and of the HTTP address.
@@ -329,6 +348,7 @@ package struct ServeSettings: Sendable {
         configuration.locality = locality
         configuration.slowBound = .milliseconds(slowMilliseconds)
         configuration.tabletCount = tablets
+        configuration.balanceAboveRate = balanceAboveRate
         configuration.timers = NodeConfiguration.Timers(factor: timerFactor)
         configuration.laneWidths = threads.laneWidths
         configuration.workerThreshold = threads.workerThreshold

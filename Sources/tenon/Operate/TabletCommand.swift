@@ -23,7 +23,7 @@ struct TabletCommand: AsyncParsableCommand {
 extension TabletCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show each tablet with its keys, replicas and leader.",
+            abstract: "Show each tablet with its keys, replicas, leader and load.",
             discussion: "EXAMPLE\n  tenon tablet list --keyspace accounts --json")
 
         @OptionGroup var connection: ConnectionOptions
@@ -34,11 +34,19 @@ extension TabletCommand {
 
         func run() async throws {
             try await connection.withClient { client in
-                let directory = try await client.describeWithLeaders()
+                let described = try await client.describe()
+                let statuses = try await StatusReport(asking: client).nodes.map(\.status)
+                let directory = described.led(as: statuses)
+                let replicas = statuses.flatMap { $0?.tablets ?? [] }
+                let rates = Dictionary(
+                    replicas.map { ($0.tablet, UInt64($0.requestsPerSecond)) }, uniquingKeysWith: +)
                 let rows = directory.tablets.map { TabletRow($0, in: directory) }
                     .filter { keyspace == nil || $0.keyspace == keyspace }
-                if json { return print(JSON.array(rows.map(\.json)).text) }
-                print(TextTable(header: TabletRow.header, rows: rows.map(\.cells)))
+                if json {
+                    return print(JSON.array(rows.map { $0.json(rate: rates[$0.tablet.id]) }).text)
+                }
+                let cells = rows.map { $0.cells + [rates[$0.tablet.id].map { "\($0)" } ?? "-"] }
+                print(TextTable(header: TabletRow.header + ["requests/s"], rows: cells))
             }
         }
     }
@@ -178,9 +186,16 @@ struct TabletRow {
         ]
     }
 
-    var json: JSON {
+    var json: JSON { .object(members) }
+
+    /// Returns the row with its requests per second, which are nil if no replica has answered.
+    func json(rate: UInt64?) -> JSON {
+        .object(members + [.init("requestsPerSecond", rate.map { .integer($0) } ?? .null)])
+    }
+
+    private var members: [JSON.Member] {
         let end = tablet.upper.map { JSON.Member("to", bytes: $0) }
-        return .object([
+        return [
             .init("id", .integer(tablet.id.rawValue)), .init("keyspace", .string(keyspace)),
             .init("from", bytes: tablet.lower), end ?? .init("to", .null),
             .init("generation", .integer(tablet.generation.rawValue)),
@@ -191,6 +206,6 @@ struct TabletRow {
                 "leader",
                 tablet.leader == NodeID(0) ? .null : .string(name(of: tablet.leader))),
             .init("state", .string(state)),
-        ])
+        ]
     }
 }
