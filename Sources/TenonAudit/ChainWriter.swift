@@ -101,6 +101,6 @@ package struct ChainWriter: Sendable {
                     of: events[place].keys[index], count: AuditEvent.keyDigestBytes)
             }
         }
-        return events
+        return events.withEvidenceAsEvents()
     }
 }

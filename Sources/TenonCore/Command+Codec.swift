@@ -28,11 +28,13 @@ package struct CommandHeader: Hashable, Sendable {
     package var kind: CommandKind
     package var session: Session?
     package var taggedFields: Bytes?
+    package var terms = LifeCycleTerms()
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
         kind = try CommandKind(from: &reader)
         let flags = try reader.uint8()
-        guard flags & ~(Command.sessionFlag | Command.taggedFieldsFlag) == 0 else {
+        guard flags & ~(Command.sessionFlag | Command.taggedFieldsFlag | Command.termsFlag) == 0
+        else {
             throw .unknownKind(field: "command flags", value: UInt64(flags))
         }
         session = flags & Command.sessionFlag == 0 ? nil : try Session(from: &reader)
@@ -41,12 +43,14 @@ package struct CommandHeader: Hashable, Sendable {
             ? nil
             : try reader.lengthPrefixedBytes(
                 "tagged fields", atMost: Command.taggedFieldsBytesMax)
+        if flags & Command.termsFlag != 0 { terms = try LifeCycleTerms(from: &reader) }
     }
 }
 
 extension Command {
     fileprivate static let sessionFlag: UInt8 = 1
     fileprivate static let taggedFieldsFlag: UInt8 = 2
+    fileprivate static let termsFlag: UInt8 = 4
     /// The largest size of the tagged fields of one command, in bytes.
     package static let taggedFieldsBytesMax = 4_096
 
@@ -54,9 +58,11 @@ extension Command {
         writer.uint8(operation.kind.rawValue)
         writer.uint8(
             (session == nil ? 0 : Command.sessionFlag)
-                | (taggedFields == nil ? 0 : Command.taggedFieldsFlag))
+                | (taggedFields == nil ? 0 : Command.taggedFieldsFlag)
+                | (terms.isEmpty ? 0 : Command.termsFlag))
         session?.encode(to: &writer)
         if let taggedFields { writer.lengthPrefixed(taggedFields) }
+        if !terms.isEmpty { terms.encode(to: &writer) }
         operation.encodeBody(to: &writer)
     }
 
@@ -70,6 +76,7 @@ extension Command {
         let header = try CommandHeader(from: &reader)
         session = header.session
         taggedFields = header.taggedFields
+        terms = header.terms
         operation = try Operation(kind: header.kind, from: &reader)
     }
 }
@@ -271,6 +278,11 @@ extension Command {
     package static func isDelete(_ encoded: Bytes) -> Bool {
         guard !encoded.isEmpty, let kind = CommandKind(rawValue: encoded[0]) else { return false }
         return kind == .delete || kind == .deleteRange
+    }
+
+    /// Whether the command that begins at `offset` has tagged fields.
+    package static func hasTaggedFields(_ encoded: Bytes, at offset: Int) -> Bool {
+        encoded.count > offset + 1 && encoded[offset + 1] & taggedFieldsFlag != 0
     }
 
     /// Whether an encoded command asks for a vote (Rule S10).

@@ -5,7 +5,8 @@
 ///
 /// Layout of a command:
 ///
-///     kind 1 · flags 1 · session 40 if flagged · tagged fields if flagged · body
+///     kind 1 · flags 1 · session 40 if flagged · tagged fields if flagged ·
+///     terms 8 if flagged · body
 ///     tagged fields: total length 4 · (tag 1 · length 4 · bytes)…
 ///
 /// Tagged fields stay in the log entry. Stores and snapshots do not contain them (Rule F).
@@ -153,6 +154,8 @@ package struct Command: Hashable, Sendable {
     package var session: Session?
     /// Optional fields, for example a signature. The engine copies the bytes without reading them.
     package var taggedFields: Bytes?
+    /// The settings of the keyspace, which only a leader adds.
+    package var terms = LifeCycleTerms()
 
     package init(operation: Operation, session: Session? = nil, taggedFields: Bytes? = nil) {
         self.operation = operation

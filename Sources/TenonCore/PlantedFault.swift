@@ -216,6 +216,14 @@ package enum PlantedFault: Sendable {
     case purgeDropsNeededTombstone
     /// A purge drops a version that was replaced only above the history floor (Rule S13).
     case purgePassesFloor
+    /// A leader deletes due values in spite of a legal hold (Rule H1).
+    case heldValuesExpire
+    /// A leader with outdated rules deletes due values (Rule H1).
+    case expiryIgnoresRulesFloor
+    /// A person's own approval counts as that of a second person (Rule H2).
+    case ownApprovalCounts
+    /// A keyspace that requires signatures takes a write without one (Rule H3).
+    case unsignedWritePasses
     /// A node leaves garbage to the compactions that new writes cause (Rule S13).
     case garbageIgnored
     /// A new program writes entries of its newest logic version at once (Rule U1).

@@ -9,6 +9,8 @@ package struct DirectoryChange {
     package private(set) var operations: [Operation] = []
     /// The total size of the new records, in bytes.
     private var recordBytes = 0
+    /// The access rules that the change writes; nil if it writes none.
+    private(set) var rules: AccessRules?
 
     /// The number of operations at which a change counts as full: a quarter of the limit.
     ///
@@ -120,6 +122,7 @@ package struct DirectoryChange {
         var rules = rules
         rules.version = max(rules.version.next, Timestamp(time))
         if isRestricting { rules.floor = rules.version }
+        self.rules = rules
         var writer = ByteWriter()
         rules.encode(to: &writer)
         put(.access, writer)

@@ -15,13 +15,15 @@ extension DirectoryState {
 
     /// Adds the rules after `order` to the change.
     func changeAccess(
-        _ order: AccessOrder, at time: WallTime, _ numbers: DirectoryNumbers,
+        _ order: AccessOrder, by holder: Holder, at time: WallTime, _ numbers: DirectoryNumbers,
         isAlive: (NodeID) -> Bool, _ change: inout DirectoryChange
     ) throws(Refusal) {
         var next = rules
         next.tokens.removeAll { $0.until <= time }
         endInvitations(in: &next) { $0.until <= time }
         next.audited.removeAll { directory.keyspace($0.keyspace) == nil }
+        next.safeguards.keyspaces.removeAll { directory.keyspace($0.keyspace) == nil }
+        next.safeguards.approvals.removeAll { $0.until <= time }
         let before = next
         switch order {
         case .defineRole(let role, let isReplacing):
@@ -53,7 +55,10 @@ extension DirectoryState {
             next.audited.removeAll { $0.keyspace == id }
             if mode != .off { next.audited.append(AuditSetting(keyspace: id, mode: mode)) }
         case .trimAudit(let number): next.auditStart = max(1, number)
+        case .safeguard(let order):
+            try changeSafeguards(order, by: holder, at: time, &next.safeguards, &change)
         }
+        endApprovals(in: &next, after: order, at: time)
         try check(next, after: order)
         change.put(next, at: time, isRestricting: next.restricts(before))
     }
@@ -74,7 +79,8 @@ extension DirectoryState {
         }
     }
 
-    private func requireName(_ name: String, of kind: String) throws(Refusal) {
+    /// Checks the name of a principal, a role or a hold.
+    func requireName(_ name: String, of kind: String) throws(Refusal) {
         guard Limits.isName(name) else {
             throw invalid(
                 "a \(kind)'s name has 1 to \(Limits.nameBytesMax) letters, digits, - and _")
@@ -177,11 +183,12 @@ extension DirectoryState {
 }
 
 extension AccessRules {
-    /// Whether these rules may deny or record a request that `earlier` lets pass (Rule P1).
+    /// Whether these rules may deny, record or change a request that `earlier` lets pass (Rule P1).
     fileprivate func restricts(_ earlier: AccessRules) -> Bool {
         !(Set(roles).isSuperset(of: earlier.roles) && Set(grants).isSuperset(of: earlier.grants)
             && Set(tokens).isSuperset(of: earlier.tokens)
             && Set(revocations).isSubset(of: earlier.revocations)
-            && Set(audited).isSubset(of: earlier.audited))
+            && Set(audited).isSubset(of: earlier.audited)
+            && Set(safeguards.keyspaces) == Set(earlier.safeguards.keyspaces))
     }
 }

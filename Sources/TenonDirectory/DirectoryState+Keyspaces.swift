@@ -166,6 +166,7 @@ extension DirectoryState {
     func dropKeyspace(_ name: String, _ change: inout DirectoryChange) throws(Refusal) {
         var keyspace = try keyspace(named: name)
         guard !keyspace.isDropped else { return }
+        try rules.safeguards[keyspace.id].requireNoHold(on: name)
         keyspace.isDropped = true
         change.put(keyspace)
     }

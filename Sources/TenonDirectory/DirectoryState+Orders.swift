@@ -55,7 +55,7 @@ extension DirectoryState {
         case .moveReplica(let tablet, let from, let to): try move(tablet, from, to, &change)
         case .splitTablet(let tablet, let key): try split(tablet, at: key, numbers, &change)
         case .access(let order):
-            try changeAccess(order, at: time, numbers, isAlive: isAlive, &change)
+            try changeAccess(order, by: holder, at: time, numbers, isAlive: isAlive, &change)
         case .abandonTablet(let tablet):
             try abandon(tablet, losses, at: time, numbers, isAlive: isAlive, &change)
         case .recordDrill(let record): change.put(try drills(with: record, at: time))

@@ -55,6 +55,7 @@ package struct DirectoryState {
         directory.drops = directory.keyspaces.filter(\.isDropped).map { [versions] in
             KeyspaceDrop(of: $0.id, at: versions[.keyspace($0.id)] ?? version)
         }
+        directory.safeguards = rules.safeguards
         events.sort { $0.event.number < $1.event.number }
         directory.tablets.sort { ($0.keyspace, $0.lower) < ($1.keyspace, $1.lower) }
         for index in directory.tablets.indices { indexes[directory.tablets[index].id] = index }

@@ -13,6 +13,27 @@ package struct CheckedCommand: Hashable, Sendable {
     package var logicVersion: LogicVersion?
     /// Whether an addition keeps the lifetime of its value.
     package var keepsLifetime = false
+
+    /// Returns the checked command with the terms of its keyspace, and updates ``keysRead``.
+    package mutating func impose(_ terms: LifeCycleTerms, on encoded: Bytes) throws(CommandRefusal)
+        -> Bytes
+    {
+        var reader = ByteReader(encoded)
+        var command: Command
+        do throws(DecodingError) {
+            command = try Command(from: &reader)
+        } catch {
+            throw .malformed(error)
+        }
+        command.impose(terms)
+        let bytes = Bytes(command.encoded())
+        guard bytes.count <= Limits.commandBytesMax else {
+            throw .tooLarge(bytes: bytes.count, bound: Limits.commandBytesMax)
+        }
+        // The keys are slices of the new bytes, so that the request's bytes can be freed.
+        keysRead = KeyRead.all(of: bytes)
+        return bytes
+    }
 }
 
 /// The sender of a command, which decides the kinds that are allowed.
@@ -75,6 +96,7 @@ extension StateMachine {
             guard origin == .leader else { throw .notForClients }
         case .get, .add, .addExpiring, .putExpiring: throw .notForClients
         }
+        guard header.terms.isEmpty || origin == .leader else { throw .notForClients }
         guard let session = header.session else {
             if origin == .client { throw .noSession }
             return

@@ -27,6 +27,8 @@ package struct Directory: Hashable, Sendable {
     package var backups: [BackupRecord] = []
     /// The dropped keyspaces that are still listed, sorted by number.
     package var drops: [KeyspaceDrop] = []
+    /// The safeguards of the access rules, for clients. Nodes decide by their copy of the rules.
+    package var safeguards = Safeguards()
     /// Whether the copy has only the keyspaces that a client may use. Only answers carry this
     /// field.
     package var isClipped = false
@@ -88,7 +90,7 @@ package struct Directory: Hashable, Sendable {
     ///     cluster 16 · epoch 8 · member list digest 8 · version 8 · node count 4 · nodes ·
     ///     keyspace count 4 · keyspaces · tablet count 4 · tablets · drill count 4 · drills ·
     ///     logic versions 4 · later fields (backup count 4 · backups · drop count 4 · drops ·
-    ///     the options of each keyspace)
+    ///     the options of each keyspace · safeguards)
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(cluster)
         writer.identifier(epoch)
@@ -106,6 +108,7 @@ package struct Directory: Hashable, Sendable {
             $0.list(backups)
             $0.list(drops)
             for keyspace in keyspaces { keyspace.options.encode(to: &$0) }
+            safeguards.encode(to: &$0)
         }
     }
 
@@ -136,5 +139,7 @@ package struct Directory: Hashable, Sendable {
         for place in keyspaces.indices {
             keyspaces[place].options = try KeyspaceOptions(from: &later)
         }
+        guard !later.isAtEnd else { return }
+        safeguards = try Safeguards(from: &later)
     }
 }

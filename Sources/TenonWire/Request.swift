@@ -130,6 +130,7 @@ extension RequestBody {
         switch self {
         case .backup, .direct(.backup): .backups
         case .compact, .lifetime: .aging
+        case .direct(.access(.safeguard)): .aging
         case .direct(.createKeyspace(_, let settings)), .direct(.alterKeyspace(_, let settings)):
             settings.options.isEmpty ? .first : .aging
         case .scan(let scan): scan.holdsHistory ? .first : .aging
@@ -194,6 +195,12 @@ package struct Request: Hashable, Sendable {
     }
 
     private static let writeKind: UInt8 = 1
+
+    /// Whether an encoded request is a write with tagged fields. Reads only two bytes.
+    package static func mayBeSigned(_ request: Bytes) -> Bool {
+        Command.hasTaggedFields(request, at: RequestHeader.byteCount + 1)
+            && request[RequestHeader.byteCount] == writeKind
+    }
 
     package func encode(to writer: inout ByteWriter) {
         header.encode(to: &writer)

@@ -59,6 +59,12 @@ final class ClientLoop: @unchecked Sendable {
 
         certificateTime = configuration.certificateTime ?? { .now }
         dispatch = Dispatch(endpoints: endpoints.map(\.address), settings: settings, seed: seed)
+        guard let certificates, configuration.token == .empty else { return }
+        dispatch.sign = { operation, session, keyspace, cluster in
+            // If OpenSSL fails, the node refuses the write, and the next attempt signs again.
+            try? WriteSignature(in: keyspace, of: cluster)
+                .sign(operation, session, with: certificates.credentials.key)
+        }
     }
 
     /// The current time of the monotonic clock.

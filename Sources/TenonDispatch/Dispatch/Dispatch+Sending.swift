@@ -12,7 +12,10 @@ extension Dispatch {
         case .write(let operation):
             guard let session = pending[slot].call.context?.session ?? ownSession(slot, at: now)
             else { return }
-            let command = Command(operation: operation, session: session)
+            var command = Command(operation: operation, session: session)
+            if !routes.signedKeyspaces.isEmpty, let name = routes.signedKeyspaces[header.keyspace] {
+                command.taggedFields = sign?(operation, session, name, cluster)
+            }
             links[link].outbox.frame(.request, id: id) { writer in
                 Request.encode(write: command, header: header, to: &writer)
             }

@@ -85,6 +85,8 @@ package struct Dispatch {
     static let pingID = RequestID(UInt64.max)
 
     let settings: Settings
+    /// Returns the tagged fields that sign a write; nil for a client that cannot sign (Rule H3).
+    package var sign: (@Sendable (Operation, Session, _ keyspace: String, ClusterID) -> Bytes?)?
     var random: SeededGenerator
     var pending = SlotMap(vacant: PendingCall.vacant)
     package internal(set) var links: [Link]

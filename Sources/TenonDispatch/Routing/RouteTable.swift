@@ -30,6 +30,8 @@ package struct RouteTable {
     /// The indices of all tablets, in the order of their IDs.
     private var indicesByID: [Int] = []
     private var keyspaces: [String: KeyspaceID] = [:]
+    /// The names of the keyspaces that take only signed writes (Rule H3).
+    private(set) var signedKeyspaces: [KeyspaceID: String] = [:]
     /// The keyspace of the last call. Most calls use it again, which saves the hash of its name.
     private var selected: (name: String, id: KeyspaceID?) = ("", nil)
 
@@ -52,6 +54,10 @@ package struct RouteTable {
         indicesByID = references.indices.sorted { references[$0].id < references[$1].id }
         (keyspaces, selected) = ([:], ("", nil))
         for keyspace in directory.keyspaces { keyspaces[keyspace.name] = keyspace.id }
+        signedKeyspaces = [:]
+        for own in directory.safeguards.keyspaces where own.requiresSignatures {
+            signedKeyspaces[own.keyspace] = directory.keyspace(own.keyspace)?.name
+        }
         distances = [:]
         for node in directory.nodes {
             distances[node.id] = RouteTable.distance(from: locality, to: node.locality)

@@ -34,6 +34,8 @@ struct EntryRun {
     private(set) var reads: ReadSet
     /// The session table's verdict on a command that has paused.
     var verdict: SessionTable.Verdict?
+    /// The terms of the running command.
+    var terms = LifeCycleTerms()
     /// The work of this step beside its answers and plain puts, in bytes.
     var workBytes = 0
     private var answerBytesMax = Int.max

@@ -45,7 +45,17 @@ package struct KeyRead: Hashable, Sendable {
     /// Returns the reads of an encoded command. A malformed command reads nothing.
     package static func all(of command: Bytes) -> [KeyRead] {
         var reader = ByteReader(command)
-        return (try? Command(from: &reader)).map { all(of: $0.operation) } ?? []
+        return (try? Command(from: &reader)).map { all(of: $0) } ?? []
+    }
+
+    /// Returns the reads of a command. With a default lifetime, each put replaces an expiry.
+    static func all(of command: Command) -> [KeyRead] {
+        var reads = all(of: command.operation)
+        guard command.terms.defaultLifetime != nil else { return reads }
+        for case .put(let key, _, .none) in command.operation.allSteps {
+            reads.append(KeyRead(key, for: .lifetime))
+        }
+        return reads
     }
 
     /// Returns the reads of an operation, possibly with repetitions. Both lists of a transaction
@@ -89,12 +99,13 @@ package struct KeyRead: Hashable, Sendable {
         waitsIfDue = true
     }
 
-    /// Whether the command can read keys. A put reads its key only if it has a condition, which is
-    /// the first byte after the header.
+    /// Whether the command can read keys. A put reads its key only with terms or a condition,
+    /// which is the first byte after the header.
     private static func mayRead(_ command: Bytes) throws(DecodingError) -> Bool {
         var reader = ByteReader(command)
-        switch try CommandHeader(from: &reader).kind {
-        case .put: return try reader.uint8() != 0
+        let header = try CommandHeader(from: &reader)
+        switch header.kind {
+        case .put: return try reader.uint8() != 0 || !header.terms.isEmpty
         case .delete, .transaction, .prepare, .expire: return true
         case .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
             .contentDigest, .add, .addExpiring, .putExpiring, .commit, .abort, .refuse, .forget:

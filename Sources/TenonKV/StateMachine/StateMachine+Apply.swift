@@ -168,6 +168,7 @@ extension StateMachine {
         _ header: CommandHeader, _ reader: inout ByteReader, at version: Timestamp,
         _ run: inout EntryRun
     ) throws(DecodingError) -> Outcome? {
+        run.terms = header.terms
         let outcome: Outcome?
         switch header.kind {
         case .put:
@@ -228,7 +229,12 @@ extension StateMachine {
                 return conditionFailed(key, current, run)
             }
         }
-        write(key, value, at: version)
+        if !run.terms.isEmpty, let lifetime = run.terms.defaultLifetime {
+            let planned = PlannedWrite(key: key, value: value, lifetime: .span(lifetime))
+            write([planned], at: version, by: version, run)
+        } else {
+            write(key, value, at: version)
+        }
         return .written(version: version)
     }
 

@@ -82,7 +82,7 @@ extension StateMachine {
     /// Whether the expiry of `key` is due. If so, adds it to ``metExpiries``.
     func meetsDueValue(of key: Bytes, at version: Timestamp, _ run: EntryRun) -> Bool {
         guard expiries.mayExist, let expiry = run.reads.lifetimeRow(of: key, in: store).expiry,
-            expiry.due <= version, !isPlanted(.dueValuePasses)
+            expiry.due <= version, !run.terms.isHeld, !isPlanted(.dueValuePasses)
         else { return false }
         metExpiries.append(expiry)
         return true
@@ -100,7 +100,7 @@ extension StateMachine {
             let key = expiry.key
             let isLocked = locks.isLocked(key) && !isPlanted(.expiryIgnoresLocks)
             if isLocked { reached(.expiryMetLock) }
-            let ends = expiry.due <= version && !isLocked
+            let ends = expiry.due <= version && !isLocked && !run.terms.isHeld
             guard ends || logic >= .aging else { continue }
             let current = bounds.contains(key) ? run.reads.value(of: key, in: store) : nil
             let hasValue = current?.version == expiry.version

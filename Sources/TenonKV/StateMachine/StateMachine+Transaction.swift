@@ -43,6 +43,7 @@ extension StateMachine {
     /// Decides `steps`. The plan is incomplete if its answers are too large.
     func plan(_ steps: [Operation], at version: Timestamp, _ run: EntryRun) -> TransactionPlan {
         var plan = TransactionPlan(state: self, reads: run.reads, version: version)
+        plan.defaultLifetime = run.terms.defaultLifetime.map { .span($0) }
         for step in steps where plan.answers.bytes <= configuration.answerBytesMax {
             plan.add(step)
         }
@@ -81,6 +82,8 @@ struct TransactionPlan {
     private let state: StateMachine
     private let reads: ReadSet
     private let version: Timestamp
+    /// The lifetime of the puts that name none.
+    var defaultLifetime: PlannedWrite.Lifetime?
     /// The writes of single keys.
     private var writes: [PlannedWrite] = []
     /// The range deletes. The place of a deletion is the number of earlier writes.
@@ -107,7 +110,7 @@ struct TransactionPlan {
         switch operation {
         case .put(let key, let value, let condition):
             if condition != .none, fails(condition, key) { return }
-            append(PlannedWrite(key: key, value: value), .written)
+            append(PlannedWrite(key: key, value: value, lifetime: defaultLifetime), .written)
         case .putExpiring(let key, let value, let lifetime):
             append(PlannedWrite(key: key, value: value, lifetime: .span(lifetime)), .written)
         case .add(let addition): add(addition)

@@ -11,7 +11,10 @@ extension Node {
     /// must be recorded. May lower the limit of a scan.
     ///
     /// - Throws: `denied`, or `unavailable` if this node cannot decide yet.
-    func admit(_ request: inout Request, _ waiter: inout RequestWaiter, now: Instant)
+    func admit(
+        _ request: inout Request, _ waiter: inout RequestWaiter, _ signature: SignatureVerdict,
+        now: Instant
+    )
         throws(Refusal)
     {
         let (caller, keyspace) = (waiter.connection.caller, request.header.keyspace)
@@ -30,10 +33,21 @@ extension Node {
         }
         let mode = access.copy.rules.audited.mode(of: keyspace)
         let isSystem = keyspace.isSystem || request.header.tablet == .directory
-        if mode == .off, !isSystem, caller.principal.rights.allowsAllData { return }
+        let safeguards = access.copy.safeguards(of: keyspace)
+        if mode == .off, !isSystem, case .none = safeguards, caller.principal.rights.allowsAllData {
+            return
+        }
         let operation = try request.body.decodedOperation()
         try requirePermission(request, operation, caller)
-        waiter.followUp = try followUp(of: &request, operation, mode, caller, now: now)
+        var evidence: WriteEvidence?
+        if let safeguards, let operation {
+            if let reason = safeguards.denial(of: operation, by: caller.credential, signature) {
+                throw deny(request, operation, caller, because: reason)
+            }
+            evidence = try safeguards.evidence(signature)
+        }
+        waiter.followUp = try followUp(
+            of: &request, operation, evidence == nil ? mode : .strict, caller, evidence, now: now)
     }
 
     /// Checks a request that the server carries out itself.
@@ -116,6 +130,7 @@ extension Node {
     /// Returns the work that the answer to an admitted request for data causes; nil for none.
     private func followUp(
         of request: inout Request, _ operation: Operation?, _ mode: AuditMode, _ caller: Caller,
+        _ evidence: WriteEvidence?,
         now: Instant
     ) throws(Refusal) -> FollowUp? {
         guard request.header.keyspace != .audit else {
@@ -127,7 +142,8 @@ extension Node {
                 .denied, "the keyspace needs the audit log: start the node without --insecure")
         }
         let isRecorded = operation == nil ? mode == .all || mode == .strict : mode != .off
-        let event = isRecorded ? event(for: request, operation, by: caller) : nil
+        var event = isRecorded ? event(for: request, operation, by: caller) : nil
+        event?.evidence = evidence
         if mode == .strict, let event, !access.audit.hasSpace(for: event) { throw AuditQueue.full }
         let scan = try reserveScan(&request, caller, now: now)
         guard isRecorded || scan != nil else { return nil }
@@ -135,7 +151,7 @@ extension Node {
         return FollowUp(
             event, in: access.audit,
             holdingAnswerUntil: mode == .strict ? now + AuditQueue.strictWaitMax : nil, scan: scan,
-            readsLifetime: readsLifetime)
+            readsLifetime: readsLifetime, signed: evidence == nil ? nil : operation)
     }
 
     /// Takes the items of a scan from the principal's budget. Returns nil if there is no limit.

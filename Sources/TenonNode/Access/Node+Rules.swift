@@ -54,6 +54,11 @@ extension Node {
         let floor = accessRules.floor
         guard access.copy.adopt(rules) else { return }
         effects.hasNewRules = true
+        // The release of a hold must wake the search for due values.
+        for tablet in tablets.all where tablet.pending.expiry.isHeld {
+            tablets.touch(tablet)
+            wantTurn()
+        }
         if rules.floor > floor {
             access.floorsDue.formUnion(tablets.all.filter { $0.raft.role == .leader }.map(\.id))
         }
@@ -148,6 +153,7 @@ extension Node {
         let state = controller.state
         var rules = state.rules
         rules.auditSecret = .empty
+        rules.safeguards = Safeguards()
         let behind = identity.withoutLost(state.directory.nodes).filter {
             $0.id != id && access.copy.version(of: $0.id) < rules.version
         }

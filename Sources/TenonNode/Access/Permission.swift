@@ -35,6 +35,8 @@ enum Permission {
         case .status, .monitor, .security(.showCertificate): needs(Duty.allCases, caller)
         case .accessReport, .security(.auditHead): needs([.security, .auditor], caller)
         case .security(.digest): needs([.auditor], caller)
+        case .direct(.access(.safeguard(.approve))), .direct(.access(.safeguard(.withdraw))):
+            needs(Duty.allCases, caller)
         case .direct(.access(.inviteSuccessor)):
             needs([.security], caller) ?? needs([.operator], caller)
         case .direct(.access), .security(.createKey), .security(.installCertificate),

@@ -41,6 +41,12 @@ struct RulesCopy {
     /// The version that this node would have after a crash.
     var savedVersion: Timestamp { saved ?? .zero }
 
+    /// Returns the safeguards of a keyspace; nil if it has none.
+    @inline(__always)
+    func safeguards(of keyspace: KeyspaceID) -> KeyspaceSafeguards? {
+        rules.safeguards.keyspaces.first { $0.keyspace == keyspace }
+    }
+
     /// Replaces the copy by newer rules. Returns false if the rules are not newer.
     mutating func adopt(_ newer: AccessRules) -> Bool {
         guard !isKnown || newer.version > rules.version else { return false }

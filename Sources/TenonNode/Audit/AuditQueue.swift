@@ -103,6 +103,7 @@ final class AuditQueue {
             // The event of the gap names nobody, so a short event shows who has acted.
             var summary = event
             (summary.keys, summary.number, summary.detail) = ([], 0, "details lost")
+            summary.evidence = nil
             _ = merge(summary)
             return nil
         }

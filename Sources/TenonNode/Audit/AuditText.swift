@@ -121,6 +121,25 @@ extension AccessOrder {
         case .inviteSuccessor(let node): ("node invite", "\(node) --replace")
         case .setAudit(let keyspace, let mode): ("audit mode", "\(keyspace): \(mode)")
         case .trimAudit(let number): (AuditEvent.trimVerb, "\(number)")
+        case .safeguard(let order): order.auditText
+        }
+    }
+}
+
+extension SafeguardOrder {
+    fileprivate var auditText: (verb: String, detail: String) {
+        switch self {
+        case .setDefaultLifetime(let keyspace, nil): ("keyspace lifetime", "\(keyspace): none")
+        case .setDefaultLifetime(let keyspace, let lifetime?):
+            ("keyspace lifetime", "\(keyspace): \(lifetime.wholeMilliseconds) ms")
+        case .hold(let keyspace, let name): ("keyspace hold", "\(keyspace): \(name)")
+        case .release(let keyspace, let name): ("keyspace release", "\(keyspace): \(name)")
+        case .requireSignatures(let keyspace, let isRequired):
+            ("keyspace signatures", "\(keyspace): \(isRequired ? "on" : "off")")
+        case .setPersons(let persons):
+            (persons.isEmpty ? "approval off" : "approval on", persons.joined(separator: ", "))
+        case .approve(let action, _): ("approval give", "\(action)")
+        case .withdraw(let action): ("approval withdraw", "\(action)")
         }
     }
 }

@@ -11,18 +11,21 @@ final class FollowUp {
     private let scan: ScanBudgets.Reservation?
     /// Whether a document in the answer is a `LifetimeAnswer`.
     private let readsLifetime: Bool
+    /// The operation of a signed write; nil for any other request.
+    private let signed: Operation?
 
     /// The space in the queue that is kept for the event of a strict request.
     private var reservedBytes = 0
 
     init(
         _ event: AuditEvent?, in queue: AuditQueue, holdingAnswerUntil deadline: Instant? = nil,
-        scan: ScanBudgets.Reservation? = nil, readsLifetime: Bool = false
+        scan: ScanBudgets.Reservation? = nil, readsLifetime: Bool = false, signed: Operation? = nil
     ) {
         self.event = event
         self.queue = queue
         self.deadline = deadline
         self.scan = scan
+        self.signed = signed
         self.readsLifetime = readsLifetime
         if deadline != nil { reservedBytes = event?.byteCount ?? 0 }
         queue.reserve(reservedBytes)
@@ -43,6 +46,9 @@ final class FollowUp {
         guard var event, let outcome = answer.auditOutcome else { return answer }
         event.outcome = outcome
         event.number = auditNumber(of: answer)
+        if let signed, case .outcome(let result, _) = answer {
+            event.evidence?.note(result, of: signed)
+        }
         let position = queue.append(event)
         guard let deadline else { return answer }
         guard let position else { return .refusal(AuditQueue.notRecorded) }

@@ -38,6 +38,8 @@ extension Node {
                 isAlive: isAnswering, programs: program,
                 losses: controller.losses(of: identity.lost, abandoned: cluster.abandonedTablets))
             guard !change.isEmpty else { return tablet.answer(waiter, .done, into: &output) }
+            let second = try controller.state.useApproval(
+                of: order, by: waiter.connection.caller.credential, at: time, in: &change)
             var waiter = waiter
             if !order.isRoutine { noteCommand(.direct(order), by: waiter.connection.caller) }
             if access.audit.isEnabled, !order.isRoutine {
@@ -45,12 +47,23 @@ extension Node {
                 if !change.record(event, under: generator.next()) {
                     waiter.followUp = FollowUp(event, in: access.audit)
                 }
+                if let second {
+                    var use = event
+                    (use.verb, use.detail) = ("approval use", "of \(second) for \(event.verb)")
+                    _ = change.record(use, under: generator.next())
+                }
             }
             tablet.write(
                 try command(of: change), reading: KeyRead.all(of: .transaction(change.transaction)),
                 for: waiter,
                 into: &output)
         } catch {
+            if error.reason == .denied {
+                var event = event(for: .direct(order), by: waiter.connection.caller)
+                event.outcome = .denied
+                counters.requestsDenied += 1
+                record(event)
+            }
             tablet.answer(waiter, .refusal(error), into: &output)
         }
     }

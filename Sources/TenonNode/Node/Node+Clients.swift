@@ -67,7 +67,10 @@ extension Node {
 
     /// Handles a request of a client. An unreadable request ends the connection, because the
     /// client's other requests may be wrong as well.
-    package func received(_ frame: Frame, from connection: ConnectionID, now: Instant) {
+    package func received(
+        _ frame: Frame, from connection: ConnectionID, signature: SignatureVerdict = .unchecked,
+        now: Instant
+    ) {
         guard let client = clients[connection], !client.isDismissed else { return }
         monitor.counters.requests += 1
         monitor.requests.now = now
@@ -85,7 +88,7 @@ extension Node {
             var request = try Request(from: frame.body)
             monitor.requests.began(request, &waiter)
             do throws(Refusal) {
-                try admit(&request, &waiter, now: now)
+                try admit(&request, &waiter, signature, now: now)
             } catch {
                 return answer(waiter, .refusal(error))
             }
@@ -250,7 +253,12 @@ extension Node {
         timeout: TimeSpan, into output: inout TabletOutput
     ) {
         do {
-            let checked = try StateMachine.validate(command, bounds: tablet.machine.bounds)
+            var checked = try StateMachine.validate(command, bounds: tablet.machine.bounds)
+            var command = command
+            if let terms = access.copy.safeguards(of: tablet.record.keyspace)?.terms, !terms.isEmpty
+            {
+                command = try checked.impose(terms, on: command)
+            }
             let participants = checked.participants
             if let refusal = checked.logicVersion.flatMap({ refusal(needing: $0) })
                 ?? tablet.adoptionRefusal(of: checked) ?? spaceRefusal(

@@ -89,6 +89,9 @@ extension Node {
     ) {
         tablet.raft.note(now: now)
         tablet.times.newestAcceptable = clock.newestAcceptable
+        if tablet.pending.expiry.rulesVersion != access.copy.rules.version {
+            tablet.pending.expiry.follow(accessRules, in: tablet.record.keyspace)
+        }
         noteRelays(tablet)
         noteLinkSpace(tablet)
         if tablet.needsTicks, tablet.raft.nextDeadline <= now,

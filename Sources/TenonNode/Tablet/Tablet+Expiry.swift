@@ -21,6 +21,15 @@ struct ExpirySearch {
     var reviewNotBefore = Instant.zero
     /// Whether logic version 4 was in force at the last turn.
     var mayReview = false
+    /// Whether the keyspace is under a legal hold, by the access rules of ``rulesVersion``.
+    private(set) var isHeld = false
+    private(set) var rulesVersion = Timestamp.zero
+
+    /// Takes the node's access rules (Rule H1).
+    mutating func follow(_ rules: AccessRules, in keyspace: KeyspaceID) {
+        isHeld = !rules.safeguards[keyspace].holds.isEmpty && !isPlanted(.heldValuesExpire)
+        rulesVersion = rules.version
+    }
 }
 
 extension Tablet {
@@ -40,7 +49,7 @@ extension Tablet {
     }
 
     private func searchDeadline(at time: WallTime) -> Instant? {
-        guard let next = machine.nextExpiry else { return nil }
+        guard let next = machine.nextExpiry, !pending.expiry.isHeld else { return nil }
         guard next > Timestamp(time) else { return pending.expiry.notBefore }
         let left = next.wallTime.milliseconds - time.milliseconds + 1
         let span = min(left, UInt64(ExpirySearch.sleepMax.wholeMilliseconds))
@@ -79,10 +88,22 @@ extension Tablet {
     }
 
     private func propose(_ expiries: [Expiry]) -> Bool {
-        guard let index = proposeUpkeep(.expire(expiries)) else { return false }
+        guard let index = proposeExpiry(of: expiries) else { return false }
         pending.expiry.proposed = LogPosition(index: index, term: raft.term)
         history.noteWrite(clock.last)
         return true
+    }
+
+    /// Proposes a command `expire`. Under a legal hold, the command only tidies (Rule H1).
+    ///
+    /// - Returns: nil if nothing was proposed, also if newer rules may have a hold.
+    func proposeExpiry(of expiries: [Expiry]) -> LogIndex? {
+        guard
+            accepts(rulesVersion: pending.expiry.rulesVersion)
+                || isPlanted(.expiryIgnoresRulesFloor)
+        else { return nil }
+        return proposeUpkeep(
+            [.expire(expiries)], above: .zero, terms: LifeCycleTerms(isHeld: pending.expiry.isHeld))
     }
 
     /// Returns a refusal if a command could miss an older lifetime, and so make a value permanent.

@@ -152,11 +152,18 @@ extension Tablet {
     }
 
     /// Proposes several commands of the leader as one entry, with versions above `version`.
-    func proposeUpkeep(_ operations: [Operation], above version: Timestamp) -> LogIndex? {
+    func proposeUpkeep(
+        _ operations: [Operation], above version: Timestamp,
+        terms: LifeCycleTerms = LifeCycleTerms()
+    ) -> LogIndex? {
         guard servesAsLeader, let agreed = times.agreed else { return nil }
         let before = clock
         var batch = CommandBatchBuilder(logicVersion: proposalLogic)
-        for operation in operations { batch.append(Bytes(Command(operation: operation).encoded())) }
+        for operation in operations {
+            var command = Command(operation: operation)
+            command.terms = terms
+            batch.append(Bytes(command.encoded()))
+        }
         clock.observe(version)
         let base = clock.reserve(operations.count, at: agreed)
         do {

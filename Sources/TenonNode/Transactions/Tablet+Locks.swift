@@ -81,7 +81,7 @@ extension Tablet {
         var due = exchange(&transactions.due, with: DueValues())
         let free = due.take { holders(against: $0).isEmpty }
         transactions.due = due
-        if !free.isEmpty, proposeUpkeep(.expire(free)) != nil { history.noteWrite(clock.last) }
+        if !free.isEmpty, proposeExpiry(of: free) != nil { history.noteWrite(clock.last) }
     }
 
     /// Lets the waiting writes continue whose keys are free now.

@@ -9,6 +9,8 @@ package struct TLSPeer: Sendable {
     package let expiresAt: WallTime
     /// The name of the authority that has issued the certificate.
     package let issuer: String
+    /// The certificate and its intermediate authorities.
+    package let chain: [Certificate]
     /// The trusted certificate at which the chain ended, in DER.
     private let anchor: Bytes
 
@@ -30,6 +32,7 @@ package struct TLSPeer: Sendable {
         expiresAt = chain.map(\.expiresAt).min() ?? first.expiresAt
         issuer = first.issuer
         anchor = last.bytes
+        self.chain = [first] + chain.dropFirst().dropLast()
     }
 
     /// Returns the reason why the certificate is no longer accepted; nil if it still is. Dates are

@@ -232,6 +232,7 @@ final class NodeDriver: @unchecked Sendable {
             self.stopGracefully()
             self.timer.cancel()
         }
+        security?.signatures.stop()
         jobThreads.stop()
         logThread.stop()
     }
@@ -301,11 +302,14 @@ final class NodeDriver: @unchecked Sendable {
         return connection
     }
 
-    func clientSent(_ frame: Frame, _ connection: ConnectionID, now: Instant) {
+    func clientSent(
+        _ frame: Frame, _ connection: ConnectionID, signature: SignatureVerdict = .unchecked,
+        now: Instant
+    ) {
         if handleServerRequest(frame, connection) || !passFrame(on: connection) { return }
         wantTurn()
         refreshCounters(now: now)
-        node.received(frame, from: connection, now: now)
+        node.received(frame, from: connection, signature: signature, now: now)
     }
 
     func isOpen(_ connection: ConnectionID) -> Bool { clients[connection] != nil }

@@ -140,7 +140,13 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
 
     private func receive(_ frame: Frame, _ socket: Socket) throws {
         switch phase {
-        case .client(let connection): driver.clientSent(frame, connection, now: timeRead())
+        case .client(let connection):
+            if frame.kind == .request, Request.mayBeSigned(frame.body), let peer,
+                driver.security?.signatures.take(frame, from: connection, peer) == true
+            {
+                return
+            }
+            driver.clientSent(frame, connection, now: timeRead())
         case .peer(let node, let stream):
             driver.peerSent(frame, from: node, stream, now: timeRead())
         case .clientHello:

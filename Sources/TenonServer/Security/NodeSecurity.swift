@@ -28,6 +28,7 @@ final class NodeSecurity: @unchecked Sendable {
 
     let entrance: Entrance
     let recorder: AuditRecorder
+    let signatures: SignatureChecker
     private let certificates: NodeCertificates
     private unowned let driver: NodeDriver
     private var connections:
@@ -55,6 +56,7 @@ final class NodeSecurity: @unchecked Sendable {
         entrance = Entrance(
             certificates, handshakesMax: driver.inbound.handshakesMax, time: driver.wallTime)
         recorder = AuditRecorder(certificates, dataFolder: dataFolder, logger: driver.logger)
+        signatures = SignatureChecker(driver: driver)
         wasInvited = certificates.folder.invitedSerialFile.exists
     }
 

@@ -20,6 +20,8 @@ package enum AccessOrder: Hashable, Sendable {
     case setAudit(keyspace: String, AuditMode)
     /// Allows the deletion of the audit records before this number.
     case trimAudit(before: UInt64)
+    /// Changes the safeguards. An approval needs no particular duty.
+    case safeguard(SafeguardOrder)
 }
 
 extension AccessOrder: WireValue {
@@ -59,6 +61,9 @@ extension AccessOrder: WireValue {
         case .trimAudit(let number):
             writer.uint8(10)
             writer.uint64(number)
+        case .safeguard(let order):
+            writer.uint8(12)
+            order.encode(to: &writer)
         case .inviteSuccessor(let node):
             writer.uint8(11)
             writer.lengthPrefixed(node)
@@ -83,6 +88,7 @@ extension AccessOrder: WireValue {
         case 9: self = .setAudit(keyspace: try reader.name(), try reader.choice("audit mode"))
         case 10: self = .trimAudit(before: try reader.uint64())
         case 11: self = .inviteSuccessor(node: try reader.name())
+        case 12: self = .safeguard(try SafeguardOrder(from: &reader))
         default: throw .unknownKind(field: "access order", value: UInt64(kind))
         }
     }

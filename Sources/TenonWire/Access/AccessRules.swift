@@ -27,6 +27,8 @@ package struct AccessRules: Hashable, Sendable {
     package var auditStart: UInt64 = 1
     /// The key of the HMAC that hides keys in the audit log; empty until the audit log exists.
     package var auditSecret = Secret.empty
+    /// Clients get the safeguards with the directory, because older clients could not read them here.
+    package var safeguards = Safeguards()
 
     /// The largest size of the encoded rules, in bytes. Nodes send the rules in one message.
     package static let bytesMax = 256 << 10
@@ -78,13 +80,15 @@ package struct AccessRules: Hashable, Sendable {
 extension AccessRules: WireValue {
     /// The bound for each list. ``bytesMax`` is reached earlier.
     private static let itemsMax = 64 << 10
+    /// The bit of the encoded version that announces safeguards.
+    private static let safeguardsBit: UInt64 = 1 << 63
 
     /// Layout:
     ///
     ///     version 8 · floor 8 · last keyspace 4 · roles · grants · tokens · revocations ·
-    ///     invitations · audited keyspaces · audit start 8 · audit secret
+    ///     invitations · audited keyspaces · audit start 8 · audit secret · safeguards, if any
     package func encode(to writer: inout ByteWriter) {
-        writer.identifier(version)
+        writer.uint64(version.rawValue | (safeguards.isEmpty ? 0 : Self.safeguardsBit))
         writer.identifier(floor)
         writer.identifier(lastKeyspace)
         writer.list(roles)
@@ -95,10 +99,12 @@ extension AccessRules: WireValue {
         writer.list(audited)
         writer.uint64(auditStart)
         writer.lengthPrefixed(auditSecret.revealed)
+        if !safeguards.isEmpty { safeguards.encode(to: &writer) }
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
-        version = try reader.identifier(Timestamp.self)
+        let first = try reader.uint64()
+        version = Timestamp(first & ~Self.safeguardsBit)
         floor = try reader.identifier(Timestamp.self)
         lastKeyspace = try reader.identifier(KeyspaceID.self)
         guard floor <= version, version.rawValue < Limits.numberBound, !lastKeyspace.isSystem else {
@@ -113,6 +119,9 @@ extension AccessRules: WireValue {
         auditStart = try reader.uint64()
         auditSecret = Secret(
             try reader.lengthPrefixedBytes("secret", atMost: Self.digestBytes).compacted())
+        guard first & Self.safeguardsBit != 0 else { return }
+        safeguards = try Safeguards(from: &reader)
+        guard !safeguards.isEmpty else { throw .malformed("empty safeguards") }
     }
 }
 

@@ -32,6 +32,8 @@ package struct AuditEvent: Hashable, Sendable {
     package var repeats: UInt32 = 1
     /// Names and reasons for people, never keys or values.
     package var detail: String
+    /// The signature of a write. The server turns it into further events (Rule H3).
+    package var evidence: WriteEvidence?
 
     /// The size of a key's digest, in bytes.
     package static let keyDigestBytes = 16
@@ -56,6 +58,7 @@ package struct AuditEvent: Hashable, Sendable {
     /// An upper bound of the event's size in memory and in a record, in bytes.
     package var byteCount: Int {
         keys.reduce(160 + principal.utf8.count + detail.utf8.count) { $0 + 48 + $1.count }
+            + (evidence?.byteCount ?? 0)
     }
 }
 

@@ -23,6 +23,9 @@ extension Directory {
             copy.keyspaces.append(keyspace)
             copy.tablets += Directory.clip(byKeyspace[keyspace.id] ?? [], to: prefixes)
         }
+        if rights.duties.isEmpty, !rights.allowsEverywhere(.export) {
+            copy.safeguards = safeguards.clipped(to: copy.keyspaces)
+        }
         return copy
     }
 

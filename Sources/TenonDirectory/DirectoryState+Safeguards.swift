@@ -1,0 +1,134 @@
+package import TenonCore
+package import TenonWire
+
+/// Orders about life cycles, signatures and the two-person rule (Rules H1 to H3).
+extension DirectoryState {
+    /// Carries out an order on the safeguards in `next`.
+    func changeSafeguards(
+        _ order: SafeguardOrder, by holder: Holder, at time: WallTime, _ next: inout Safeguards,
+        _ change: inout DirectoryChange
+    ) throws(Refusal) {
+        guard directory.logic.inForce >= .aging else {
+            throw invalid("safeguards need logic version 4: run `tenon upgrade finish`")
+        }
+        switch order {
+        case .setDefaultLifetime(let name, let lifetime):
+            next[try keyspace(named: name).id].defaultLifetime = lifetime
+        case .hold(let name, let hold): try place(hold, on: keyspace(named: name), &next, &change)
+        case .release(let name, let hold):
+            next[try keyspace(named: name).id].holds.removeAll { $0 == hold }
+        case .requireSignatures(let name, let isRequired):
+            next[try keyspace(named: name).id].requiresSignatures = isRequired
+        case .setPersons(let names): try appoint(Set(names).sorted(), at: time, &next)
+        case .approve(let action, let span):
+            guard case .client(let person) = holder, next.persons.contains(person) else {
+                throw invalid("no two-person rule names \(holder): see `tenon approval list`")
+            }
+            guard span <= Approval.lifetimeMax else { throw invalid("--for: give at most 7d") }
+            try add(Approval(action, by: person, until: time.later(by: span)), &next)
+        case .withdraw(let action): next.approvals.removeAll { $0.action == action }
+        }
+    }
+
+    private func place(
+        _ hold: String, on keyspace: Directory.Keyspace, _ next: inout Safeguards,
+        _ change: inout DirectoryChange
+    ) throws(Refusal) {
+        try requireName(hold, of: "hold")
+        guard !keyspace.isDropped else { throw invalid("\(keyspace.name) is being dropped") }
+        let others = next[keyspace.id].holds.filter { $0 != hold }
+        guard others.count < KeyspaceSafeguards.holdsMax else {
+            throw invalid("\(keyspace.name) has \(others.count) holds: release one first")
+        }
+        next[keyspace.id].holds = (others + [hold]).sorted()
+        // The hold must fail if a drop commits first.
+        change.put(keyspace)
+    }
+
+    private func appoint(_ persons: [String], at time: WallTime, _ next: inout Safeguards)
+        throws(Refusal)
+    {
+        guard persons != next.persons else { return }
+        guard persons.isEmpty || next.persons.isEmpty else {
+            throw invalid("the rule is on with other persons: run `tenon approval off` first")
+        }
+        guard persons.count != 1 else { throw invalid("name at least two different persons") }
+        for person in persons where Rights(of: person, in: rules, at: time).duties.isEmpty {
+            throw invalid("\(person) has no duty, and could not approve: see `tenon access grant`")
+        }
+        (next.persons, next.approvals) = (persons, [])
+    }
+
+    private func add(_ approval: Approval, _ next: inout Safeguards) throws(Refusal) {
+        let action = approval.action
+        for argument in action.arguments { try requireName(argument, of: "subject") }
+        if let name = action.keyspace { _ = try keyspace(named: name) }
+        next.approvals.removeAll { $0.action == action && $0.person == approval.person }
+        guard next.approvals.count < Safeguards.approvalsMax else {
+            throw invalid("\(next.approvals.count) approvals are unused: withdraw one first")
+        }
+        next.approvals.append(approval)
+    }
+
+    /// Deletes the approvals of persons who have lost their certificates or their duties.
+    func endApprovals(in next: inout AccessRules, after order: AccessOrder, at time: WallTime) {
+        var revoked: Holder?
+        if case .revokeCertificates(let revocation) = order { revoked = revocation.holder }
+        next.safeguards.approvals.removeAll { [next] in
+            revoked == .client($0.person)
+                || Rights(of: $0.person, in: next, at: time).duties.isEmpty
+        }
+    }
+
+    // MARK: The two-person rule
+
+    /// Checks the change of an order against the two-person rule. The same transaction deletes the
+    /// approval, so that it counts once.
+    ///
+    /// - Returns: the second person; nil if the order needs none.
+    package func useApproval(
+        of order: DirectoryOrder, by actor: Credential, at time: WallTime,
+        in change: inout DirectoryChange
+    ) throws(Refusal) -> String? {
+        try requireCertificate(of: actor, for: order)
+        guard let action = guardedAction(of: order),
+            let approval = try rules.safeguards.approval(of: action, for: actor, at: time)
+        else { return nil }
+        var next = change.rules ?? rules
+        // No approval may pass to a later keyspace of the same name.
+        let endsKeyspace = action.kind == .drop || action.kind == .destroy
+        next.safeguards.approvals.removeAll {
+            $0.action == action || endsKeyspace && $0.action.keyspace == action.keyspace
+        }
+        change.put(next, at: time)
+        return approval.person
+    }
+
+    private func requireCertificate(of actor: Credential, for order: DirectoryOrder) throws(Refusal)
+    {
+        guard case .access(.safeguard(let order)) = order else { return }
+        switch order {
+        case .approve, .withdraw:
+            if !rules.safeguards.persons.isEmpty { _ = try rules.safeguards.person(of: actor) }
+        case .setPersons([]): break
+        case .setPersons, .requireSignatures(_, true):
+            guard actor.isInsecure else { return }
+            throw invalid("this safeguard needs certificates: start the nodes without --insecure")
+        default: break
+        }
+    }
+
+    /// Returns the action that an order takes; nil if the order is harmless, or only a repetition.
+    private func guardedAction(of order: DirectoryOrder) -> GuardedAction? {
+        switch order {
+        case .dropKeyspace(let name): return GuardedAction(.drop, name)
+        case .access(.trimAudit(let number)):
+            return number > rules.auditStart ? GuardedAction(.trim, "\(number)") : nil
+        case .access(.safeguard(.setPersons([]))): return GuardedAction(.switchOff)
+        case .access(.safeguard(.release(let name, let hold))):
+            let holds = directory.keyspace(named: name).map { rules.safeguards[$0.id].holds } ?? []
+            return holds.contains(hold) ? GuardedAction(.release, name, hold) : nil
+        default: return nil
+        }
+    }
+}

@@ -1,0 +1,118 @@
+package import TenonCore
+
+/// The signature of a write, as the audit log keeps it (Rule H3). It has no key and no value.
+package struct WriteEvidence: Hashable, Sendable, WireValue {
+    /// The node's knowledge of one put of the write.
+    package struct Put: Hashable, Sendable, WireValue {
+        /// The salt of the put's digest. Only the key, the value and the audit secret unmask it.
+        package var maskedSalt: Bytes
+        /// Whether the put had no effect, for example because its condition did not hold.
+        package var isSkipped = false
+
+        package init(maskedSalt: Bytes) { self.maskedSalt = maskedSalt }
+
+        /// Layout: masked salt 16 · skipped 1.
+        package func encode(to writer: inout ByteWriter) {
+            writer.raw(maskedSalt)
+            writer.flag(isSkipped)
+        }
+
+        package init(from reader: inout ByteReader) throws(DecodingError) {
+            maskedSalt = try reader.bytes(WriteEvidence.saltBytes)
+            isSkipped = try reader.flag("skipped")
+        }
+    }
+
+    /// The bytes that the client has signed.
+    package var statement: Bytes
+    package var signature: Bytes
+    /// The client's certificate and its intermediate authorities, in DER.
+    package var certificates: [Bytes]
+    /// The puts, in the order of ``Operation/allSteps``.
+    package var puts: [Put]
+
+    /// The size of a salt, in bytes.
+    package static let saltBytes = AuditEvent.keyDigestBytes
+
+    package init(statement: Bytes, signature: Bytes, certificates: [Bytes], puts: [Put]) {
+        self.statement = statement
+        self.signature = signature
+        self.certificates = certificates
+        self.puts = puts
+    }
+
+    /// An upper bound of the size in memory and in a record, in bytes.
+    var byteCount: Int {
+        certificates.reduce(512 + statement.count + signature.count + 80 * puts.count) {
+            $0 + $1.count
+        }
+    }
+
+    /// Marks the puts that had no effect. After a vote, this tablet cannot know them.
+    package mutating func note(_ outcome: Outcome, of operation: Operation) {
+        guard case .transaction(_, let succeeded, let results) = outcome,
+            let first = succeeded ? 0 : operation.steps?.then.count
+        else { return }
+        let places = operation.allSteps.enumerated().filter { $1.pair != nil }.map {
+            $0.offset - first
+        }
+        for (index, place) in zip(puts.indices, places) {
+            puts[index].isSkipped = !results.indices.contains(place) || results[place] != .written
+        }
+    }
+
+    /// Layout: statement · signature · certificate count 4 · certificates · puts.
+    package func encode(to writer: inout ByteWriter) {
+        writer.lengthPrefixed(statement)
+        writer.lengthPrefixed(signature)
+        writer.uint32(UInt32(certificates.count))
+        for certificate in certificates { writer.lengthPrefixed(certificate) }
+        writer.list(puts)
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodingError) {
+        let bound = Limits.valueBytesMax
+        statement = try reader.lengthPrefixedBytes("statement", atMost: bound)
+        signature = try reader.lengthPrefixedBytes("signature", atMost: bound)
+        certificates = []
+        for _ in 0..<(try reader.count("certificates", itemBytes: 4, atMost: 128)) {
+            certificates.append(try reader.lengthPrefixedBytes("certificate", atMost: bound))
+        }
+        puts = try reader.list("puts", atMost: Limits.transactionOperationsMax)
+    }
+}
+
+/// In a record, events with the verb `signature` follow the event of a signed write. They carry its
+/// evidence in the place of key digests, so that older programs can still verify the chain.
+extension [AuditEvent] {
+    private static let evidenceVerb = "signature"
+
+    /// Returns the events as a record stores them.
+    package func withEvidenceAsEvents() -> [AuditEvent] {
+        let block = AuditEvent.keyDigestBytes
+        var events: [AuditEvent] = []
+        for var event in self {
+            var rest = (event.evidence.take()?.encoded().array ?? [])[...]
+            events.append(event)
+            while case let part = rest.prefix(block * Limits.getManyKeysMax), !part.isEmpty {
+                rest = rest.dropFirst(part.count)
+                let padded = Bytes([UInt8](part) + [UInt8](repeating: 0, count: block))
+                (event.verb, event.number) = (Self.evidenceVerb, UInt64(part.count))
+                event.keys = stride(from: 0, to: part.count, by: block).map {
+                    padded[$0..<$0 + block]
+                }
+                events.append(event)
+            }
+        }
+        return events
+    }
+
+    /// Returns the evidence of a stored event; nil if the event has none that can be read.
+    package func evidence(at place: Int) -> WriteEvidence? {
+        guard self[place].verb != Self.evidenceVerb else { return nil }
+        let parts = self[(place + 1)...].prefix { $0.verb == Self.evidenceVerb }
+        var bytes: [UInt8] = []
+        for part in parts { bytes += part.keys.flatMap(\.array).prefix(Int(clamping: part.number)) }
+        return try? WriteEvidence(decoding: Bytes(bytes))
+    }
+}
