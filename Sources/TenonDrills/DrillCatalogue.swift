@@ -46,7 +46,7 @@ package struct DrillPlan: Sendable {
     package static let all = [
         leaderKill, leaderPause, leaderDrain, diskFull, diskStall, bitFlip, partition, oneWay,
         partialPartition, slowLink, clockJump, nodeReplace, siteMove, drain, splitBrain,
-        certificates,
+        certificates, hotRange,
         clientKill, slowResolver, logStall, dcLoss, cityLoss, homeReturn, twoCityLoss, majorityLoss,
         cityDestroyed,
         upgrade, restore,
@@ -143,6 +143,12 @@ package struct DrillPlan: Sendable {
         name: "certificates",
         summary: "replace the CA and all certificates, then revoke the leader's certificate",
         injections: [.rotate, .revoke], gapBoundSeconds: 2, control: "oldAuthorityTrusted")
+
+    /// ``HotRangeDrill`` runs this drill. The low threshold lets a slow machine reach it.
+    package static let hotRange = DrillPlan(
+        name: "hot-range",
+        summary: "send all requests to one small range, which the nodes must then share",
+        injections: [.hotRange], settings: ["balance-above=200"], control: "loadIgnored")
 
     static let clientKill = DrillPlan(
         name: "client-kill",

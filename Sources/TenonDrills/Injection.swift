@@ -109,6 +109,11 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// The standard error of every node is a full pipe, which nobody reads.
     case stalledLog = "stalled-log"
 
+    // Skew
+
+    /// All clients use a small range of keys in one tablet.
+    case hotRange = "hot-range"
+
     // Releases
 
     /// The nodes get a new program, the old program, and the new program again, one after another.
@@ -129,6 +134,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// Whether a node injects the fault into itself, on a ``FaultOrder``.
     var isByOrder: Bool {
         switch self {
+        case .hotRange: false
         case .kill, .silence, .pause, .drain, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
             .abandon, .slowNames, .stalledLog, .move, .upgrade, .badDelete, .loseMajority:
@@ -151,6 +157,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         case .clockAhead, .clockBehind, .clockDecade, .clockDrift, .abandon: 8
         case .deaf, .mute, .flap, .delay, .lossy, .capped, .slowNames: 15
         case .single, .chain, .hub, .constrained, .upgrade: 30
+        case .hotRange: 45
         case .kill, .silence, .drain, .fill, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
             .move, .badDelete, .loseMajority:

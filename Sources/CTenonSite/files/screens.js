@@ -277,11 +277,15 @@ function tablets(data, state) {
   const keys = rows.some(border) ? [['First key', row => h('code', border(row))]] : [];
   const note = data.tabletCount > rows.length
     ? `The ${rows.length} of ${count(data.tabletCount)} tablets with the most load, lag or size.` : 'A tablet is a range of keys with its own leader.';
+  const busiest = Math.max(1, ...data.nodes.map(node => node.requestsPerSecond));
+  const load = node => node.reachable ? [meter(node.requestsPerSecond / busiest), h('span.value', count(node.requestsPerSecond))] : '–';
+  const loads = card('Load of the nodes', '', table('Load of the nodes', [
+    ['Node', node => node.name], ['Requests/s', load, 'number'], ['Leads', node => count(node.leads), 'number']], data.nodes));
   return [title('Tablets', note), h('.card', table('Tablets', [
     ['Tablet', row => row.tablet], ['Keyspace', row => row.keyspace], ['Requests/s', bar('requestsPerSecond', count), 'number'],
     ['State', health], ...keys, ['Leader', row => row.leader ?? '–'], ['Voters', row => row.voters.map(voter(row))],
     ['Lag', row => count(row.lagEntries), 'number'], ['On disk', bar('bytes', bytes), 'number'],
-    ['Garbage', garbage, 'number']], rows, heading))];
+    ['Garbage', garbage, 'number']], rows, heading)), loads];
 }
 
 // Drills

@@ -66,6 +66,7 @@ extension ClusterSurvey {
     /// Returns a node. If the node does not answer, its figures are the last known ones.
     fileprivate func json(_ member: StatusReport.Node) -> JSON {
         let (node, locality) = (member.node, check.topology.node(member.node.id)?.locality)
+        let rates = (member.status?.tablets ?? []).map { UInt64($0.requestsPerSecond) }
         let members: [JSON.Member] = [
             .init("name", .string(node.name)), .init("address", .string(node.address)),
             .init("city", locality?.name(at: "city").map(JSON.string) ?? .null),
@@ -74,6 +75,7 @@ extension ClusterSurvey {
             .init("reachable", .bool(member.status != nil)),
             .init("problem", .string(member.problem)),
             .init("leads", .integer(directory.tablets.count { $0.leader == node.id })),
+            .init("requestsPerSecond", .integer(rates.reduce(0, +))),
         ]
         guard let sighting = sightings[node.id] else { return .object(members) }
         let (last, counters) = (sighting.report.status, sighting.report.status.counters)

@@ -65,7 +65,8 @@ final class ClientLink {
             return endedByProcess(isDark: process.host.isDark)
         }
         let way = Way(from: Way.clients, to: process.host.id)
-        let due = max(toNode.lastDelivery, cluster.now + cluster.passage(of: bytes.count, on: way))
+        let start = process.host.capacity?.occupy(from: cluster.now) ?? cluster.now
+        let due = max(toNode.lastDelivery, start + cluster.passage(of: bytes.count, on: way))
         toNode.lastDelivery = due
         cluster.schedule(at: due, for: process) { [self] in arrive(bytes) }
     }

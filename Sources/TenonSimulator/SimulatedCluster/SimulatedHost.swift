@@ -32,6 +32,8 @@ package final class SimulatedHost {
     package var diskStallsUntil = Instant.zero
     /// The time that each write of the log takes in addition.
     package var logSlowness = TimeSpan.zero
+    /// The limit for requests of clients; nil if they take no processor time.
+    package var capacity: HostCapacity?
     /// The only address at which other nodes reach the machine; nil if addresses do not matter.
     package var address: String?
     /// Changes the configuration before each start.

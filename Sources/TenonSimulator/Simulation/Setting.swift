@@ -39,6 +39,8 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case restSeconds = "rest-s"
     /// Operations per second of all clients together.
     case operations
+    /// The requests per second from which load splits and moves tablets.
+    case balanceAbove = "balance-above"
     /// The length of the load and of the faults, in seconds.
     case spanSeconds = "span-s"
     /// The threads of each lane. With more than one, the nodes also have workers. No seed draws

@@ -6,6 +6,8 @@ internal import TenonCore
 /// `boundLoad` limits the cost of the run.
 struct SettingDrawing {
     private var draws: SeededGenerator
+    /// The draws for the balance of load, which leave all other draws unchanged.
+    private var balanceDraws: SeededGenerator
     private var setting = Setting()
 
     /// The largest number of bytes that the clients of a run write, as keys and values.
@@ -13,7 +15,10 @@ struct SettingDrawing {
     /// The largest number of replicas in a run, because the simulator checks them after every step.
     private static let replicasMax = 400
 
-    init(seed: UInt64) { draws = SeededGenerator(seed: seed ^ 0x0D1E_5E77) }
+    init(seed: UInt64) {
+        draws = SeededGenerator(seed: seed ^ 0x0D1E_5E77)
+        balanceDraws = SeededGenerator(seed: seed ^ 0x0BA1_A2CE)
+    }
 
     /// Returns the setting for a run of `scenario`. Adds the drawn kinds of faults to the scenario.
     mutating func draw(for scenario: inout Scenario) -> Setting {
@@ -24,6 +29,9 @@ struct SettingDrawing {
         drawManners(scenario)
         drawFaults(&scenario, isLarge: isLarge)
         boundLoad(scenario)
+        if balanceDraws.below(3) == 0, !scenario.workloads.contains(StaleWorkload.name) {
+            setting[.balanceAbove] = balanceDraws.pick([4, 40])
+        }
         setting.apply(to: &scenario)
         return setting
     }

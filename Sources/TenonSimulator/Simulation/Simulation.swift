@@ -80,6 +80,7 @@ package final class Simulation {
                 $0.fullPurgeInterval = interval
             }
         }
+        if let rate = scenario.setting[.balanceAbove] { Simulation.balance(cluster, above: rate) }
         for host in cluster.hosts.suffix(scenario.witnessCount) { host.isWitness = true }
         checker = StepChecker(cluster)
         checker.tell = tell
@@ -117,6 +118,16 @@ package final class Simulation {
     }
 
     private static let loadedMax = 8
+
+    /// Lets load split tablets, but only between the rooms of two workloads (``KeyRoom``).
+    private static func balance(_ cluster: SimulatedCluster, above rate: Int) {
+        for host in cluster.hosts {
+            host.adjust = { [others = host.adjust] in
+                others?(&$0)
+                ($0.balanceAboveRate, $0.sampledKeyBytesMax) = (rate, 4)
+            }
+        }
+    }
 
     // MARK: The run
 
@@ -220,7 +231,10 @@ package final class Simulation {
     var dataTablets: [TabletDescriptor] {
         let founding = InitialDirectory.tablets(count: scenario.tabletCount)
         let making = [Fault.split(seed: 0).name, Fault.keyspace(seed: 0).name]
-        guard injector.counts.contains(where: { making.contains($0.name) }) else {
+        guard
+            injector.counts.contains(where: { making.contains($0.name) })
+                || scenario.setting[.balanceAbove] != nil
+        else {
             return founding
         }
         let newest = cluster.hosts.compactMap { $0.node?.describe() }

@@ -111,8 +111,11 @@ struct DrillRun: AsyncParsableCommand {
                 "The drill upgrade, and no other, needs --previous. deploy/drills/upgrade builds "
                     + "the program of the previous release.")
         }
-        guard name != DrillRun.suite || under != DrillPlan.restore.name else {
-            throw ValidationError("The drill restore has a load of its own.")
+        guard
+            name != DrillRun.suite
+                || ![DrillPlan.restore.name, DrillPlan.hotRange.name].contains(under)
+        else {
+            throw ValidationError("The drill \(under) has a load of its own.")
         }
         guard rounds > 0 else { throw ValidationError("--rounds must be at least 1.") }
         if let injection, !plan.injections.map(\.rawValue).contains(injection) {
@@ -207,8 +210,11 @@ struct DrillRun: AsyncParsableCommand {
     private func outcome(of plan: DrillPlan, attempt: Int = 1) async throws -> Outcome {
         let outcome: Outcome
         do {
-            let isRestore = plan.name == DrillPlan.restore.name
-            outcome = isRestore ? try await runRestore(plan) : try await runRounds(plan)
+            switch plan.name {
+            case DrillPlan.restore.name: outcome = try await runRestore(plan)
+            case DrillPlan.hotRange.name: outcome = try await runHotRange(plan)
+            default: outcome = try await runRounds(plan)
+            }
         } catch let error as BrokenRound where negativeControl {
             let text = "round \(error.round) did not come to an end: \(error.cause)"
             Console.note(text)
@@ -238,6 +244,21 @@ struct DrillRun: AsyncParsableCommand {
         }
         try present(result)
         return (result.verdict, result.failures.joined(separator: "; "), result.table)
+    }
+
+    /// Runs the drill `hot-range`. It needs a setting of the nodes, so it has a cluster of its own.
+    private func runHotRange(_ plan: DrillPlan) async throws -> Outcome {
+        let drill = HotRangeDrill(
+            in: temporary, try request(for: plan), seed: seed ?? .random(in: 1...1 << 32)
+        ) { if !json { Console.note($0) } }
+        var result = try await drill.run(seconds: minutes.map { $0 * 60 } ?? seconds)
+        result.negativeControl = negativeControl ? plan.control : nil
+        removeTemporary(after: result.verdict)
+        print(json ? try JSONText.encode(result, pretty: false) : result.text)
+        if let report {
+            try LocalFile.write(try JSONText.encode(result, pretty: true) + "\n", to: report)
+        }
+        return (result.verdict, result.failures.joined(separator: "; "), result.text)
     }
 
     /// Runs the drill `restore`. It destroys its cluster, so it never uses the cluster of `--dir`.
