@@ -26,6 +26,8 @@ public struct TenonError: Error, Hashable, Sendable {
         public static let tooLarge = Kind(description: "tooLarge")
         /// The disk of the node is full. Reads and deletes still work.
         public static let diskFull = Kind(description: "diskFull")
+        /// The keyspace has as much data as its quota allows. Reads and deletes still work.
+        public static let quotaExceeded = Kind(description: "quotaExceeded")
         /// The tablet no longer knows whether the write happened. It will not happen later.
         public static let sessionExpired = Kind(description: "sessionExpired")
         /// The requested version is too old: its history has been deleted.

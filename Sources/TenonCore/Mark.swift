@@ -152,6 +152,9 @@ package enum Mark: Int, CaseIterable, Sendable {
     case storeKeptForTransfer
     case trimWaitsForFollower
     case newLeaderStaysWhenStalled
+    case requestQueued
+    case excessRefused
+    case snapshotYielded
     case rulesBelowFloor
     case readMetLock
     case voteDemanded

@@ -226,6 +226,18 @@ package enum PlantedFault: Sendable {
     case unsignedWritePasses
     /// A node leaves garbage to the compactions that new writes cause (Rule S13).
     case garbageIgnored
+    /// Every request starts at once (Rule Q1).
+    case admissionOff
+    /// All principals of a keyspace wait in one queue (Rule Q1).
+    case principalsShareQueue
+    /// All keyspaces get equal shares of a busy node (Rule Q1).
+    case weightIgnored
+    /// Each node allows a keyspace its whole rate (Rule Q2).
+    case rateUndivided
+    /// A node counts only the tablets that it leads towards a quota (Rule Q3).
+    case remoteSizesIgnored
+    /// A busy node sends snapshots at full speed (Rule Q4).
+    case snapshotsUnpaced
     /// A new program writes entries of its newest logic version at once (Rule U1).
     case newestLogicAtOnce
     /// A migration replaces the folder's identity before its copy of the directory (Rule U2).
@@ -278,6 +290,9 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
         /// known to reach them within a few seeds (Docs/Concepts/Simulation.md).
         package var isForTests: Bool {
             switch self {
+            case .admissionOff, .principalsShareQueue, .weightIgnored, .rateUndivided,
+                .remoteSizesIgnored, .snapshotsUnpaced:
+                true
             case .loadIgnoresPolicy: true
             case .repeatedAppendRefused, .resetBeforeRecord, .identityMigratedFirst: true
             default: false

@@ -90,6 +90,10 @@ package struct NodeConfiguration: Sendable {
     /// away needs no snapshot. All tablets share this amount equally. A higher value needs more
     /// memory, and a lower value causes more snapshots.
     package var retainedLogBytes = 32 << 20
+    /// The longest expected wait with which a request may queue for its turn (Rule Q1).
+    package var queueWait = TimeSpan.milliseconds(200)
+    /// The cost of the requests that may run at once however slow the node is, in small puts.
+    package var admissionWindowMin = 2_048
     /// The number of requests per connection that may wait for an answer. The node refuses further
     /// requests as `overloaded`.
     package var requestsPerConnectionMax = 8_192
@@ -213,6 +217,9 @@ package struct NodeConfiguration: Sendable {
             try sessions.validate()
         } catch {
             throw NodeConfigurationError(setting: "sessions", problem: "\(error)")
+        }
+        guard (.milliseconds(10)...TimeSpan.seconds(10)).contains(queueWait) else {
+            throw NodeConfigurationError(setting: "queue-wait", problem: "give 10ms to 10s")
         }
         guard retention >= .milliseconds(100) else {
             throw NodeConfigurationError(setting: "retention", problem: "under 100 ms")

@@ -40,7 +40,7 @@ package struct KeyspaceQuota: Hashable, Sendable {
         if exceeds(.rateMax, rateBound) {
             return "--max-rate: give 1 to \(rateBound) requests per second, or none"
         }
-        if exceeds(.bytesMax, bytesBound) { return "--max-bytes: give at most 1024PiB, or none" }
+        if exceeds(.bytesMax, bytesBound) { return "--max-bytes: give up to 1048576TiB, or none" }
         return exceeds(.weight, weightBound) ? "--weight: give 1 to \(weightBound)" : nil
     }
 }

@@ -29,6 +29,8 @@ package struct Refusal: Error, Hashable, Sendable {
         case deadlinePassed = 11
         /// An open transaction locks a key of the write (Rule S10). Try again on this node.
         case locked = 12
+        /// The keyspace has as much data as its quota allows. Deletes and reads still work.
+        case quotaExceeded = 13
     }
 
     package var reason: Reason
@@ -41,6 +43,8 @@ package struct Refusal: Error, Hashable, Sendable {
     package var message: String
 
     private static let messageBytesMax = 1_024
+    /// A value in the place of the leader, which no node has.
+    private static let quotaMark = NodeID(.max)
 
     package init(
         _ reason: Reason, _ message: String, isOutcomeUnknown: Bool = false,
@@ -54,17 +58,19 @@ package struct Refusal: Error, Hashable, Sendable {
     }
 
     /// Layout: reason 1 · unknown 1 · retry after 4 · leader 4 · message.
+    ///
+    /// Older clients do not know `quotaExceeded`, so it travels as `diskFull` with ``quotaMark``.
     func encode(to writer: inout ByteWriter) {
-        writer.uint8(reason.rawValue)
+        writer.uint8((reason == .quotaExceeded ? .diskFull : reason).rawValue)
         writer.flag(isOutcomeUnknown)
         writer.uint32(retryAfterMilliseconds)
-        writer.identifier(leader)
+        writer.identifier(reason == .quotaExceeded ? Refusal.quotaMark : leader)
         writer.lengthPrefixed(message, cutAt: Refusal.messageBytesMax)
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
         let byte = try reader.uint8()
-        guard let reason = Reason(rawValue: byte) else {
+        guard let reason = Reason(rawValue: byte), reason != .quotaExceeded else {
             throw .unknownKind(field: "refusal", value: UInt64(byte))
         }
         self.reason = reason
@@ -72,5 +78,8 @@ package struct Refusal: Error, Hashable, Sendable {
         retryAfterMilliseconds = try reader.uint32()
         leader = try reader.identifier(NodeID.self)
         message = try reader.lengthPrefixedText("message", atMost: Refusal.messageBytesMax)
+        if reason == .diskFull, leader == Refusal.quotaMark {
+            (self.reason, leader) = (.quotaExceeded, NodeID(0))
+        }
     }
 }

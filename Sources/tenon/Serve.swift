@@ -63,6 +63,8 @@ struct Serve: AsyncParsableCommand {
     var memoryBytes: String?
     @Option(help: "The size of the block cache (default: an eighth of --memory-bytes).")
     var cacheBytes: String?
+    @Option(help: "Refuse requests that would wait longer for their turn (default: 200ms).")
+    var queueWait: String?
     @Option(help: "The size of the log entries kept for slow followers (default: 32MiB).")
     var retainedLogBytes: String?
     @Option(
@@ -178,6 +180,7 @@ struct Serve: AsyncParsableCommand {
             ("compaction-threads", compactionThreads), ("worker-threshold", workerThreshold),
             ("timer-factor", timerFactor),
             ("log-format", logFormat), ("slow", slow), ("http", http), ("http-host", httpHost),
+            ("queue-wait", queueWait),
             ("http-token-alone", httpTokenAlone ? "true" : nil),
             ("witness", witness ? "true" : nil),
             ("insecure", insecure ? "true" : nil),

@@ -38,6 +38,7 @@ extension TenonError {
             case .invalid: .invalid
             case .tooLarge: .tooLarge
             case .diskFull: .diskFull
+            case .quotaExceeded: .quotaExceeded
             case .historyGone: .historyGone
             case .denied: .denied
             case .cancelled: .cancelled

@@ -90,7 +90,8 @@ struct Attempts {
         case .overloaded:
             let asked = TimeSpan.milliseconds(Int(min(refusal.retryAfterMilliseconds, 10_000)))
             overload = asked
-            return .pause(max(policy.jittered(asked, &random), nextPause(policy, &random)))
+            // One to two times the node's time: an earlier attempt would meet the same queue.
+            return .pause(max(policy.jittered(asked * 2, &random), nextPause(policy, &random)))
         case .locked:
             let asked = TimeSpan.milliseconds(Int(min(refusal.retryAfterMilliseconds, 10_000)))
             return .pause(policy.jittered(max(asked, policy.shortest), &random))
@@ -100,6 +101,7 @@ struct Attempts {
         case .invalid: return .fail(error(.invalid))
         case .tooLarge: return .fail(error(.tooLarge))
         case .diskFull: return .fail(error(.diskFull))
+        case .quotaExceeded: return .fail(error(.quotaExceeded))
         case .historyGone: return .fail(error(.historyGone))
         case .denied: return .fail(error(.denied))
         }

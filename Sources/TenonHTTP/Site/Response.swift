@@ -90,7 +90,7 @@ extension TenonError {
         case .tooLarge: .payloadTooLarge
         case .invalid: .unprocessableEntity
         case .overloaded, .conflict: .tooManyRequests
-        case .diskFull: .insufficientStorage
+        case .diskFull, .quotaExceeded: .insufficientStorage
         default: .serviceUnavailable
         }
     }

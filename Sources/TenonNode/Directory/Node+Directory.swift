@@ -191,6 +191,7 @@ extension Node {
     /// Applies the settings of the keyspaces, and the leader priority, to all tablets.
     func applyKeyspaces() {
         monitor.requests.adopt(cluster.directory.keyspaces)
+        adoptQuotas()
         for tablet in tablets.all { applyKeyspace(to: tablet) }
         applyLeaderPriority()
     }

@@ -42,6 +42,7 @@ extension Node {
         metrics.requestsWaiting = clients.memory.requestCount
         metrics.requestBytes = clients.memory.requestBytes
         metrics.requestMemoryBytesMax = configuration.requestBytesMax + configuration.answerBytesMax
+        addOverload(to: &metrics)
         return NodeReading(
             summary: summary(now: now), replicas: monitor.census.figures, metrics: metrics,
             directory: cluster.directory)

@@ -102,6 +102,12 @@ final class RequestMeter {
         if slow.count < Self.slowPerRoundMax { recordSlow(waiter, duration, reason) }
     }
 
+    /// Counts a request that the ``Admission`` has refused.
+    func countExcess(of waiter: RequestWaiter, isOverRate: Bool) {
+        let row = Int(waiter.row)
+        if isOverRate { keyspaces[row].overRate += 1 } else { keyspaces[row].overCapacity += 1 }
+    }
+
     /// Counts the phases of an applied entry. `first` is its first write.
     func applied(_ times: ProposalTimes, first: RequestWaiter) {
         let committedAt = times.committedAt ?? now

@@ -79,9 +79,13 @@ final class ClientConnection {
             arrivedAt: now)
     }
 
-    private func ended(_ waiter: RequestWaiter) {
+    private func ended(_ waiter: RequestWaiter, with answer: Answer) {
         precondition(waiting > 0, "an answer to request \(waiter.request) that nobody waits for")
         waiting -= 1
+        if waiter.ticket.isHeld {
+            let isServed = if case .refusal = answer { false } else { true }
+            memory.admission.finish(waiter.ticket, isServed: isServed)
+        }
         guard isOpen else { return }
         memory.requestCount -= 1
         requestBytes -= Int(waiter.requestBytes)
@@ -115,7 +119,7 @@ final class ClientConnection {
     }
 
     private func send(_ answer: Answer, to waiter: RequestWaiter) -> Bool {
-        ended(waiter)
+        ended(waiter, with: answer)
         // The write has run, so its answer cannot wait for memory. To get the outcome, the client
         // repeats the write with its session.
         let isWithheld = answer.outcomeValueBytes > Self.outcomeValueBytesMax && !takesAnswers
@@ -148,7 +152,7 @@ final class ClientConnection {
     /// Appends an answer that is already encoded, and needs no follow-up.
     /// - Returns: whether this is the connection's first output of this turn.
     func send(frame: Bytes, of answer: Answer, to waiter: RequestWaiter) -> Bool {
-        ended(waiter)
+        ended(waiter, with: answer)
         meter.answered(waiter, with: answer, bytes: isOpen ? frame.count : 0)
         return append { $0.raw(frame) }
     }
@@ -216,6 +220,9 @@ final class ClientConnection {
     /// Keeps a read until the client has read other answers. Releases the blocks that were loaded
     /// for the read.
     func hold(_ read: consuming PendingRead, of tablet: Tablet) {
+        // A client that reads nothing must not take the turns of its principal's other clients.
+        let ticket = exchange(&read.waiter.ticket, with: AdmissionTicket())
+        if ticket.isHeld { memory.admission.finish(ticket, isServed: false) }
         guard isOpen else { return read.waiter.followUp?.abandon() ?? () }
         reached(.readHeldForClient)
         if read.waiter.loadingBytes > 0 { uncountLoading(Int(read.waiter.loadingBytes)) }

@@ -112,7 +112,8 @@ extension Node {
         touch(waiter.connection, waiter.connection.answer(waiter, answer))
     }
 
-    private func dispatch(_ request: Request, _ waiter: RequestWaiter, now: Instant) {
+    /// Answers a request that has passed the access rules, or passes it to its tablet.
+    func dispatch(_ request: Request, _ waiter: RequestWaiter, now: Instant) {
         switch request.body {
         case .describe, .status, .accessReport:
             guard waiter.connection.takesAnswers else {
@@ -199,6 +200,8 @@ extension Node {
         if let refusal = routingRefusal(of: request.header, for: tablet) {
             return tablet.answer(waiter, .refusal(refusal), into: &output)
         }
+        var waiter = waiter
+        guard takeTurn(for: request, on: tablet, &waiter, now: now) else { return }
         tablet.tally.countRequest(now: now)
         if configuration.balanceAboveRate > 0 {
             monitor.loads.count(request.body, on: tablet, now: now)
@@ -265,6 +268,9 @@ extension Node {
                     of: command, on: tablet, now: now)
                 ?? (participants.isEmpty ? nil : participantRefusal(of: participants, on: tablet))
             {
+                return tablet.answer(waiter, .refusal(refusal), into: &output)
+            }
+            if let refusal = quotaRefusal(of: command, on: tablet) {
                 return tablet.answer(waiter, .refusal(refusal), into: &output)
             }
             allowance.accept(command.count)

@@ -68,6 +68,7 @@ extension Node {
         case .load(let report):
             guard prepareController() else { return }
             controller.take(report, from: node, threshold: configuration.balanceAboveRate, now: now)
+        case .quotaUse(let use): clients.quotas.note(use, of: node, now: now)
         case .locality(let text):
             guard prepareController() else { return }
             controller.take(locality: text, of: node)

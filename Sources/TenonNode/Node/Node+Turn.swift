@@ -17,6 +17,7 @@ extension Node {
             spreadRules(now: now)
             resumeAfterLinks()
             requeueHeldReads(now: now)
+            startQueuedRequests(now: now)
             visitTablets(now: now, wallTime: wallTime, time: time)
         }
         allowance.endTurn()
@@ -148,6 +149,7 @@ extension Node {
         updateClock(now: now)
         askAboutPeers()
         closeStalledClients(now: now)
+        runOverloadRound(now: now)
         noteStall(now: now)
         wantFlushesForLogSpace(now: now)
         wantFlushesForMemory()
@@ -174,7 +176,7 @@ extension Node {
         var next = schedule.nextDeadline(isFormed: isFormed)
         if isFormed {
             if let due = tablets.nextDeadline { next = min(next, due) }
-            next = min(next, heartbeatDeadline)
+            next = min(min(next, heartbeatDeadline), clients.memory.admission.nextDeadline)
         }
         return min(next, log.nextDeadline)
     }

@@ -142,7 +142,7 @@ package final class Node {
 
     /// Whether another turn should follow at once, because work is left.
     package var wantsAnotherTurn: Bool {
-        schedule.wantsTurn || clients.memory.canServeHeldReads
+        schedule.wantsTurn || clients.memory.canServeHeldReads || clients.memory.admission.wantsTurn
     }
 
     func wantTurn() { schedule.wantsTurn = true }

@@ -48,6 +48,8 @@ package enum ClusterMessage: Sendable {
     /// To the directory's leader: the sender's ``Locality``, which differs from the directory's
     /// record.
     case locality(String)
+    /// To all nodes. Only keyspaces with a quota appear, so no older node gets this message.
+    case quotaUse(QuotaUse)
     /// To the directory's leader: the load of the sender's tablets. Needs ``LogicVersion/aging``.
     case load(LoadReport)
 
@@ -116,6 +118,9 @@ extension ClusterMessage {
         case .load(let report):
             writer.uint8(70)
             report.encode(to: &writer)
+        case .quotaUse(let use):
+            writer.uint8(90)
+            use.encode(to: &writer)
         case .locality(let text):
             writer.uint8(12)
             writer.lengthPrefixed(text)
@@ -194,6 +199,7 @@ extension ClusterMessage {
                 ? .removeReplica(tablet, replica, provedBy: configuration)
                 : .askMembership(tablet, replica, newest: configuration)
         case 70: self = .load(try LoadReport(from: &reader))
+        case 90: self = .quotaUse(try QuotaUse(from: &reader))
         case 12:
             self = .locality(
                 try reader.lengthPrefixedText("locality", atMost: Limits.localityBytesMax))

@@ -10,6 +10,7 @@ struct SnapshotTransfers {
     var outgoing: [OutgoingSnapshot] = []
     var incoming: [IncomingSnapshot] = []
     var reports = SnapshotReports()
+    var pace = SnapshotPace()
     var nextTransfer: UInt64 = 1
     /// Tablets whose logs keep the entries after a snapshot that is being sent.
     var heldTablets: [TabletID] = []
@@ -189,7 +190,7 @@ extension Node {
         }
         switch transfer.phase {
         case .checkpoint: startCheckpoint(transfer, of: tablet, now: now)
-        case .sending: loadNext(key)
+        case .sending: loadNext(key, now: now)
         case .over: break
         }
     }
@@ -229,11 +230,11 @@ extension Node {
             manifest: manifest)
         snapshots.outgoing[place].begin(reader, now: now)
         sendBulk(.begin(manifest), key)
-        loadNext(key)
+        loadNext(key, now: now)
     }
 
-    private func loadNext(_ key: SnapshotKey) {
-        guard let place = snapshots.outgoingPlace(key),
+    private func loadNext(_ key: SnapshotKey, now: Instant) {
+        guard snapshots.pace.allowsChunk(now: now), let place = snapshots.outgoingPlace(key),
             let reader = snapshots.outgoing[place].reader,
             let position = snapshots.outgoing[place].takeLoad()
         else { return }
@@ -259,7 +260,8 @@ extension Node {
             let number = snapshots.outgoing[place].didLoad(next: next)
             guard case .sending = snapshots.outgoing[place].phase else { return }
             sendBulk(.chunk(number: number, chunk), key)
-            loadNext(key)
+            snapshots.pace.sent(chunk, now: now)
+            loadNext(key, now: now)
         default:
             notice(
                 .warning, .snapshotSendFailed, tablet: key.tablet,
@@ -295,7 +297,7 @@ extension Node {
         switch progress.state {
         case .received:
             snapshots.outgoing[place].acknowledge(progress.chunk, now: now)
-            loadNext(key)
+            loadNext(key, now: now)
         case .installed:
             let transfer = snapshots.outgoing[place]
             if let index = transfer.index {

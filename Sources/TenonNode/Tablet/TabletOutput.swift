@@ -94,4 +94,7 @@ struct RequestWaiter {
     var trail: RequestTrail?
     var kind = RequestKind.control
     var row: RequestMeter.Row = 0
+
+    /// The request's place among the running requests (Rule Q1).
+    var ticket = AdmissionTicket()
 }

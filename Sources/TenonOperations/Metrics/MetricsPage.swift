@@ -25,6 +25,8 @@ struct MetricsPage {
         addTraffic()
         addErrors()
         addSaturation()
+        addAdmission()
+        addQuotas()
         addReplicas()
         addTransactions()
         addPeers()

@@ -13,6 +13,7 @@ extension ClusterSurvey {
             "goal": .string(keyspace.goal.name), "voters": .integer(keyspace.voters),
             "ack": .string((policy?.acknowledgement ?? .majority).name),
             "homes": .strings(Set(policy?.homes.map(\.city) ?? []).sorted()),
+            "quota": (directory.keyspace(keyspace.id)?.quota ?? KeyspaceQuota()).json,
             "tablets": .integer(rows.count),
             "leaderless": .integer(rows.count { $0.tablet.leader == NodeID(0) }),
             "bytes": .integer(rows.reduce(0) { $0 + $1.bytes }),

@@ -53,10 +53,7 @@ struct Listener: Sendable {
     private func serve(_ channel: any Channel, _ arrival: Entrance.Arrival?) throws {
         try SilenceBound.client.apply(to: channel)
         try channel.syncOptions?.setOption(.writeBufferWaterMark, value: Listener.uncountedAnswers)
-        try channel.syncOptions?.setOption(
-            .recvAllocator,
-            value: AdaptiveRecvByteBufferAllocator(minimum: 4_096, initial: 4_096, maximum: 1 << 20)
-        )
+        try channel.syncOptions?.setOption(.recvAllocator, value: ReadPortion.largeReads)
         let handler = SocketHandler(
             .incoming, session: arrival?.session,
             owner: InboundConnection(driver: driver, peer: arrival?.peer),

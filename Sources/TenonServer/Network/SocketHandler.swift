@@ -43,6 +43,7 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     private var preface: [UInt8]?
     private var decoder: FrameDecoder
     private var dropsInput = false
+    private var portion = ReadPortion()
 
     private var writtenBytes = 0
     private var reportedBytes = 0
@@ -109,6 +110,8 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
         receive(unwrapInboundIn(data))
     }
 
+    func channelReadComplete(context: ChannelHandlerContext) { portion.end(on: context.channel) }
+
     private func receive(_ input: ByteBuffer) {
         guard !dropsInput else { return }
         do {
@@ -145,6 +148,7 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
             while !dropsInput, let frame = try decoder.next() {
                 // If the owner refuses the hello, it closes the socket within a batch.
                 if direction == .incoming { decoder.admitLongFrames() }
+                if frame.kind == .request { portion.countFrame() }
                 post(.frame(frame))
             }
         } catch {

@@ -49,6 +49,8 @@ package struct ServeSettings: Sendable {
     var http = HTTPSettings()
     /// The duration from which a request counts as a slow operation.
     var slowMilliseconds = 100
+    /// The longest expected wait of a request for its turn; nil for the default.
+    private var queueWait: TimeSpan?
     /// Whether the node accepts requests for fault injection (``FaultOrder``). For tests and drills
     /// only.
     package var takesFaults = false
@@ -84,6 +86,7 @@ package struct ServeSettings: Sendable {
         ("enable-fault-injection", .flag), ("distances", .text), ("node-certs", .text),
         ("join-token", .text), ("allow-core-dumps", .flag), ("http", .text), ("http-host", .text),
         ("http-token-alone", .flag), ("log-format", .text), ("slow", .text),
+        ("queue-wait", .text),
         ("cores", .integer), ("io-threads", .integer), ("worker-threads", .integer),
         ("read-threads", .integer), ("flush-threads", .integer), ("compaction-threads", .integer),
         ("worker-threshold", .integer), ("timer-factor", .integer),
@@ -138,6 +141,9 @@ package struct ServeSettings: Sendable {
             totalBytes: size("memory-bytes", reader), cacheBytes: size("cache-bytes", reader))
         try await settings.takeUp(\.retainedLogBytes, reader.size("retained-log-bytes"))
         try await settings.takeBalance(reader)
+        if let text = try await reader.text("queue-wait") {
+            settings.queueWait = .milliseconds(try milliseconds(text, setting: "queue-wait"))
+        }
         settings.threads = try await ThreadPlan(reader)
         try await settings.takeMonitoring(reader)
         try await settings.takeUp(\.takesFaults, reader.flag("enable-fault-injection"))
@@ -347,6 +353,7 @@ package struct ServeSettings: Sendable {
         configuration.address = "\(listed ?? advertised ?? listen)"
         configuration.locality = locality
         configuration.slowBound = .milliseconds(slowMilliseconds)
+        configuration.queueWait = queueWait ?? configuration.queueWait
         configuration.tabletCount = tablets
         configuration.balanceAboveRate = balanceAboveRate
         configuration.timers = NodeConfiguration.Timers(factor: timerFactor)

@@ -47,7 +47,7 @@ package struct KeyspaceMetrics: Sendable {
     /// By the raw value of ``RequestKind``.
     package var requests = InlineArray<8, Requests>(repeating: Requests())
     /// By the raw value of ``Refusal/Reason``.
-    package var refusals = InlineArray<13, UInt64>(repeating: 0)
+    package var refusals = InlineArray<14, UInt64>(repeating: 0)
     /// Writes whose client was told that the outcome is unknown.
     package var unknownOutcomes: UInt64 = 0
     /// The time from the proposal of an entry to its commit.
@@ -56,6 +56,13 @@ package struct KeyspaceMetrics: Sendable {
     package var readConfirmations = DurationHistogram()
     /// The time from the arrival of an entry's first write to the entry's proposal.
     package var admissions = DurationHistogram()
+    /// Requests that wait for their turn at the moment.
+    package var queued = 0
+    /// Requests that were refused because of the keyspace's rate, or of the node's capacity.
+    package var overRate: UInt64 = 0
+    package var overCapacity: UInt64 = 0
+    /// The live data in the whole cluster; 0 without a limit of bytes.
+    package var quotaBytes: UInt64 = 0
 
     package init(_ id: KeyspaceID?, name: String) {
         self.id = id
@@ -88,6 +95,11 @@ package struct NodeMetrics: Sendable {
     package var requestBytes = 0
     /// The bound for requests and unread answers together, in bytes.
     package var requestMemoryBytesMax = 0
+    /// The cost of the running requests, and the cost from which requests wait (Rule Q1).
+    package var admissionRunning = 0
+    package var admissionWindow = 0
+    /// The chunks of snapshots after which the node has paused (Rule Q4).
+    package var snapshotChunksPaced: UInt64 = 0
 
     package init() {}
 }

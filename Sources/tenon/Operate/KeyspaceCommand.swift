@@ -63,7 +63,7 @@ extension KeyspaceCommand {
 
     struct Alter: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Change the policy of a keyspace.",
+            abstract: "Change the policy or the quota of a keyspace.",
             discussion: """
                 Settings without an option stay as they are. --home and --then replace all \
                 earlier homes and cities. Tenon then moves the replicas one at a time; \
@@ -72,6 +72,7 @@ extension KeyspaceCommand {
                 EXAMPLES
                   tenon keyspace alter accounts --survive city
                   tenon keyspace alter accounts --no-homes
+                  tenon keyspace alter reports --max-rate 5000 --max-bytes 10GiB --weight 2
                 """)
 
         @OptionGroup var connection: ConnectionOptions
@@ -162,6 +163,7 @@ extension KeyspaceCommand {
                         "\(keyspace.name): \(keyspace.replicas) replicas, retention "
                             + "\(row.retention), split above \(row.splitAbove), \(row.state)\n"
                             + keyspace.policy.text)
+                    print("quota: \(keyspace.quota.text)")
                     print(TextTable(header: TabletRow.header, rows: tablets.map(\.cells)))
                 }
             }
@@ -238,6 +240,7 @@ private struct KeyspaceRow {
                     keyspace.retention == .zero
                         ? .null : .integer(keyspace.retention.wholeMilliseconds)),
                 .init("splitAboveBytes", .integer(keyspace.splitAboveBytes)),
+                .init("quota", keyspace.quota.json),
             ] + keyspace.policy.json + [
                 .init("state", .string(state)), .init("tablets", .integer(tablets)),
             ])

@@ -50,15 +50,18 @@ struct PolicyOptions: ParsableArguments {
             "The size on disk at which a tablet is split: 512MiB, 1GiB, never (default: 1GiB).",
             valueName: "size"))
     var splitAbove: SizeOption?
+    @OptionGroup var quota: QuotaOptions
 
     /// The settings that the command line names. All other settings are nil.
     var settings: KeyspaceSettings {
-        KeyspaceSettings(
+        var settings = KeyspaceSettings(
             replicas: replicas, retention: retention?.span,
             survive: survive, homes: home.isEmpty ? nil : home.map(\.home),
             failover: failover?.cities, reads: reads, acknowledgement: acknowledgement,
             localReadsWithin: localReadsWithin?.span,
             splitAboveBytes: splitAbove?.bytes)
+        settings.options = quota.changes
+        return settings
     }
 
     func validate() throws {

@@ -1,0 +1,34 @@
+import TenonCore
+
+/// Spaces events evenly, and allows a short burst after a quiet time.
+struct RateLimit {
+    /// The quiet time whose events may later come at once.
+    private static let burst = TimeSpan.milliseconds(100)
+
+    /// The mean time between two events; nil without a limit.
+    private(set) var interval: TimeSpan?
+    /// The time until which the earlier events have used the rate.
+    private var usedUntil = Instant.zero
+
+    /// The earliest time of the next event.
+    var nextStart: Instant {
+        Instant(nanoseconds: usedUntil.since(.zero + Self.burst).nanoseconds)
+    }
+
+    /// Changes the rate. A long wait from a lower rate does not remain.
+    mutating func set(interval new: TimeSpan?, now: Instant) {
+        interval = new
+        usedUntil = new.map { min(usedUntil, now + Self.burst + $0) } ?? .zero
+    }
+
+    /// Counts an event.
+    mutating func use(now: Instant) {
+        if let interval { usedUntil = max(usedUntil, now) + interval }
+    }
+
+    /// Returns the wait of an event that follows `count` other waiting events.
+    func wait(behind count: Int, now: Instant) -> TimeSpan {
+        guard let interval else { return .zero }
+        return (max(usedUntil, now) + interval * count).since(now + Self.burst)
+    }
+}
