@@ -1,6 +1,7 @@
 // OpenSSL 3 of the distribution, and functions for those of its macros that Swift cannot import.
 #include <openssl/err.h>
 #include <openssl/evp.h>
+#include <openssl/kdf.h>
 #include <openssl/pem.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
@@ -11,6 +12,48 @@ static inline EVP_PKEY *copenssl_new_p256_key(void) { return EVP_EC_gen("P-256")
 static inline int copenssl_begin_hmac(EVP_MAC_CTX *context, const unsigned char *key, size_t bytes) {
     OSSL_PARAM settings[] = {OSSL_PARAM_utf8_string("digest", "SHA256", 6), OSSL_PARAM_END};
     return EVP_MAC_init(context, key, bytes, settings);
+}
+
+// Derives a key with HKDF (RFC 5869). Returns 1 on success.
+static inline int copenssl_hkdf(const char *digest, const void *key, size_t key_bytes,
+    const void *salt, size_t salt_bytes, const char *info, unsigned char *out, size_t out_bytes) {
+    OSSL_PARAM settings[] = {
+        OSSL_PARAM_utf8_string("digest", (char *)digest, strlen(digest)),
+        OSSL_PARAM_octet_string("key", (void *)key, key_bytes),
+        OSSL_PARAM_octet_string("salt", (void *)salt, salt_bytes),
+        OSSL_PARAM_octet_string("info", (void *)info, strlen(info)), OSSL_PARAM_END};
+    EVP_KDF *algorithm = EVP_KDF_fetch(NULL, "HKDF", NULL);
+    EVP_KDF_CTX *context = algorithm ? EVP_KDF_CTX_new(algorithm) : NULL;
+    int result = context && EVP_KDF_derive(context, out, out_bytes, settings) > 0;
+    EVP_KDF_CTX_free(context);
+    EVP_KDF_free(algorithm);
+    return result;
+}
+
+// Encrypts or decrypts `bytes` bytes in GCM. A tag of 16 bytes follows the encrypted bytes. The
+// initialization vector is the nonce in 12 bytes, little-endian.
+// Returns 1 on success, 0 for a wrong tag, and -1 if OpenSSL fails.
+static inline int copenssl_gcm(const EVP_CIPHER *cipher, int encrypts, const unsigned char *key,
+    uint64_t nonce, const void *header, int header_bytes, const void *in, int bytes,
+    unsigned char *out) {
+    unsigned char vector[12] = {0}, rest[EVP_MAX_BLOCK_LENGTH];
+    for (int place = 0; place < 8; place++) vector[place] = (unsigned char)(nonce >> 8 * place);
+    int count = 0, result = -1;
+    EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
+    if (context && EVP_CipherInit_ex2(context, cipher, key, vector, encrypts, NULL) > 0
+        && (header_bytes == 0 || EVP_CipherUpdate(context, NULL, &count, header, header_bytes) > 0)
+        && (bytes == 0 || EVP_CipherUpdate(context, out, &count, in, bytes) > 0)) {
+        if (encrypts) {
+            if (EVP_CipherFinal_ex(context, rest, &count) > 0
+                && EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_GET_TAG, 16, out + bytes) > 0)
+                result = 1;
+        } else if (EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_SET_TAG, 16, (char *)in + bytes) > 0) {
+            result = EVP_CipherFinal_ex(context, rest, &count) > 0;
+            if (result == 0) ERR_clear_error();
+        }
+    }
+    EVP_CIPHER_CTX_free(context);
+    return result;
 }
 
 // Allows only TLS 1.3 and full handshakes. Returns 1 on success.

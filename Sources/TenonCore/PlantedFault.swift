@@ -56,6 +56,14 @@ package enum PlantedFault: Sendable {
     /// The log reserves no space before an append of several batches. If the log fills up, the
     /// first batches remain, and a repetition of the append traps.
     case repeatedAppendRefused
+    /// Recovery encrypts its new segment with the salt of the previous segment (Rule L8).
+    case saltKeptAfterRecovery
+    /// Recovery believes a batch header with a valid checksum, without its tag (Rule L8).
+    case batchHeaderTrusted
+    /// The log wipes a segment that the newest segment header still names (Rule L8).
+    case namedSegmentWiped
+    /// The log takes a segment for wiped after it has cleared only the header (Rule L8).
+    case onlyHeaderWiped
 
     // TenonStore and TenonKV
 
@@ -294,6 +302,8 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
                 .remoteSizesIgnored, .snapshotsUnpaced:
                 true
             case .loadIgnoresPolicy: true
+            case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
+                true
             case .repeatedAppendRefused, .resetBeforeRecord, .identityMigratedFirst: true
             default: false
             }

@@ -1,6 +1,4 @@
-/// What an encrypted file tells about its key. Layout: key ID 4 · salt 32.
-///
-/// Each file contains its own stamp, so it can be copied, linked and renamed.
+/// Names the key of an encrypted file. Layout: key ID 4 · salt 32.
 package struct KeyStamp: Hashable, Sendable {
     package let key: KeyID
     package let salt: [UInt8]

@@ -9,14 +9,14 @@
 /// The authenticated cipher of a data key. The raw values are part of stored formats.
 package enum Cipher: UInt8, Sendable, CaseIterable {
     case aes256GCM = 1
-    /// SM4 in counter mode, followed by HMAC-SM3 over the encrypted bytes.
-    case sm4CTRWithHMAC = 2
+    /// Only newer versions of OpenSSL have this cipher.
+    case sm4GCM = 2
 
     /// The name in commands and in the status.
     package var name: String {
         switch self {
         case .aes256GCM: "aes-256-gcm"
-        case .sm4CTRWithHMAC: "sm4-ctr-hmac-sm3"
+        case .sm4GCM: "sm4-gcm"
         }
     }
 }
@@ -53,6 +53,29 @@ package protocol Keyring: Sendable {
     func sealer(_ key: KeyID, salt: [UInt8]) throws(KeyError) -> any Sealer
 }
 
+extension Keyring {
+    /// Returns the same keys, with `key` as the key for new files.
+    package func writing(with key: KeyID) -> any Keyring {
+        RedirectedKeyring(base: self, current: key)
+    }
+
+    /// Returns the keyring for files that have used `key` so far. Encryption never ends (Rule L8).
+    package func succeeding(_ key: KeyID) -> any Keyring {
+        current == .plain ? writing(with: key) : self
+    }
+}
+
+private struct RedirectedKeyring: Keyring {
+    let base: any Keyring
+    let current: KeyID
+
+    func makeSalt() -> [UInt8] { base.makeSalt() }
+
+    func sealer(_ key: KeyID, salt: [UInt8]) throws(KeyError) -> any Sealer {
+        try base.sealer(key, salt: salt)
+    }
+}
+
 /// Authenticated encryption with the key of one file. Several threads may use a sealer at once.
 package protocol Sealer: Sendable {
     /// Returns the encrypted bytes, followed by a tag of ``KeyStamp/tagBytes`` bytes. The tag also
@@ -64,6 +87,20 @@ package protocol Sealer: Sendable {
     func open(
         _ sealed: Bytes, nonce: UInt64, authenticating header: Bytes
     ) throws(KeyError) -> [UInt8]
+}
+
+extension Sealer {
+    /// Returns a tag for bytes that stay readable.
+    package func tag(of header: Bytes, nonce: UInt64) -> [UInt8] {
+        seal(Bytes(), nonce: nonce, authenticating: header)
+    }
+
+    /// Whether the last bytes of `tagged` are the tag of the bytes before them.
+    package func isAuthentic(_ tagged: Bytes, nonce: UInt64) -> Bool {
+        let end = max(0, tagged.count - KeyStamp.tagBytes)
+        let tag = tagged[end..<tagged.count]
+        return (try? open(tag, nonce: nonce, authenticating: tagged[0..<end])) != nil
+    }
 }
 
 /// The stored bytes under each key. ``KeyID/plain`` counts the bytes that are not encrypted.
