@@ -106,7 +106,8 @@ package struct LogConfiguration: Hashable, Sendable {
     /// The largest size of a batch on disk, in bytes, including the header.
     var largestBatchBytes: Int {
         Block.roundedUp(
-            BatchHeader.bytes(directoryCount: batchRecordsMax) + batchBytesMax)
+            BatchHeader.bytes(directoryCount: batchRecordsMax) + batchBytesMax
+                + BatchHeader.encryptionBytes)
     }
 
     /// Bytes of a segment that can hold batches: all blocks but the first.

@@ -19,6 +19,8 @@ package enum LogError: Error, Hashable, Sendable {
     case foreign(String)
     /// A setting is out of its bounds.
     case configuration(String)
+    /// The keyring does not open the log, or lacks its current key. No file has changed.
+    case key(KeyError)
 }
 
 extension LogError: CustomStringConvertible {
@@ -34,6 +36,7 @@ extension LogError: CustomStringConvertible {
                 + "wrote it"
         case .foreign(let difference):
             "it was made otherwise (\(difference)): start it with the same settings"
+        case .key(let error): "\(error): start the node with its own keys"
         case .configuration(let problem): "a setting is out of its bounds: \(problem)"
         }
     }

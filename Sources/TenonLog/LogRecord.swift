@@ -105,6 +105,9 @@ package struct LogRecoveryReport: Hashable, Sendable {
     package var isNodeSuspect = false
     /// The metadata keys whose newest value is lost.
     package var damagedMetadata: [UInt64] = []
+    /// The number of batches and segment headers with a valid checksum, but a wrong tag. Somebody
+    /// has changed them on purpose. Recovery treats them as damaged (Rule L8).
+    package var tamperedBatches = 0
     /// The number of undamaged batches.
     package var wholeBatches = 0
 
@@ -136,4 +139,6 @@ package struct LogStatus: Hashable, Sendable {
     package var oldestSegmentTablets: [TabletID]
     /// Tablets in which copying forward has found damage since the log was opened.
     package var damagedTablets: [TabletID]
+    /// Bytes of the segment files under each key, including free files that are not wiped yet.
+    package var keyUsage = KeyUsage()
 }

@@ -16,6 +16,8 @@ struct LogWriter: Sendable {
 
     /// The use number of the active segment.
     private(set) var use: SegmentUse
+    /// The key of the active segment; nil if the segment is not encrypted.
+    private var key: FileKey?
     /// The position of the next batch in the active segment, in bytes.
     private(set) var offset: Int
     /// The number of the next batch.
@@ -53,25 +55,32 @@ struct LogWriter: Sendable {
     /// can make the batch smaller.
     func boundBytes(_ records: [BatchRecord]) -> Int {
         Block.roundedUp(
-            headerBytes + records.reduce(0) { $0 + $1.encodedBytes })
+            overheadBytes + records.reduce(0) { $0 + $1.encodedBytes })
     }
 
     /// Bytes of the next batch's header.
-    var headerBytes: Int { BatchHeader.fixedBytes + previousDirectory.count + 4 }
+    var headerBytes: Int { BatchHeader.fixedBytes + previousDirectory.count + trailerBytes }
+
+    /// Bytes of the next batch besides its records and its padding.
+    var overheadBytes: Int { headerBytes + (key == nil ? 0 : KeyStamp.tagBytes) }
+
+    /// Bytes of a header after its record list.
+    private var trailerBytes: Int { key == nil ? 4 : BatchHeader.saltAndTagBytes + 4 }
 
     /// Continues in a new use of a segment file.
     ///
     /// - Returns: the segment header to write.
     mutating func startSegment(
-        use: SegmentUse, previousUse: SegmentUse, oldestUse: SegmentUse
+        use: SegmentUse, previousUse: SegmentUse, oldestUse: SegmentUse, key: FileKey? = nil
     ) -> PlannedWrite {
         precondition(use > self.use, "segment use \(use) after \(self.use)")
         self.use = use
+        self.key = key
         offset = Block.bytes
         let header = SegmentHeader(
             cell: cell, use: use, previousUse: previousUse, oldestUse: oldestUse,
             firstBatch: nextBatch, segmentBytes: segmentBytes)
-        return PlannedWrite(offset: 0, bytes: header.encoded())
+        return PlannedWrite(offset: 0, bytes: header.encoded(key: key))
     }
 
     /// Returns the next batch with `records`. Without records, the batch is a seal. The caller
@@ -93,7 +102,7 @@ struct LogWriter: Sendable {
     /// number (Rule L3).
     ///
     /// - Parameters:
-    ///   - stored: the body as stored. Nil writes a seal instead, because the body was torn and so
+    ///   - stored: the decrypted body. Nil writes a seal instead, because the body was torn and so
     ///     was never acknowledged.
     ///   - directory: the record list of the body.
     mutating func rewrite(
@@ -119,7 +128,7 @@ struct LogWriter: Sendable {
         buffer.removeAll()
         buffer.zeros(BatchHeader.fixedBytes)
         buffer.raw(previousDirectory)
-        buffer.zeros(4)
+        buffer.zeros(trailerBytes)
     }
 
     /// Replaces the body by its compressed form if this saves enough bytes.
@@ -136,16 +145,26 @@ struct LogWriter: Sendable {
         return .lz4
     }
 
+    private mutating func encryptBody() {
+        guard let key, buffer.count > headerBytes else { return }
+        let sealed = key.sealer.seal(
+            Bytes(buffer.bytes)[headerBytes..<buffer.count], nonce: nextBatch.bodyNonce,
+            authenticating: Bytes())
+        buffer.truncate(to: headerBytes)
+        buffer.raw(sealed)
+    }
+
     private mutating func finishBatch(
         algorithm: BatchHeader.Algorithm, bodyBytes: Int, recordCount: Int
     ) -> PlannedWrite {
+        encryptBody()
         let header = BatchHeader(
             cell: cell, algorithm: algorithm, use: use, number: nextBatch,
             storedBytes: buffer.count - headerBytes, bodyBytes: bodyBytes,
             recordCount: recordCount, previousChecksum: previousChecksum,
             bodyChecksum: CRC32C(buffer.bytes, in: headerBytes..<buffer.count).rawValue,
-            previousDirectory: previousDirectory, checksum: 0)
-        previousChecksum = header.stamp(&buffer)
+            previousDirectory: previousDirectory, checksum: 0, keyStamp: key?.stamp)
+        previousChecksum = header.stamp(&buffer, key: key)
         buffer.raw(Bytes(sharing: Block.zeros, in: 0..<header.batchBytes - buffer.count))
         precondition(
             buffer.count <= freeBytes,

@@ -39,6 +39,7 @@
 // - After a disk error, every call fails. A full log has written no record of the refused append,
 //   and stays usable (Rule L6).
 // - The log reuses a segment file only if the file has no live records.
+// - A segment file has content under one key only, and each use has a new salt (Rule L8).
 //
 // ## Where to read first
 //

@@ -82,7 +82,7 @@ package struct ServerError: Error, Sendable, CustomStringConvertible {
         let isFinal =
             switch error {
             case .full, .failed: false
-            case .tooLarge, .unsupportedFormat, .foreign, .configuration: true
+            case .tooLarge, .unsupportedFormat, .foreign, .configuration, .key: true
             }
         self.init("the log in \(data): \(error)", isFinal: isFinal)
     }

@@ -135,10 +135,10 @@ import Testing
         let path = "/node/log/segment-0000"
         let header = try #require(disk.contents(of: path)?.prefix(56))
         var writer = ByteWriter(appendingTo: Array(header))
-        writer.replace(from: 8, with: [2, 0])
+        writer.replace(from: 8, with: [3, 0])
         writer.uint32(CRC32C(writer.bytes).rawValue)
         disk.overwrite(writer.bytes, at: 0, of: path)
-        #expect(throws: LogError.unsupportedFormat(version: 2)) { try openLog(disk) }
+        #expect(throws: LogError.unsupportedFormat(version: 3)) { try openLog(disk) }
     }
 
     @Test func `is not opened with settings out of bounds`() throws {

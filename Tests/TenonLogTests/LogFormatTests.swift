@@ -77,7 +77,7 @@ import Testing
             #expect(header.algorithm == (threshold == 0 ? .lz4 : .none))
             let stored = Bytes(
                 sharing: planned.bytes, in: header.bytes..<header.bytes + header.storedBytes)
-            #expect(try header.records(inStored: stored) == records)
+            #expect(try header.read(stored: stored, key: nil).records == records)
             let next = try #require(BatchHeader(decoding: writer.plan([]).bytes, at: 0))
             #expect(
                 try RecordSummary.directory(next.previousDirectory) == records.map(\.summary))

@@ -9,12 +9,12 @@ internal import TenonCore
 ///
 ///     offset  bytes
 ///       0     8     magic "TENONBAT"
-///       8     2     format version (1)
+///       8     2     format version (1; 2 if encrypted)
 ///      10     2     cell
 ///      12     1     compression of the body (0: none, 1: an LZ4 block)
 ///      13     3     zeros
 ///      16     4     key ID (0: not encrypted)
-///      20     4     bytes of this header: 68 + 53 for each record of the previous batch
+///      20     4     bytes of this header: 68 (encrypted: 116) + 53 for each listed record
 ///      24     8     use number of the segment
 ///      32     8     batch number
 ///      40     4     bytes of the body as stored
@@ -24,7 +24,12 @@ internal import TenonCore
 ///      56     4     number of records in the previous batch
 ///      60     4     CRC-32C of the body as stored
 ///      64           record list of the previous batch (RecordSummary, 53 bytes each)
+///       …    32     if encrypted: the salt of the segment use
+///       …    16     if encrypted: the tag of all header bytes before this field
 ///       …     4     CRC-32C of all header bytes before this field
+///
+/// An encrypted body ends with a tag of its own, unless the body is empty. So a header still proves
+/// its record list if its body is damaged (Rule L8).
 ///
 /// All integers are little-endian. A new version of this header also needs a new version of the
 /// segment header. Older software refuses an unknown segment header, but would take an unknown
@@ -49,10 +54,17 @@ struct BatchHeader: Hashable, Sendable {
     var previousDirectory: Bytes
     /// CRC-32C of this header. The next header repeats the checksum.
     var checksum: UInt32
+    /// The key of the segment use; nil if the batch is not encrypted.
+    var keyStamp: KeyStamp?
 
     static let magic: UInt64 = 0x5441_424E_4F4E_4554  // "TENONBAT" in byte order
     static let formatVersion: UInt16 = 1
+    static let encryptedVersion: UInt16 = 2
     static let fixedBytes = 64
+    /// Bytes that encryption adds to a header.
+    static let saltAndTagBytes = KeyStamp.saltBytes + KeyStamp.tagBytes
+    /// Bytes that encryption adds to a batch.
+    static let encryptionBytes = saltAndTagBytes + KeyStamp.tagBytes
     /// The largest body in bytes, and so the bound of ``LogConfiguration/batchBytesMax``. Headers
     /// with a larger value are invalid.
     static let bodyBytesMax = Limits.frameBytesMax * 2
@@ -63,7 +75,10 @@ struct BatchHeader: Hashable, Sendable {
     }
 
     /// Bytes of this header.
-    var bytes: Int { BatchHeader.fixedBytes + previousDirectory.count + 4 }
+    var bytes: Int {
+        BatchHeader.fixedBytes + previousDirectory.count + 4
+            + (keyStamp == nil ? 0 : BatchHeader.saltAndTagBytes)
+    }
     /// Bytes of the batch on disk, including the padding.
     var batchBytes: Int { Block.roundedUp(bytes + storedBytes) }
 
@@ -71,8 +86,14 @@ struct BatchHeader: Hashable, Sendable {
     /// list is already there.
     ///
     /// - Returns: the checksum of the header.
-    func stamp(_ writer: inout ByteWriter) -> UInt32 {
+    func stamp(_ writer: inout ByteWriter, key: FileKey?) -> UInt32 {
         writer.replace(from: 0, with: fixedFields())
+        if let key {
+            let end = bytes - 4 - KeyStamp.tagBytes
+            writer.replace(from: end - KeyStamp.saltBytes, with: key.stamp.salt)
+            let tag = key.sealer.tag(of: Bytes(writer.bytes)[0..<end], nonce: number.headerNonce)
+            writer.replace(from: end, with: tag)
+        }
         let checksum = CRC32C(writer.bytes, in: 0..<bytes - 4).rawValue
         writer.patch(uint32: checksum, at: bytes - 4)
         return checksum
@@ -81,11 +102,11 @@ struct BatchHeader: Hashable, Sendable {
     private func fixedFields() -> [UInt8] {
         var writer = ByteWriter(capacity: BatchHeader.fixedBytes)
         writer.uint64(BatchHeader.magic)
-        writer.uint16(BatchHeader.formatVersion)
+        writer.uint16(keyStamp == nil ? BatchHeader.formatVersion : BatchHeader.encryptedVersion)
         writer.uint16(cell)
         writer.uint8(algorithm.rawValue)
         writer.zeros(3)
-        writer.uint32(0)
+        writer.identifier(keyStamp?.key ?? KeyID.plain)
         writer.uint32(UInt32(bytes))
         writer.identifier(use)
         writer.identifier(number)
@@ -111,13 +132,16 @@ struct BatchHeader: Hashable, Sendable {
     ) throws(DecodingError) -> BatchHeader {
         var reader = start
         guard try reader.uint64() == magic else { throw .malformed("magic") }
-        guard try reader.uint16() == formatVersion else { throw .malformed("version") }
+        let version = try reader.uint16()
+        let isEncrypted = version == encryptedVersion
+        guard version == formatVersion || isEncrypted else { throw .malformed("version") }
         let cell = try reader.uint16()
         let algorithmByte = try reader.uint8()
         guard let algorithm = Algorithm(rawValue: algorithmByte) else {
             throw .unknownKind(field: "algorithm", value: UInt64(algorithmByte))
         }
-        try reader.skip(3 + 4)
+        try reader.skip(3)
+        let key = try reader.identifier(KeyID.self)
         let headerBytes = Int(try reader.uint32())
         let use = try reader.identifier(SegmentUse.self)
         let number = try reader.identifier(BatchNumber.self)
@@ -127,10 +151,17 @@ struct BatchHeader: Hashable, Sendable {
         let previousChecksum = try reader.uint32()
         let directoryCount = Int(try reader.uint32())
         let bodyChecksum = try reader.uint32()
-        guard headerBytes == bytes(directoryCount: directoryCount), bodyBytes <= bodyBytesMax,
-            storedBytes <= bodyBytes
+        guard
+            headerBytes == bytes(directoryCount: directoryCount)
+                + (isEncrypted ? saltAndTagBytes : 0), bodyBytes <= bodyBytesMax,
+            storedBytes <= bodyBytes + (isEncrypted ? KeyStamp.tagBytes : 0)
         else { throw .malformed("lengths") }
         let directory = try reader.bytes(directoryCount * RecordSummary.encodedBytes)
+        var keyStamp: KeyStamp?
+        if isEncrypted {
+            keyStamp = KeyStamp(key: key, salt: try reader.bytes(KeyStamp.saltBytes).array)
+            try reader.skip(KeyStamp.tagBytes)
+        }
         let checksum = try reader.uint32()
         var checked = start
         guard CRC32C(try checked.bytes(headerBytes - 4)).rawValue == checksum else {
@@ -140,21 +171,38 @@ struct BatchHeader: Hashable, Sendable {
             cell: cell, algorithm: algorithm, use: use, number: number, storedBytes: storedBytes,
             bodyBytes: bodyBytes, recordCount: recordCount, previousChecksum: previousChecksum,
             bodyChecksum: bodyChecksum, previousDirectory: directory.compacted(),
-            checksum: checksum)
+            checksum: checksum, keyStamp: keyStamp)
+    }
+
+    /// Whether a holder of `key` wrote this header, which begins at `offset` of `piece`. Without a
+    /// key, whether the batch is not encrypted.
+    func isAuthentic(in piece: [UInt8], at offset: Int, key: FileKey?) -> Bool {
+        guard keyStamp == key?.stamp else { return false }
+        guard let key, !isPlanted(.batchHeaderTrusted) else { return true }
+        return key.sealer.isAuthentic(
+            Bytes(sharing: piece, in: offset..<offset + bytes - 4), nonce: number.headerNonce)
+    }
+
+    /// Returns the body `stored` without its encryption; nil if the tag is wrong.
+    func decrypted(_ stored: Bytes, key: FileKey?) -> Bytes? {
+        guard let key, !stored.isEmpty else { return stored }
+        return try? Bytes(key.sealer.open(stored, nonce: number.bodyNonce, authenticating: Bytes()))
     }
 
     /// Decodes the records of this batch from the body `stored`.
     ///
-    /// - Throws: if the checksum, the compression or a record is invalid.
-    func records(inStored stored: Bytes) throws(DecodingError) -> [BatchRecord] {
+    /// - Throws: if the checksum, the tag, the compression or a record is invalid.
+    func read(stored: Bytes, key: FileKey?) throws(DecodingError) -> ReadBatch {
         let isWhole = CRC32C(stored).rawValue == bodyChecksum || isPlanted(.tornTailAccepted)
         guard stored.count == storedBytes, isWhole else { throw .malformed("body checksum") }
+        guard let stored = decrypted(stored, key: key) else { throw .malformed("body tag") }
         let body =
             switch algorithm {
             case .none: stored
             case .lz4: Bytes(try LZ4.decompress(stored, size: bodyBytes))
             }
-        return try BatchRecord.records(in: body, count: recordCount)
+        let records = try BatchRecord.records(in: body, count: recordCount)
+        return ReadBatch(header: self, stored: stored, records: records)
     }
 }
 
@@ -179,7 +227,9 @@ extension BatchHeader {
             let headerBytes = try? reader.uint32(), (try? reader.skip(16)) != nil,
             let storedBytes = try? reader.uint32()
         else { return nil }
-        guard storedBytes <= bodyBytesMax, headerBytes <= bodyBytesMax else { return nil }
+        guard storedBytes <= bodyBytesMax + KeyStamp.tagBytes, headerBytes <= bodyBytesMax else {
+            return nil
+        }
         return Block.roundedUp(Int(headerBytes) + Int(storedBytes))
     }
 }

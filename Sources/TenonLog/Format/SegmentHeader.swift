@@ -15,6 +15,10 @@ struct BatchNumber: NumericIdentifier {
     init(_ rawValue: UInt64) { self.rawValue = rawValue }
     static let first = BatchNumber(1)
 
+    /// The nonces of the batch. Each segment use has a key of its own, and its header has nonce 0.
+    var headerNonce: UInt64 { rawValue << 1 }
+    var bodyNonce: UInt64 { headerNonce | 1 }
+
     /// Returns how many batches `other` is after this batch.
     func distance(to other: BatchNumber) -> Int { Int(other.rawValue) - Int(rawValue) }
 }
@@ -28,7 +32,7 @@ struct BatchNumber: NumericIdentifier {
 ///
 ///     offset  bytes
 ///       0     8     magic "TENONSEG"
-///       8     2     format version (1)
+///       8     2     format version (1; 2 if encrypted)
 ///      10     2     cell
 ///      12     4     key ID (0: not encrypted)
 ///      16     8     use number
@@ -37,7 +41,10 @@ struct BatchNumber: NumericIdentifier {
 ///      40     8     number of the first batch
 ///      48     8     bytes of the segment file
 ///      56     4     CRC-32C of the 56 bytes before this field
-///      60           zeros up to 4,096
+///      60    32     if encrypted: the salt of this use
+///      92    16     if encrypted: the tag of all bytes before this field
+///     108     4     if encrypted: CRC-32C of the salt and the tag
+///       …           zeros up to 4,096
 ///
 /// All integers are little-endian.
 struct SegmentHeader: Hashable, Sendable {
@@ -47,6 +54,8 @@ struct SegmentHeader: Hashable, Sendable {
     var oldestUse: SegmentUse
     var firstBatch: BatchNumber
     var segmentBytes: Int
+    /// The key of this use; nil if the segment is not encrypted.
+    var keyStamp: KeyStamp?
 
     /// Whether the recovery that began this segment found lost batches whose records no header
     /// lists, and no replica that is newer than the loss. Every replica with older records is then
@@ -55,22 +64,34 @@ struct SegmentHeader: Hashable, Sendable {
 
     static let magic: UInt64 = 0x4745_534E_4F4E_4554  // "TENONSEG" in byte order
     static let formatVersion: UInt16 = 1
-    /// Bytes of the header, without the zeros.
+    static let encryptedVersion: UInt16 = 2
+    /// Bytes of the fields that all versions share.
     static let bytes = 60
+    private static let taggedBytes = bytes + BatchHeader.saltAndTagBytes
+
+    /// Whether a holder of `key` wrote the encrypted header in `block`.
+    static func isAuthentic(_ block: [UInt8], key: FileKey) -> Bool {
+        key.sealer.isAuthentic(Bytes(sharing: block, in: 0..<taggedBytes), nonce: 0)
+    }
 
     /// Returns the first block of the segment file.
-    func encoded() -> [UInt8] {
+    func encoded(key: FileKey?) -> [UInt8] {
         var writer = ByteWriter(capacity: Block.bytes)
         writer.uint64(SegmentHeader.magic)
-        writer.uint16(SegmentHeader.formatVersion)
+        writer.uint16(key == nil ? SegmentHeader.formatVersion : SegmentHeader.encryptedVersion)
         writer.uint16(cell)
-        writer.uint32(0)
+        writer.identifier(key?.stamp.key ?? KeyID.plain)
         writer.identifier(use)
         writer.identifier(previousUse)
         writer.identifier(oldestUse)
         writer.identifier(firstBatch)
         writer.uint64(UInt64(segmentBytes))
         writer.uint32(CRC32C(writer.bytes).rawValue)
+        if let key {
+            writer.raw(key.stamp.salt)
+            writer.raw(key.sealer.tag(of: Bytes(writer.bytes), nonce: 0))
+            writer.uint32(CRC32C(writer.bytes, in: SegmentHeader.bytes..<writer.count).rawValue)
+        }
         writer.raw(Bytes(sharing: Block.zeros, in: 0..<Block.bytes - writer.count))
         return writer.bytes
     }
@@ -86,15 +107,16 @@ extension SegmentHeader {
         guard block.count >= SegmentHeader.bytes,
             let decoded = try? SegmentHeader.fields(of: block)
         else { return nil }
-        guard decoded.version == SegmentHeader.formatVersion else {
+        guard
+            [SegmentHeader.formatVersion, SegmentHeader.encryptedVersion].contains(decoded.version)
+        else {
             throw .unsupportedFormat(version: decoded.version)
         }
         self = decoded.header
     }
 
-    private init(from reader: inout ByteReader) throws(DecodingError) {
-        cell = try reader.uint16()
-        try reader.skip(4)
+    private init(from reader: inout ByteReader, cell: UInt16) throws(DecodingError) {
+        self.cell = cell
         use = try reader.identifier(SegmentUse.self)
         previousUse = try reader.identifier(SegmentUse.self)
         oldestUse = try reader.identifier(SegmentUse.self)
@@ -105,12 +127,21 @@ extension SegmentHeader {
     private static func fields(
         of block: [UInt8]
     ) throws(DecodingError) -> (version: UInt16, header: SegmentHeader) {
-        var reader = ByteReader(block, in: 0..<bytes)
+        var reader = ByteReader(block)
         guard try reader.uint64() == magic else { throw .malformed("magic") }
         let version = try reader.uint16()
-        let header = try SegmentHeader(from: &reader)
+        let cell = try reader.uint16()
+        let key = try reader.identifier(KeyID.self)
+        var header = try SegmentHeader(from: &reader, cell: cell)
         guard try reader.uint32() == CRC32C(block, in: 0..<bytes - 4).rawValue else {
             throw .malformed("checksum")
+        }
+        if version == encryptedVersion {
+            let rest = try reader.bytes(BatchHeader.saltAndTagBytes)
+            guard try reader.uint32() == CRC32C(rest).rawValue else { throw .malformed("checksum") }
+            header.keyStamp = KeyStamp(key: key, salt: rest[0..<KeyStamp.saltBytes].array)
+        } else if version == formatVersion, key != .plain {
+            throw .malformed("key")
         }
         return (version, header)
     }

@@ -39,7 +39,7 @@ extension Log {
     }
 
     /// Copies about `budget` bytes of live records out of the oldest segment.
-    private func forward(bytes budget: Int) throws(LogError) {
+    func forward(bytes budget: Int) throws(LogError) {
         if forwarding?.use != used[0].use {
             forwarding = Forwarding(
                 use: used[0].use, items: index.items(before: used[0].endBatch).reversed())
@@ -73,7 +73,7 @@ extension Log {
     /// find no free space.
     private func gatherForwarded() throws(LogError) -> [BatchRecord] {
         let step = min(configuration.forwardingStepBytes, configuration.batchBytesMax)
-        let room = Block.roundedUp(writer.headerBytes + step) - writer.headerBytes
+        let room = Block.roundedUp(writer.overheadBytes + step) - writer.overheadBytes
         var records: [BatchRecord] = []
         var bytes = 0
         while let item = forwarding?.items.last {

@@ -9,19 +9,22 @@ extension Log {
     /// - Throws: ``LogError/configuration(_:)`` if a setting is wrong.
     ///   ``LogError/unsupportedFormat(version:)`` or ``LogError/foreign(_:)`` if the folder does
     ///   not fit this program or its settings. The segment files are then unchanged.
+    ///   ``LogError/key(_:)`` if `keyring` does not open the log. No file has changed either.
     ///   ``LogError/full`` if the disk has no space for the start of a new segment.
     ///   ``LogError/failed(_:)`` if the disk failed.
     /// - Complexity: reads each used segment, then the batches with live entries a second time. Of
     ///   a free segment, only the first block is read. A file that was never used is read in full,
     ///   because a missing header can also mean damage.
     package static func open(
-        fileSystem: any FileSystem, directory: String, configuration: LogConfiguration
+        fileSystem: any FileSystem, directory: String, configuration: LogConfiguration,
+        keyring: (any Keyring)? = nil
     ) throws(LogError) -> (log: Log, recovery: LogRecovery) {
         try configuration.validate()
         let folder = LogFolder(fileSystem: fileSystem, path: directory)
-        let scans = try scans(folder, configuration)
+        let scans = try scans(folder, configuration, keyring)
         let replay = try reading { () throws(FileError) in try LogReplay(scans) }
         let log = Log(replay, folder: folder, configuration: configuration)
+        log.use(keyring)
         let entries = try log.loadEntries()
         try log.makeTailDurable(replay)
         let recovery = log.recovery(entries, replay.report)
@@ -35,21 +38,21 @@ extension Log {
     /// Scans all segment files. If a header shows that the use of its segment is over, only the
     /// first block of the file is read.
     private static func scans(
-        _ folder: LogFolder, _ configuration: LogConfiguration
+        _ folder: LogFolder, _ configuration: LogConfiguration, _ keyring: (any Keyring)?
     ) throws(LogError) -> [SegmentScan] {
         let files = try reading { () throws(FileError) in
             try folder.create()
             return try folder.openSegments()
         }
-        var heads: [SegmentHeader?] = []
+        var heads: [SegmentScan.Head] = []
         for file in files {
-            heads.append(try file.header())
+            heads.append(try file.head(keyring))
         }
-        let oldestUse = heads.compactMap(\.self).max { $0.use < $1.use }?.oldestUse ?? .none
+        let oldestUse = heads.compactMap(\.header).max { $0.use < $1.use }?.oldestUse ?? .none
         var scans: [SegmentScan] = []
         for (file, head) in zip(files, heads) {
             let scan = try SegmentScan(
-                file, header: head, isOver: head.map { $0.use < oldestUse } ?? false,
+                file, head: head, oldestUse: oldestUse, keyring: keyring,
                 configuration: configuration)
             try reading(scan.dropUnusedFromCache)
             scans.append(scan)
@@ -113,7 +116,9 @@ extension Log {
         reached(.logTailRewritten)
         let directory = last.read?.records.map(\.summary) ?? []
         let isSynced = !isPlanted(.recoveredTailNotSynced)
-        try writeBatch(atMost: last.header.batchBytes, isSynced: isSynced) {
+        let extra = keyring == nil ? 0 : BatchHeader.encryptionBytes
+        let bytes = Block.roundedUp(last.header.bytes + last.header.storedBytes + extra)
+        try writeBatch(atMost: bytes, isSynced: isSynced) {
             $0.rewrite(last.header, stored: last.read?.stored, directory: directory)
         }
     }

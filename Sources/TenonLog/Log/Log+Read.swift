@@ -3,7 +3,7 @@ internal import TenonCore
 /// A batch that was read from the disk and is undamaged.
 struct ReadBatch: Sendable {
     var header: BatchHeader
-    /// The body as stored.
+    /// The body as stored, but decrypted.
     var stored: Bytes
     var records: [BatchRecord]
 }
@@ -17,7 +17,7 @@ extension Log {
             let offset = segment.offset(of: batch)
         else { return nil }
         return try perform { () throws(FileError) in
-            try segment.file.readBatch(batch, use: segment.use, at: offset)
+            try segment.file.readBatch(batch, use: segment.use, key: segment.key, at: offset)
         }
     }
 }
@@ -26,16 +26,15 @@ extension SegmentFile {
     /// Reads the batch at `offset`. The result is nil if the batch is damaged, or has another
     /// number or segment use.
     func readBatch(
-        _ batch: BatchNumber, use: SegmentUse, at offset: Int
+        _ batch: BatchNumber, use: SegmentUse, key: FileKey?, at offset: Int
     ) throws(FileError) -> ReadBatch? {
         let block = try file.read(at: offset, count: Block.bytes)
         guard let bytes = BatchHeader.batchBytes(announcedIn: block) else { return nil }
         let whole = bytes <= block.count ? block : try file.read(at: offset, count: bytes)
         guard let header = BatchHeader(decoding: whole, at: 0), header.number == batch,
-            header.use == use
+            header.use == use, header.isAuthentic(in: whole, at: 0, key: key)
         else { return nil }
         let stored = Bytes(sharing: whole, in: header.bytes..<header.bytes + header.storedBytes)
-        guard let records = try? header.records(inStored: stored) else { return nil }
-        return ReadBatch(header: header, stored: stored, records: records)
+        return try? header.read(stored: stored, key: key)
     }
 }

@@ -35,8 +35,9 @@ extension Log {
     private func segmentEnds(of batches: [[BatchRecord]]) -> [Int] {
         var ends = [writer.offset]
         var headerBytes = writer.headerBytes
+        let extra = keyring == nil ? 0 : BatchHeader.encryptionBytes
         for batch in batches {
-            let bytes = Block.roundedUp(headerBytes + batch.reduce(0) { $0 + $1.encodedBytes })
+            let bytes = Block.roundedUp(headerBytes + batch.reduce(extra) { $0 + $1.encodedBytes })
             if ends[ends.count - 1] + bytes > configuration.segmentBytes {
                 ends[ends.count - 1] = configuration.segmentBytes
                 ends.append(Block.bytes)

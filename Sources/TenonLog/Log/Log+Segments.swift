@@ -64,23 +64,29 @@ extension Log {
     ///
     /// - Parameter isAfterLoss: see ``SegmentHeader/isAfterLoss``.
     func startSegment(isAfterLoss: Bool = false) throws(LogError) {
-        let file = try takeFreeSegment()
+        let (file, key) = try takeFreeSegment()
         let use = writer.use.next
         let previousUse = isAfterLoss ? use : used.last?.use ?? .none
-        used.append(Segment(file: file, use: use, firstBatch: writer.nextBatch))
+        used.append(Segment(file: file, use: use, firstBatch: writer.nextBatch, key: key))
         let planned = writer.startSegment(
-            use: use, previousUse: previousUse, oldestUse: used[0].use)
+            use: use, previousUse: previousUse, oldestUse: used[0].use, key: key)
         try performWrite(planned)
+        for place in free.indices { free[place].isNamed = false }
         try removeExcessFiles()
+        countKeyUsage()
     }
 
     /// Takes the free file with the most allocated space, or creates a file. The first block is
-    /// always allocated.
-    private func takeFreeSegment() throws(LogError) -> SegmentFile {
+    /// always allocated. Among equal files, a file that fits the current key comes first.
+    private func takeFreeSegment() throws(LogError) -> (SegmentFile, FileKey?) {
         if free.isEmpty { try addSegment() }
-        let best = free.indices.max { free[$0].zeroedBytes < free[$1].zeroedBytes } ?? 0
+        let ranks = free.map { ($0.zeroedBytes, $0.fits(currentKey) ? 1 : 0) }
+        let best = ranks.indices.max { ranks[$0] < ranks[$1] } ?? 0
+        let key = try makeKey(for: free[best])
         try zero(&free[best], upTo: Block.bytes)
-        return free.remove(at: best)
+        var file = free.remove(at: best)
+        (file.contentKey, file.isNamed, file.wipedFrom) = (key?.stamp.key ?? KeyID.plain, true, nil)
+        return (file, key)
     }
 
     /// Makes sure that the next `count` segments to start have zeros up to `end`.
@@ -93,7 +99,7 @@ extension Log {
     }
 
     /// Creates an empty segment file, and adds the file to the free files.
-    private func addSegment() throws(LogError) {
+    func addSegment() throws(LogError) {
         let names = Set(used.map(\.file.name) + free.map(\.name))
         let segment = try performGrowing { () throws(FileError) in
             try folder.createSegment(besides: names)
@@ -150,21 +156,25 @@ extension Log {
             || used.count + free.count < configuration.segmentsReserved
     }
 
-    private func zero(_ segment: inout SegmentFile, upTo end: Int) throws(LogError) {
+    func zero(_ segment: inout SegmentFile, upTo end: Int) throws(LogError) {
         while segment.zeroedBytes < min(end, configuration.segmentBytes) {
             let start = segment.zeroedBytes
             let count = min(configuration.zeroingStepBytes, configuration.segmentBytes - start)
-            let file = segment.file
-            try performGrowing { () throws(FileError) in
-                try file.write([UInt8](repeating: 0, count: count), at: start)
-                try file.sync()
-                // Nothing reads the zeros, and they would push tables out of the page cache.
-                // Batches fill whole blocks, so an append needs no read (Docs/Design/Storage.md).
-                try file.dropFromCache(start..<start + count)
-            }
+            try writeZeros(start..<start + count, to: segment.file)
             segment.zeroedBytes = start + count
-            bytesWritten += count
-            syncs += 1
         }
+    }
+
+    /// Fills a part of `file` with durable zeros.
+    func writeZeros(_ part: Range<Int>, to file: any File) throws(LogError) {
+        try performGrowing { () throws(FileError) in
+            try file.write([UInt8](repeating: 0, count: part.count), at: part.lowerBound)
+            try file.sync()
+            // Nothing reads the zeros, and they would push tables out of the page cache.
+            // Batches fill whole blocks, so an append needs no read (Docs/Design/Storage.md).
+            try file.dropFromCache(part)
+        }
+        bytesWritten += part.count
+        syncs += 1
     }
 }

@@ -36,6 +36,10 @@ package final class Log: @unchecked Sendable {
     #endif
     /// Tablets in which copying forward has found damage.
     var damagedTablets: Set<TabletID> = []
+    /// The keys for new segments; nil if the node has none.
+    var keyring: (any Keyring)?
+    /// The last result of ``countKeyUsage()``, because each append asks for the status.
+    var keyUsage = KeyUsage()
     var syncs = 0
     var bytesWritten = 0
 
@@ -83,7 +87,7 @@ package final class Log: @unchecked Sendable {
             fileBytes: (used.count + free.count) * configuration.segmentBytes,
             lastBatch: writer.nextBatch.rawValue - 1, syncs: syncs, bytesWritten: bytesWritten,
             oldestSegmentTablets: oldestSegmentTablets(),
-            damagedTablets: damagedTablets.sorted())
+            damagedTablets: damagedTablets.sorted(), keyUsage: keyUsage)
     }
 
     /// Returns the tablets that must trim their logs before the log gains free space. Their entries

@@ -5,6 +5,8 @@ struct Segment: Sendable {
     var file: SegmentFile
     var use: SegmentUse
     var firstBatch: BatchNumber
+    /// The key of this use; nil if the segment is not encrypted.
+    var key: FileKey?
     /// The position of each batch in the file, in blocks, from the first batch on. 0 marks a lost
     /// batch.
     var blocks: [UInt32] = []
@@ -28,6 +30,16 @@ struct SegmentFile: Sendable {
     /// The number of bytes from the start of the file that were written before. Writes in this
     /// range need no new disk space, and their syncs change no metadata of the file system.
     var zeroedBytes: Int
+    /// The key of all content, also of earlier uses (Rule L8); nil if the file has only zeros.
+    var contentKey: KeyID?
+    /// Whether recovery may still read the file. A release counts only when a later segment header
+    /// has recorded it.
+    var isNamed = true
+    /// The position from which a wipe has overwritten the file; nil if no wipe has begun.
+    var wipedFrom: Int?
+
+    /// Whether the file has no content under another key than `key`.
+    func fits(_ key: KeyID) -> Bool { contentKey ?? key == key }
 }
 
 extension SegmentFile {
@@ -35,13 +47,25 @@ extension SegmentFile {
     ///
     /// - Throws: ``LogError/unsupportedFormat(version:)``, ``LogError/failed(_:)``.
     func header() throws(LogError) -> SegmentHeader? {
-        let block: [UInt8]
+        try SegmentHeader(decoding: firstBlock())
+    }
+
+    /// Reads the header like ``header()``, and checks its tag if `keyring` has its key.
+    func head(_ keyring: (any Keyring)?) throws(LogError) -> SegmentScan.Head {
+        let block = try firstBlock()
+        let header = try SegmentHeader(decoding: block)
+        guard let stamp = header?.keyStamp, let key = try? FileKey(stamp, from: keyring),
+            !SegmentHeader.isAuthentic(block, key: key)
+        else { return (header, false) }
+        return (nil, true)
+    }
+
+    private func firstBlock() throws(LogError) -> [UInt8] {
         do throws(FileError) {
-            block = try file.read(at: 0, count: Block.bytes)
+            return try file.read(at: 0, count: Block.bytes)
         } catch {
             throw .failed(error)
         }
-        return try SegmentHeader(decoding: block)
     }
 }
 

@@ -32,6 +32,7 @@ struct LogReplay: Sendable {
         checkEnds(live, newest, oldestUse)
         noteTornTail(live.last, newest)
         if report.tornTail != nil { reached(.logTailTorn) }
+        report.tamperedBatches = scans.reduce(0) { $0 + $1.tamperedCount }
         report.damagedMetadata = index.lostMetadata.keys.sorted()
     }
 
@@ -49,7 +50,8 @@ struct LogReplay: Sendable {
         for (place, scan) in live.enumerated() {
             segments.append(
                 Segment(
-                    file: scan.file, use: scan.use, firstBatch: scan.firstBatch ?? .first))
+                    file: scan.file, use: scan.use, firstBatch: scan.firstBatch ?? .first,
+                    key: scan.key))
             if let header = scan.header, header.isAfterLoss {
                 noteUnknownLoss(before: header.firstBatch.next)
             }
@@ -80,7 +82,8 @@ struct LogReplay: Sendable {
         if batch.isBodyWhole, isConfirmed, let next, replay(batch, byDirectoryOf: next) { return }
         let read =
             batch.isBodyWhole && isConfirmed
-            ? try scan.file.readBatch(batch.number, use: scan.use, at: batch.offset) : nil
+            ? try scan.file.readBatch(batch.number, use: scan.use, key: scan.key, at: batch.offset)
+            : nil
         if successor == nil {
             last = (batch.header, read)
             provenLeast = index.leastLiveBatch() ?? batch.number

@@ -4,7 +4,7 @@ internal import TenonCore
 struct FoundBatch: Sendable {
     var header: BatchHeader
     var offset: Int
-    /// Whether the body matches the checksum in the header.
+    /// Whether the body matches the checksum in the header, and its tag.
     var isBodyWhole: Bool
 
     var number: BatchNumber { header.number }
@@ -12,6 +12,9 @@ struct FoundBatch: Sendable {
 
 /// The batches of a segment file, from the newest use of the file.
 struct SegmentScan: Sendable {
+    /// The valid header of a file, and whether the file has a header with a wrong tag instead.
+    typealias Head = (header: SegmentHeader?, isTampered: Bool)
+
     var file: SegmentFile
     /// The segment header. Nil if the file is unused, or if the header is torn or damaged.
     var header: SegmentHeader?
@@ -22,6 +25,10 @@ struct SegmentScan: Sendable {
     /// The position of an unfinished batch after the last valid batch, in bytes. Nil if there is
     /// none.
     var tornOffset: Int?
+    /// The key of the use; nil if the segment is not encrypted.
+    private(set) var key: FileKey?
+    /// The number of headers and bodies with a valid checksum, but a wrong tag.
+    private(set) var tamperedCount: Int
 
     /// The number of the first batch. Without a segment header, this is the first batch with a
     /// valid header. The number stays if the replay drops the batch.
@@ -40,22 +47,35 @@ struct SegmentScan: Sendable {
     /// Scans the file.
     ///
     /// - Parameters:
-    ///   - header: the result of ``SegmentFile/header()``.
-    ///   - isOver: whether the use of the segment is known to be over. Then only the first block is
-    ///     read.
-    /// - Throws: ``LogError/foreign(_:)``, ``LogError/failed(_:)``.
+    ///   - head: the result of ``SegmentFile/head(_:)``.
+    ///   - oldestUse: the oldest use that is not over. Of an older use, only the header is read.
+    /// - Throws: ``LogError/foreign(_:)``, ``LogError/key(_:)``, ``LogError/failed(_:)``.
     init(
-        _ file: SegmentFile, header: SegmentHeader?, isOver: Bool, configuration: LogConfiguration
+        _ file: SegmentFile, head: Head, oldestUse: SegmentUse, keyring: (any Keyring)?,
+        configuration: LogConfiguration
     ) throws(LogError) {
         self.file = file
+        let header = head.header
         self.header = header
+        tamperedCount = head.isTampered ? 1 : 0
         if let header { try SegmentScan.check(header, configuration) }
         use = header?.use ?? .none
-        var pieces = try SegmentPieces(
-            of: file.file, limit: isOver ? Block.bytes : configuration.segmentBytes)
-        if header == nil { use = try SegmentScan.newestUse(in: &pieces) ?? .none }
+        var pieces = try SegmentPieces(of: file.file, limit: configuration.segmentBytes)
+        var stamp = header?.keyStamp
+        if header == nil, let newest = try SegmentScan.newestBatch(in: &pieces) {
+            (use, stamp) = (newest.use, newest.keyStamp)
+        }
         guard use != .none else { return }
+        self.file.contentKey = stamp?.key ?? KeyID.plain
+        guard use >= oldestUse else { return }
+        do throws(KeyError) {
+            if let stamp { key = try FileKey(stamp, from: keyring) }
+        } catch {
+            throw .key(error)
+        }
         try findBatches(in: &pieces)
+        // If no tag at all is right, the key is wrong. A repair would destroy an intact log.
+        if head.isTampered, tamperedCount > 1, batches.isEmpty { throw .key(.tampered) }
         firstBatch = header?.firstBatch ?? batches.first?.number
         guard end < pieces.end else { return }
         let (piece, place) = try pieces.bytes(at: end, count: Block.bytes)
@@ -88,6 +108,7 @@ struct SegmentScan: Sendable {
         var least = header?.firstBatch ?? .first
         while offset < pieces.end {
             guard let (found, bytes, place) = try pieces.batch(at: offset),
+                authenticate(found, in: bytes, at: place),
                 (found.use == use && found.number >= least) || isPlanted(.staleRecordAccepted)
             else {
                 if isPlanted(.damagedMiddleTruncated), !batches.isEmpty { return }
@@ -95,7 +116,10 @@ struct SegmentScan: Sendable {
                 continue
             }
             let body = place + found.bytes..<place + found.bytes + found.storedBytes
-            let isWhole = CRC32C(bytes, in: body).rawValue == found.bodyChecksum
+            var isWhole = CRC32C(bytes, in: body).rawValue == found.bodyChecksum
+            if isWhole, found.decrypted(Bytes(sharing: bytes, in: body), key: key) == nil {
+                (isWhole, tamperedCount) = (false, tamperedCount + 1)
+            }
             if isPlanted(.damagedMiddleTruncated), !isWhole { return }
             batches.append(
                 FoundBatch(
@@ -104,6 +128,16 @@ struct SegmentScan: Sendable {
             least = found.number.next
             offset += found.batchBytes
         }
+    }
+
+    /// Returns whether a header has the tag of this use, and counts forged headers. The header of
+    /// an earlier use is not forged: both its number and its salt differ.
+    private mutating func authenticate(_ found: BatchHeader, in piece: [UInt8], at place: Int)
+        -> Bool
+    {
+        if found.isAuthentic(in: piece, at: place, key: key) { return true }
+        if found.use == use || found.keyStamp == key?.stamp { tamperedCount += 1 }
+        return false
     }
 
     /// Includes lost batches at the start of the segment in ``firstBatch``, if the segment header
@@ -115,15 +149,15 @@ struct SegmentScan: Sendable {
         firstBatch = BatchNumber(found.number.rawValue - min(lostBlocks, earlierBatches))
     }
 
-    /// Returns the highest use number among the batches of a file without a valid header. An
+    /// Returns a batch with the highest use number in a file without a valid header. An
     /// earlier use of a file always has a lower number.
-    private static func newestUse(
+    private static func newestBatch(
         in pieces: inout SegmentPieces
-    ) throws(LogError) -> SegmentUse? {
-        var newest: SegmentUse?
+    ) throws(LogError) -> BatchHeader? {
+        var newest: BatchHeader?
         for offset in stride(from: Block.bytes, to: pieces.end, by: Block.bytes) {
-            guard let use = try pieces.batch(at: offset)?.header.use else { continue }
-            newest = max(newest ?? use, use)
+            guard let found = try pieces.batch(at: offset)?.header else { continue }
+            if found.use > newest?.use ?? SegmentUse.none { newest = found }
         }
         return newest
     }

@@ -155,7 +155,7 @@ package final class StepChecker: ClusterObserver {
             shadow.apply(shadow.unsynced)
             shadow.unsynced = []
         case .full, .tooLarge: shadow(of: host.disk).underWay = []
-        case .failed, .unsupportedFormat, .foreign, .configuration: break
+        case .failed, .unsupportedFormat, .foreign, .configuration, .key: break
         }
     }
 
