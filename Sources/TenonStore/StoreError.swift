@@ -25,6 +25,9 @@ package enum StoreError: Error, Hashable, Sendable, CustomStringConvertible {
     /// The receiver of a snapshot got a chunk out of order, or a chunk with wrong content. Start
     /// the transfer again.
     case badChunk(String)
+    /// The keyring lacks the key of a file. The store is unchanged, and the caller must not replace
+    /// it. Try again with other keys.
+    case key(file: String, KeyError)
 
     package var description: String {
         switch self {
@@ -38,8 +41,15 @@ package enum StoreError: Error, Hashable, Sendable, CustomStringConvertible {
                 + "that wrote it"
         case .tooManyTables(let count):
             "\(count) tables are too many for a snapshot: split the tablet"
+        case .key(let file, let error): "\(file): \(error)"
         case .badChunk(let reason): "snapshot chunk: \(reason)"
         }
+    }
+
+    /// Converts the error of a key. A wrong tag is damage (Rule L8).
+    init(_ error: KeyError, in file: String) {
+        self =
+            error == .tampered ? .damaged(file: file, reason: "\(error)") : .key(file: file, error)
     }
 
     /// Converts the error of a call on a file that no manifest names yet (Rule L6).

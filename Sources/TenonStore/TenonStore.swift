@@ -32,6 +32,7 @@
 // - Only files that the manifest names belong to the store. The next open removes other tables.
 // - A failed write of the manifest ends the process. A full disk does not (Rule L6).
 // - Data is returned only after its checksum was verified. Damage leads to a rebuild (Rule L7).
+// - With a current key, all new tables and manifests are encrypted and authenticated (Rule L8).
 // - Merges drop only data that no read at or above the history floor can see (Rule S4).
 // - For each key, newer data is never in a deeper level than older data.
 //

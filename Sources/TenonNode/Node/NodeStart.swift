@@ -395,7 +395,7 @@ extension StoreError {
         switch self {
         case .damaged: true
         case .unknownFormat, .invalidConfiguration, .noSpace, .manifestFailed, .file, .badChunk,
-            .tooManyTables:
+            .tooManyTables, .key:
             false
         }
     }

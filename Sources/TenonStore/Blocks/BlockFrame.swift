@@ -50,18 +50,22 @@ struct BlockPlace: Sendable, Hashable {
 /// The frame around every block of a table file, little-endian:
 ///
 ///      0  4  CRC-32C of all bytes after this field
-///      4  1  format version (1)
+///      4  1  format version (1; 2 if encrypted)
 ///      5  1  kind (``BlockKind``)
 ///      6  1  algorithm (0 none, 1 LZ4)
 ///      7  1  zero
-///      8  2  key ID (0: not encrypted)
+///      8  2  zeros
 ///     10  2  cell number
 ///     12  4  size of the content before compression
 ///     16  4  size of the stored content
 ///     20  …  stored content
+///
+/// Encrypted content ends with a tag, which also covers the bytes 4 ..< 20. The nonce is the offset
+/// of the block in its file.
 enum BlockFrame {
     static let headerBytes = 20
     static let formatVersion: UInt8 = 1
+    private static let encryptedVersion: UInt8 = 2
     private static let plain: UInt8 = 0
     private static let lz4: UInt8 = 1
 
@@ -71,21 +75,25 @@ enum BlockFrame {
     /// - Returns: The checksum of the frame, without the checksum field.
     static func append(
         _ kind: BlockKind, _ content: [UInt8], cell: UInt16, compress: Bool = true,
+        key: FileKey? = nil, offset: Int = 0,
         to writer: inout ByteWriter
     ) -> CRC32C {
         let compressed = compress ? LZ4.compress(content) : nil
         let stored = compressed ?? content
         let start = writer.count
         writer.uint32(0)
-        writer.uint8(formatVersion)
+        writer.uint8(key == nil ? formatVersion : encryptedVersion)
         writer.uint8(kind.rawValue)
         writer.uint8(compressed == nil ? plain : lz4)
         writer.uint8(0)
         writer.uint16(0)
         writer.uint16(cell)
         writer.uint32(UInt32(content.count))
-        writer.uint32(UInt32(stored.count))
-        writer.raw(stored)
+        writer.uint32(UInt32(stored.count + (key == nil ? 0 : KeyStamp.tagBytes)))
+        let sealed = key?.sealer.seal(
+            Bytes(stored), nonce: UInt64(offset),
+            authenticating: Bytes(Array(writer.bytes[(start + 4)...])))
+        writer.raw(sealed ?? stored)
         let checksum = CRC32C(writer.bytes, in: start + 4..<writer.count)
         writer.patch(uint32: checksum.rawValue, at: start)
         return checksum
@@ -103,7 +111,7 @@ enum BlockFrame {
     /// - Throws: `damaged` if a field is wrong, or if the checksum differs from the checksum of
     ///   `place`. `unknownFormat` if this code does not know the version, algorithm or key ID.
     static func decode(
-        _ framed: Bytes, as kind: BlockKind, at place: BlockPlace, file: String
+        _ framed: Bytes, as kind: BlockKind, at place: BlockPlace, file: String, key: FileKey? = nil
     ) throws(StoreError) -> [UInt8] {
         guard framed.count == place.bytes, framed.count >= headerBytes else {
             throw damage(file, place, "\(framed.count) B instead of \(place.bytes)")
@@ -111,8 +119,16 @@ enum BlockFrame {
         guard CRC32C(framed[4..<framed.count]) == place.checksum else {
             throw damage(file, place, "checksum")
         }
+        let decrypted: [UInt8]?
+        do throws(KeyError) {
+            decrypted = try key?.sealer.open(
+                framed[headerBytes..<framed.count], nonce: UInt64(place.offset),
+                authenticating: framed[4..<headerBytes])
+        } catch {
+            throw damage(file, place, "\(error)")
+        }
         do throws(DecodingError) {
-            return try content(of: framed, kind: kind, checksum: place.checksum)
+            return try content(of: framed, decrypted, kind: kind, checksum: place.checksum)
         } catch {
             if case .unknownKind(_, let value) = error {
                 throw .unknownFormat(file: file, version: Int(value))
@@ -128,12 +144,12 @@ enum BlockFrame {
     }
 
     private static func content(
-        of framed: Bytes, kind: BlockKind, checksum: CRC32C
+        of framed: Bytes, _ decrypted: [UInt8]?, kind: BlockKind, checksum: CRC32C
     ) throws(DecodingError) -> [UInt8] {
         var reader = ByteReader(framed)
         guard try reader.uint32() == checksum.rawValue else { throw .malformed("checksum field") }
         let version = try reader.uint8()
-        guard version == formatVersion else {
+        guard version == (decrypted == nil ? formatVersion : encryptedVersion) else {
             throw .unknownKind(field: "block format", value: UInt64(version))
         }
         guard try reader.uint8() == kind.rawValue else { throw .malformed("not a \(kind) block") }
@@ -144,11 +160,12 @@ enum BlockFrame {
         try reader.skip(2)
         let plainCount = Int(try reader.uint32())
         let storedCount = Int(try reader.uint32())
-        let stored = try reader.bytes(storedCount)
+        var stored = try reader.bytes(storedCount)
+        if let decrypted { stored = Bytes(decrypted) }
         try reader.finish()
         switch algorithm {
         case plain:
-            guard plainCount == storedCount else { throw .malformed("length") }
+            guard plainCount == stored.count else { throw .malformed("length") }
             return stored.array
         case lz4:
             // LZ4 expands a byte to at most 255 bytes. This check limits the memory that a wrong

@@ -53,7 +53,8 @@ final class CheckpointJob: StoreJob, @unchecked Sendable {
     init(to directory: String, _ context: JobContext, record: FlushRecord? = nil) {
         self.context = context
         self.record = record
-        target = StoreFolder(fileSystem: context.folder.fileSystem, path: directory)
+        target = StoreFolder(
+            fileSystem: context.folder.fileSystem, path: directory, keyring: context.folder.keyring)
         tables = context.manifest.tables.sorted { $0.number < $1.number }
     }
 
@@ -107,7 +108,7 @@ final class CheckpointJob: StoreJob, @unchecked Sendable {
         }
         var copy = context.manifest
         copy.flush = record ?? flushed
-        try copy.write(to: target)
+        let manifest = try copy.write(to: target)
         if record != nil {
             try target.unreferenced { fileSystem throws(FileError) in
                 try fileSystem.syncDirectory(target.parentPath)
@@ -117,7 +118,6 @@ final class CheckpointJob: StoreJob, @unchecked Sendable {
         guard tables.count < SnapshotManifest.filesMax else {
             throw .tooManyTables(tables.count)
         }
-        let manifest = copy.encoded
         var files = tables.map {
             SnapshotFile(name: $0.number.fileName, bytes: $0.bytes, checksum: $0.checksum)
         }

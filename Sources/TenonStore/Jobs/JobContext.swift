@@ -48,7 +48,9 @@ struct JobContext: Sendable {
         }
         var first = manifest
         first.number = 1
-        try first.write(to: folder)
+        // This manifest is empty, so it needs no key. If the job fails, the store does not know
+        // the file, and could not report its key as used.
+        try first.write(to: StoreFolder(fileSystem: folder.fileSystem, path: folder.path))
         manifest = first
     }
 }

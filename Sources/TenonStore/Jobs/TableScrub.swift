@@ -28,11 +28,13 @@ extension Store {
 }
 
 /// Verifies a table file in slices, by comparing the checksum of all bytes with the manifest.
+/// A change can keep the checksum, so the scrub also checks the tags of encrypted data blocks.
 ///
 /// Unchecked: only one thread at a time uses the scrub.
 package final class TableScrub: @unchecked Sendable {
     private let table: Table
     private var offset = 0
+    private var blocksChecked = 0
     private var checksum = CRC32C([])
 
     init(_ table: Table) { self.table = table }
@@ -54,6 +56,17 @@ package final class TableScrub: @unchecked Sendable {
             }
             return 0
         }
+        if table.keyID != .plain { try checkTags() }
         return read.count
+    }
+
+    /// Opens the data blocks that the slices have passed.
+    private func checkTags() throws(StoreError) {
+        let index = table.index
+        let end =
+            (blocksChecked..<index.count).first { index.offset(of: $0 + 1) > offset } ?? index.count
+        while blocksChecked < end {
+            blocksChecked += try table.readBlocks(blocksChecked..<end).count
+        }
     }
 }

@@ -4,7 +4,7 @@ internal import TenonCore
 /// the newest manifest. Layout, little-endian:
 ///
 ///      0  8  magic "TENONMAN"
-///      8  2  format version (1)
+///      8  2  format version (1; 2 if a table is encrypted)
 ///     10  1  algorithm (0)
 ///     11  1  zero
 ///     12  2  key ID (0)
@@ -20,6 +20,10 @@ internal import TenonCore
 ///            1  number of levels; for each level, from 0 on:
 ///               4  number of tables; for each table (level 0: newest first; deeper: in key order):
 ///                  8 number, 8 size of the file, 4 file checksum, 4 footer checksum
+///                  version 2: 1 whether the table is encrypted; if so: 36 its ``KeyStamp``
+///
+/// With a current key, the file is a ``SealedBox`` around these bytes. The salts tie each table to
+/// its place in the manifest, so no other table can replace it (Rule L8).
 ///
 /// Every change writes a complete new manifest:
 ///
@@ -46,6 +50,8 @@ struct Manifest: Sendable, Equatable {
     static let newFileName = "MANIFEST.new"
     static let magic = Array("TENONMAN".utf8)
     static let formatVersion: UInt16 = 1
+    private static let stampedVersion: UInt16 = 2
+    private static let purpose = "store manifest"
     private static let headerBytes = 32
     private static let entryBytes = 24
     /// Maximum size of a manifest that is read, in bytes. This is enough for over two million
@@ -60,19 +66,20 @@ struct Manifest: Sendable, Equatable {
     var encoded: [UInt8] {
         var writer = ByteWriter()
         writer.raw(Manifest.magic)
-        writer.uint16(Manifest.formatVersion)
+        let hasStamps = levels.joined().contains { $0.keyStamp != nil }
+        writer.uint16(hasStamps ? Manifest.stampedVersion : Manifest.formatVersion)
         writer.uint16(0)
         writer.uint16(0)
         writer.uint16(cell)
         writer.uint64(number)
         writer.zeros(8)
-        encodeBody(to: &writer)
+        encodeBody(to: &writer, hasStamps: hasStamps)
         writer.patch(uint32: UInt32(writer.count - Manifest.headerBytes), at: 24)
         writer.patch(uint32: Manifest.checksum(of: writer.bytes).rawValue, at: 28)
         return writer.take()
     }
 
-    private func encodeBody(to writer: inout ByteWriter) {
+    private func encodeBody(to writer: inout ByteWriter, hasStamps: Bool) {
         writer.identifier(historyFloor)
         writer.identifier(nextTable)
         writer.flag(flush != nil)
@@ -85,6 +92,8 @@ struct Manifest: Sendable, Equatable {
                 writer.uint64(UInt64(table.bytes))
                 writer.uint32(table.checksum.rawValue)
                 writer.uint32(table.footerChecksum.rawValue)
+                if hasStamps { writer.flag(table.keyStamp != nil) }
+                table.keyStamp?.encode(to: &writer)
             }
         }
     }
@@ -110,14 +119,18 @@ struct Manifest: Sendable, Equatable {
         guard Manifest.checksum(of: bytes) == checksum else { throw .malformed("checksum") }
         // The checksum is verified first: a flipped bit in the version is damage, not another
         // format.
-        guard version == Manifest.formatVersion, bytes[10..<14].allSatisfy({ $0 == 0 }) else {
+        let hasStamps = version == Manifest.stampedVersion
+        guard version == Manifest.formatVersion || hasStamps, bytes[10..<14].allSatisfy({ $0 == 0 })
+        else {
             throw .unknownKind(field: "manifest format", value: UInt64(version))
         }
-        try decodeBody(from: &reader)
+        try decodeBody(from: &reader, hasStamps: hasStamps)
         try reader.finish()
     }
 
-    private mutating func decodeBody(from reader: inout ByteReader) throws(DecodingError) {
+    private mutating func decodeBody(from reader: inout ByteReader, hasStamps: Bool)
+        throws(DecodingError)
+    {
         historyFloor = try reader.identifier(Timestamp.self)
         nextTable = try reader.identifier(TableNumber.self)
         guard max(number, nextTable.rawValue) < Limits.numberBound else {
@@ -130,7 +143,13 @@ struct Manifest: Sendable, Equatable {
         for level in levels.indices {
             let count = try reader.count("tables", itemBytes: Manifest.entryBytes)
             levels[level].reserveCapacity(count)
-            for _ in 0..<count { levels[level].append(try table(from: &reader)) }
+            for _ in 0..<count {
+                var entry = try table(from: &reader)
+                if hasStamps, try reader.flag("key") {
+                    entry.keyStamp = try KeyStamp(from: &reader)
+                }
+                levels[level].append(entry)
+            }
         }
     }
 
@@ -149,8 +168,15 @@ struct Manifest: Sendable, Equatable {
 
     /// Reads the manifest of `folder`; nil if there is none.
     ///
-    /// - Throws: `damaged`, `unknownFormat`, `file`.
+    /// - Throws: `damaged`, `unknownFormat`, `file`, `key`.
     static func read(from folder: StoreFolder) throws(StoreError) -> Manifest? {
+        try readWithKey(from: folder)?.manifest
+    }
+
+    /// Reads the manifest like ``read(from:)``, and also returns the key of its file.
+    static func readWithKey(
+        from folder: StoreFolder
+    ) throws(StoreError) -> (manifest: Manifest, key: KeyID)? {
         let path = folder.path(of: fileName)
         let bytes: [UInt8]
         do throws(FileError) {
@@ -163,8 +189,11 @@ struct Manifest: Sendable, Equatable {
             if error.call == "size" { throw .damaged(file: path, reason: "over \(bytesMax) B") }
             throw .file(error)
         }
+        let content = try folder.withKeys(for: fileName) { keyring throws(KeyError) in
+            try SealedBox.open(bytes, purpose: purpose, with: keyring)
+        }
         do throws(DecodingError) {
-            return try Manifest(bytes)
+            return (try Manifest(content), SealedBox.key(of: bytes))
         } catch {
             if case .unknownKind(_, let value) = error {
                 throw .unknownFormat(file: path, version: Int(clamping: value))
@@ -181,13 +210,18 @@ struct Manifest: Sendable, Equatable {
     ///
     /// - Throws: `noSpace` or `file` if the old manifest is still in place, and a later attempt can
     ///   succeed. `manifestFailed` if the old or the new manifest may be in place.
-    func write(to folder: StoreFolder) throws(StoreError) {
+    /// - Returns: the content of the file.
+    @discardableResult
+    func write(to folder: StoreFolder) throws(StoreError) -> [UInt8] {
+        let bytes = try folder.withKeys(for: Manifest.fileName) { keyring throws(KeyError) in
+            try SealedBox.seal(encoded, purpose: Manifest.purpose, with: keyring)
+        }
         let newPath = folder.path(of: Manifest.newFileName)
         do throws(FileError) {
             try folder.fileSystem.syncDirectory(folder.path)
             if try folder.fileSystem.exists(newPath) { try folder.fileSystem.remove(newPath) }
             let file = try folder.fileSystem.open(newPath, .create)
-            try file.write(encoded, at: 0)
+            try file.write(bytes, at: 0)
             try file.sync()
         } catch {
             guard [.noSpace, .noDescriptor].contains(error.reason) else {
@@ -202,6 +236,7 @@ struct Manifest: Sendable, Equatable {
         } catch {
             throw .manifestFailed(error)
         }
+        return bytes
     }
 }
 

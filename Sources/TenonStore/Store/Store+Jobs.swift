@@ -48,9 +48,12 @@ extension Store {
             if let plan = DropPlan(levels, userRange) { return start(plan) }
             mayHaveForeignTables = false
         }
-        return picker.pick(
-            levels, of: userRange, bytesFree: space.bytesForCompactions, configuration
-        ).map(start)
+        let bytesFree = space.bytesForCompactions
+        if let plan = picker.pick(levels, of: userRange, bytesFree: bytesFree, configuration) {
+            return start(plan)
+        }
+        guard rekeying.mayHaveWork else { return nil }
+        return rekeying.pick(levels, key: folder.currentKey, bytesFree: bytesFree).map(start)
     }
 
     /// Adds a merge to the queue for the manifest, after ``StoreJobProgress/needsManifest``.
@@ -76,6 +79,7 @@ extension Store {
     func makeContext(for kind: StoreJobKind) -> JobContext {
         let firstTable = jobsOut.takeNumbers(from: manifest.nextTable)
         jobsOut.begin(kind)
+        rekeying.jobBegan(kind, under: folder.currentKey)
         return JobContext(
             folder: folder, configuration: configuration, manifest: manifest, levels: levels,
             firstTable: firstTable, floor: historyFloor, userRange: userRange)
@@ -86,6 +90,7 @@ extension Store {
     /// - Complexity: O(tables).
     package func install(_ result: StoreJobResult) {
         jobsOut.end(result.kind, hadManifest: result.hadManifest)
+        rekeying.jobEnded(result.kind, wroteManifest: result.content != nil)
         if let content = result.content {
             contentGeneration += 1
             space.isInUse = true
@@ -115,6 +120,7 @@ extension Store {
     /// A job that has not thrown must run to its end, because its manifest may already be on disk.
     package func abandon(_ job: any StoreJob) {
         jobsOut.end(job.kind, hadManifest: (job as? MergeJob)?.hasManifest ?? (job.kind != .survey))
+        rekeying.jobEnded(job.kind, wroteManifest: false)
         counters.abandonedJobs += 1
     }
 }

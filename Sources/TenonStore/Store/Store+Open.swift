@@ -18,20 +18,22 @@ extension Store {
     /// ``historyFloor``.
     ///
     /// - Throws: `damaged` if the manifest or a table is missing or wrong. Also `unknownFormat`,
-    ///   `noSpace`, `file`, `manifestFailed` and `invalidConfiguration`.
+    ///   `noSpace`, `file`, `key`, `manifestFailed` and `invalidConfiguration`.
     package static func open(
         fileSystem: any FileSystem, directory: String, configuration: StoreConfiguration,
-        cache: BlockCache
+        cache: BlockCache, keyring: (any Keyring)? = nil
     ) throws(StoreError) -> Store {
         try configuration.validate()
-        let folder = StoreFolder(fileSystem: fileSystem, path: directory)
+        var folder = StoreFolder(fileSystem: fileSystem, path: directory, keyring: keyring)
         try folder.unreferenced { fileSystem throws(FileError) in
             try fileSystem.createDirectory(directory)
         }
         let names = try folder.unreferenced { fileSystem throws(FileError) in
             try fileSystem.list(directory)
         }
-        var manifest = try readManifest(of: folder, names: names, configuration)
+        let found = try Manifest.readWithKey(from: folder)
+        var manifest = try emptyManifest(unless: found?.manifest, of: folder, names, configuration)
+        folder.keyring = keyring?.succeeding(found?.key ?? .plain)
         let levels = try openTables(of: manifest, in: folder)
         if manifest.isFounded {
             manifest.number += 1
@@ -51,10 +53,11 @@ extension Store {
         try fileSystem.exists(directory + "/" + Manifest.fileName)
     }
 
-    private static func readManifest(
-        of folder: StoreFolder, names: [String], _ configuration: StoreConfiguration
+    private static func emptyManifest(
+        unless found: Manifest?, of folder: StoreFolder, _ names: [String],
+        _ configuration: StoreConfiguration
     ) throws(StoreError) -> Manifest {
-        if let manifest = try Manifest.read(from: folder) { return manifest }
+        if let found { return found }
         // The first manifest is written before the first table. So if there are tables, their
         // manifest is lost.
         guard !names.contains(where: { $0.hasSuffix(TableNumber.fileSuffix) }) else {

@@ -8,7 +8,7 @@ package import TenonCore
 ///
 /// Only one thread at a time uses the store. The methods never wait for the disk (Rule S9): reads
 /// return the blocks that they lack, and jobs do all blocking work. Only static methods block, such
-/// as ``open(fileSystem:directory:configuration:cache:)``.
+/// as ``open(fileSystem:directory:configuration:cache:keyring:)``.
 ///
 /// The folder:
 ///
@@ -18,7 +18,7 @@ package import TenonCore
 package final class Store {
     /// The sizes and limits of this store.
     package let configuration: StoreConfiguration
-    let folder: StoreFolder
+    var folder: StoreFolder
     private(set) var cache: CacheAccess
 
     /// The memtable that receives the writes.
@@ -45,6 +45,7 @@ package final class Store {
     var mayHaveForeignTables = false
     /// The jobs that have begun and not ended.
     var jobsOut = RunningJobs()
+    var rekeying: Rekeying
     var picker = CompactionPicker()
     let garbage = GarbageCollector()
     /// The disk space for merges. A node gives the same object to all its stores.
@@ -67,6 +68,7 @@ package final class Store {
         self.cache = CacheAccess(cache)
         self.manifest = manifest
         self.levels = levels
+        rekeying = Rekeying(manifestKey: manifest.isFounded ? folder.currentKey : nil)
         historyFloor = manifest.historyFloor
         memtable = Memtable(after: levels.newestVersion, configuration)
     }

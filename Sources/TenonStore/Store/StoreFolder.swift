@@ -4,6 +4,11 @@ internal import TenonCore
 struct StoreFolder: Sendable {
     let fileSystem: any FileSystem
     let path: String
+    /// The keys of the folder's files; nil if the node has none.
+    var keyring: (any Keyring)?
+
+    /// The key for new files.
+    var currentKey: KeyID { keyring?.current ?? .plain }
 
     func path(of name: String) -> String { path + "/" + name }
 
@@ -15,7 +20,8 @@ struct StoreFolder: Sendable {
 
     /// The folder for a snapshot that is being received.
     var incoming: StoreFolder {
-        StoreFolder(fileSystem: fileSystem, path: path(of: StoreFolder.incomingName))
+        StoreFolder(
+            fileSystem: fileSystem, path: path(of: StoreFolder.incomingName), keyring: keyring)
     }
     static let incomingName = "incoming"
 
@@ -74,6 +80,17 @@ struct StoreFolder: Sendable {
             return true
         } catch {
             return false
+        }
+    }
+
+    /// Runs calls with the keys for the file `name`, and converts their errors.
+    func withKeys<Result>(
+        for name: String, _ body: ((any Keyring)?) throws(KeyError) -> Result
+    ) throws(StoreError) -> Result {
+        do throws(KeyError) {
+            return try body(keyring)
+        } catch {
+            throw StoreError(error, in: path(of: name))
         }
     }
 

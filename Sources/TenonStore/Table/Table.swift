@@ -32,6 +32,8 @@ struct TableDescription: Sendable, Hashable {
     var checksum: CRC32C
     /// The checksum of the whole footer, including its checksum field.
     var footerChecksum: CRC32C
+    /// The key of the file; nil if the file is not encrypted.
+    var keyStamp: KeyStamp?
 }
 
 /// An open table file. The index, the filter and the range tombstones are in memory. Data blocks
@@ -43,8 +45,10 @@ final class Table: Sendable {
     let filter: BloomFilter
     let tombstones: RangeTombstones
     private let file: any File
+    private let fileKey: FileKey?
 
     var number: TableNumber { entry.number }
+    var keyID: KeyID { entry.keyStamp?.key ?? .plain }
     /// The first prefixed key that the table may contain or hide.
     var lower: [UInt8] { properties.lower }
     /// The first prefixed key behind the table's range.
@@ -61,44 +65,58 @@ final class Table: Sendable {
     ///
     /// - Throws: `damaged` if the file is missing, differs from `entry` in size or checksum, or
     ///   breaks the format. `unknownFormat` if newer software wrote the file. `file` if a file call
-    ///   fails.
+    ///   fails. `key` if the keyring lacks its key.
     init(_ entry: TableDescription, in folder: StoreFolder) throws(StoreError) {
         let name = entry.number.fileName
         self.entry = entry
         file = try folder.openForReading(name)
-        let footer = try Table.readFooter(of: file, entry)
-        index = try Table.decode(.index, footer.index, file) { content throws(DecodingError) in
+        let key = try folder.withKeys(for: name) { keyring throws(KeyError) -> FileKey? in
+            guard let stamp = entry.keyStamp else { return nil }
+            return try FileKey(stamp, from: keyring)
+        }
+        fileKey = key
+        let footer = try Table.readFooter(of: file, entry, key)
+        index = try Table.decode(.index, footer.index, file, key) { content throws(DecodingError) in
             try BlockIndex(content, fileBytes: entry.bytes)
         }
-        filter = try Table.decode(.filter, footer.filter, file) { content throws(DecodingError) in
+        filter = try Table.decode(.filter, footer.filter, file, key) {
+            content throws(DecodingError) in
             try BloomFilter(content)
         }
-        tombstones = try Table.decode(.tombstones, footer.tombstones, file) {
+        tombstones = try Table.decode(.tombstones, footer.tombstones, file, key) {
             content throws(DecodingError) in RangeTombstones(try footer.format.decode(content))
         }
-        properties = try Table.decode(.properties, footer.properties, file) {
+        properties = try Table.decode(.properties, footer.properties, file, key) {
             content throws(DecodingError) in try TableProperties(content)
         }
     }
 
     private static func readFooter(
-        of file: any File, _ entry: TableDescription
+        of file: any File, _ entry: TableDescription, _ key: FileKey?
     ) throws(StoreError) -> TableFooter {
+        let count = TableFooter.encodedBytes + (key == nil ? 0 : KeyStamp.tagBytes)
+        let offset = max(0, entry.bytes - count)
         let size: Int
-        let bytes: [UInt8]
+        var bytes: [UInt8]
         do throws(FileError) {
             size = try file.size()
-            bytes = try file.read(
-                at: max(0, entry.bytes - TableFooter.encodedBytes),
-                count: TableFooter.encodedBytes)
+            bytes = try file.read(at: offset, count: count)
         } catch {
             throw .file(error)
         }
-        guard size == entry.bytes, bytes.count == TableFooter.encodedBytes else {
+        guard size == entry.bytes, bytes.count == count else {
             throw .damaged(file: file.path, reason: "\(size) B instead of \(entry.bytes)")
         }
         guard CRC32C(bytes) == entry.footerChecksum else {
             throw .damaged(file: file.path, reason: "footer checksum")
+        }
+        do throws(KeyError) {
+            if let key {
+                bytes = try key.sealer.open(
+                    Bytes(bytes), nonce: UInt64(offset), authenticating: Bytes())
+            }
+        } catch {
+            throw StoreError(error, in: file.path)
         }
         do throws(DecodingError) {
             return try TableFooter(bytes, fileBytes: entry.bytes)
@@ -115,11 +133,12 @@ final class Table: Sendable {
     }
 
     private static func decode<Content>(
-        _ kind: BlockKind, _ place: BlockPlace, _ file: any File,
+        _ kind: BlockKind, _ place: BlockPlace, _ file: any File, _ key: FileKey?,
         _ make: ([UInt8]) throws(DecodingError) -> Content
     ) throws(StoreError) -> Content {
         let framed = try read(place.offset..<place.offset + place.bytes, of: file)
-        let content = try BlockFrame.decode(Bytes(framed), as: kind, at: place, file: file.path)
+        let content = try BlockFrame.decode(
+            Bytes(framed), as: kind, at: place, file: file.path, key: key)
         do throws(DecodingError) {
             return try make(content)
         } catch {
@@ -162,7 +181,8 @@ final class Table: Sendable {
             let place = index.place(
                 of: backward ? blocks.upperBound - 1 - step : blocks.lowerBound + step)
             let framed = bytes[place.offset - start..<place.offset - start + place.bytes]
-            let content = try BlockFrame.decode(framed, as: .data, at: place, file: file.path)
+            let content = try BlockFrame.decode(
+                framed, as: .data, at: place, file: file.path, key: fileKey)
             decoded += content.count
             do throws(DecodingError) {
                 read.append(try Block(content))
@@ -185,7 +205,7 @@ final class Table: Sendable {
             let framed = file.readWithoutWaiting(at: place.offset, count: place.bytes),
             BlockFrame.plainBytes(of: framed) <= Table.atHandBytesMax,
             let content = try? BlockFrame.decode(
-                Bytes(framed), as: .data, at: place, file: file.path)
+                Bytes(framed), as: .data, at: place, file: file.path, key: fileKey)
         else { return nil }
         return try? Block(content)
     }

@@ -72,6 +72,9 @@ struct TableProperties: Sendable, Equatable {
 /// Each part is verified by a checksum in its parent. The manifest has the checksum of the footer.
 /// The footer has the checksums of its four blocks, and the index has the checksums of the data
 /// blocks.
+///
+/// In an encrypted table, all blocks and the footer are encrypted, each with its offset as nonce.
+/// The manifest has the key ID and the salt.
 struct TableFooter: Sendable, Equatable {
     static let encodedBytes = 80
     static let magic = Array("TENONTAB".utf8)

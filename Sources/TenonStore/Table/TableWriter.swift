@@ -6,6 +6,7 @@ internal import TenonCore
 /// the job removes the file.
 struct TableWriter {
     private let file: any File
+    private let fileKey: FileKey?
     private let number: TableNumber
     private let cell: UInt16
     private let blockBytes: Int
@@ -30,10 +31,13 @@ struct TableWriter {
 
     /// Creates the file of table `number`.
     ///
-    /// - Throws: `noSpace`, `file`.
+    /// - Throws: `noSpace`, `file`, `key`.
     init(
         _ number: TableNumber, in folder: StoreFolder, configuration: StoreConfiguration
     ) throws(StoreError) {
+        fileKey = try folder.withKeys(for: number.fileName) { keyring throws(KeyError) in
+            try FileKey.fresh(from: keyring)
+        }
         file = try folder.createFile(number.fileName)
         self.number = number
         cell = configuration.cellNumber
@@ -95,7 +99,8 @@ struct TableWriter {
     ) -> BlockPlace {
         let start = pending.count
         let checksum = BlockFrame.append(
-            kind, content, cell: cell, compress: compress, to: &pending)
+            kind, content, cell: cell, compress: compress, key: fileKey,
+            offset: writtenBytes + start, to: &pending)
         return BlockPlace(
             offset: writtenBytes + start, bytes: pending.count - start, checksum: checksum)
     }
@@ -128,7 +133,11 @@ struct TableWriter {
             cell: cell, index: indexPlace, filter: filterPlace, tombstones: tombstonePlace,
             properties: propertiesPlace)
         places.format = format
-        let footer = places.encoded
+        var footer = places.encoded
+        if let fileKey {
+            footer = fileKey.sealer.seal(
+                Bytes(footer), nonce: UInt64(writtenBytes + pending.count), authenticating: Bytes())
+        }
         pending.raw(footer)
         try writePending()
         do throws(FileError) {
@@ -138,7 +147,7 @@ struct TableWriter {
         }
         return TableDescription(
             number: number, bytes: writtenBytes, checksum: checksum,
-            footerChecksum: CRC32C(footer))
+            footerChecksum: CRC32C(footer), keyStamp: fileKey?.stamp)
     }
 
     private mutating func complete(with tombstones: [RangeDeletion]) {
