@@ -158,6 +158,8 @@ package enum Mark: Int, CaseIterable, Sendable {
     case rulesBelowFloor
     case readMetLock
     case voteDemanded
+    case shareWaited
+    case roundClosedForRead
     case commitReportedGone
     case splitWaitsForTransactions
     case watchReadsStore

@@ -39,7 +39,7 @@ package enum Outcome: Hashable, Sendable {
 
 /// The result of one step of a transaction.
 public enum OperationResult: Hashable, Sendable {
-    /// The result of a `put` or a `deleteRange`.
+    /// The result of a `put`, an `adjust` or a `deleteRange`.
     case written
     /// The result of a `delete`: whether the key had a value.
     case deleted(found: Bool)

@@ -204,6 +204,14 @@ package enum PlantedFault: Sendable {
     case phantomPasses
     /// A yes vote does not lock the ranges that the transaction has scanned (Rule S10).
     case rangeLocksLeftOut
+    /// An adjustment is checked without the open adjustments of its key (Rule S14).
+    case shareIgnoresHolders
+    /// A sum is written although an open adjustment may commit below its version (Rule S14).
+    case sumWrittenEarly
+    /// A flush leaves out the committed amounts whose sums are not written yet (Rule S14).
+    case waitingAmountsNotFlushed
+    /// A linearizable read of a key returns a sum from the middle of a round (Rule S14).
+    case readInsideRound
     /// A read does not wait for an open transaction that writes its key (Rule S10).
     case readPassesLock
     /// Each participant writes at the version of its own vote (Rule S10).
@@ -304,6 +312,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .loadIgnoresPolicy: true
             case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
                 true
+            case .waitingAmountsNotFlushed, .readInsideRound: true
             case .repeatedAppendRefused, .resetBeforeRecord, .identityMigratedFirst: true
             default: false
             }

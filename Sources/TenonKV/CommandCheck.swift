@@ -77,8 +77,8 @@ extension StateMachine {
         }
         if let steps = operation.steps {
             if !steps.scanned.isEmpty { checked.logicVersion = .aging }
-            for case .add(let addition) in steps.then + steps.else where addition.mayExpire {
-                checked.logicVersion = .aging
+            for case .add(let addition) in steps.then + steps.else {
+                if addition.mayExpire || addition.isShared { checked.logicVersion = .aging }
                 if addition.keepsLifetime { checked.keepsLifetime = true }
             }
         }
@@ -94,7 +94,7 @@ extension StateMachine {
             .refuse,
             .forget:
             guard origin == .leader else { throw .notForClients }
-        case .get, .add, .addExpiring, .putExpiring: throw .notForClients
+        case .get, .add, .addExpiring, .adjust, .putExpiring: throw .notForClients
         }
         guard header.terms.isEmpty || origin == .leader else { throw .notForClients }
         guard let session = header.session else {

@@ -46,5 +46,6 @@
 // - `Apply/ReadSet.swift`: the facts that an apply needs from the disk, and their bounds.
 // - `Sessions/SessionTable.swift`: the decision whether a write is new, repeated or expired.
 // - `Transactions/StateMachine+Votes.swift`: the tablet's part in a transaction over tablets.
+// - `Transactions/SharedSum.swift`: a number that several open transactions adjust.
 // - `StateMachine/StateMachine+Reads.swift`: the versions at which reads are allowed.
 // - `StateMachine/StateMachine+Flush.swift`: the state that a flush saves and a restart restores.

@@ -145,6 +145,9 @@ extension JSONRequest {
         case "add":
             try json.accept(["op"] + JSON.additionFields, in: "add in a txn")
             return .add(try json.addition())
+        case "adjust":
+            try json.accept(["op", "key", "amount", "min", "max"], in: "adjust in a txn")
+            return .add(try json.addition().shared)
         case "get":
             try json.accept(["op", "key"], in: "get in a txn")
             return .get(key: try json.bytesNeeded("key"))
@@ -155,7 +158,7 @@ extension JSONRequest {
             try json.accept(["op"] + JSON.rangeFields, in: "deleteRange in a txn")
             let range = try json.range()
             return .deleteRange(from: range.from, to: range.to)
-        default: throw InputError("an op of a txn is put, add, get, delete or deleteRange")
+        default: throw InputError("an op of a txn is put, add, adjust, get, delete or deleteRange")
         }
     }
 }

@@ -47,6 +47,19 @@ public struct TransactionStep: Hashable, Sendable {
             operation: .add(lifetime.addition(amount, to: key.tenonBytes, within: bounds)))
     }
 
+    /// Adds to a number like ``add(_:to:within:)``, but returns no sum. So transactions over
+    /// tablets that adjust the same key do not wait for each other. Use it for busy accounts.
+    ///
+    /// The step shares the key's lock if it is in the list `then`, and if the transaction does
+    /// nothing else with the key. In a cluster below logic version 4, it locks the key like `add`.
+    public static func adjust(
+        _ key: some BytesConvertible, by amount: Int64,
+        within bounds: ClosedRange<Int64> = .min ... .max
+    ) -> TransactionStep {
+        TransactionStep(
+            operation: .add(Addition(key: key.tenonBytes, amount: amount, bounds: bounds).shared))
+    }
+
     /// Deletes a key. If `condition` does not hold, this step alone is skipped.
     public static func delete(
         _ key: some BytesConvertible, if condition: Condition = .none

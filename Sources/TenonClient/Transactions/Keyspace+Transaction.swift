@@ -41,10 +41,16 @@ extension Keyspace {
     }
 
     /// Runs a transaction: as one write if a single tablet has all keys, and otherwise by votes.
-    func run(_ transaction: Transaction, _ deadline: Instant) async throws(TenonError)
+    func run(_ wanted: Transaction, _ deadline: Instant) async throws(TenonError)
         -> TransactionResult
     {
-        try Keyspace.check(transaction)
+        try Keyspace.check(wanted)
+        var transaction = wanted
+        if wanted.hasAdjustments,
+            try await client.directory(deadline: deadline).logic.inForce < .aging
+        {
+            transaction = wanted.withoutAdjustments
+        }
         let (outcome, point) = try await following { () async throws(TenonError) in
             guard let tablet = try await onlyTablet(of: transaction, deadline) else {
                 return try await commitByVotes(transaction, deadline)
@@ -56,7 +62,7 @@ extension Keyspace {
             throw outcome.unexpectedAnswer
         }
         return TransactionResult(
-            succeeded: succeeded, results: results,
+            succeeded: succeeded, results: wanted.hidingSums(in: results, succeeded: succeeded),
             at: Point(tablet: point.tablet, version: version))
     }
 

@@ -116,6 +116,15 @@ public final class TransactionScope {
         view.write(.add(lifetime.addition(amount, to: key.tenonBytes, within: bounds)))
     }
 
+    /// Adds to a number like ``add(_:to:within:)``, without waiting for other transactions that
+    /// adjust the key. If the closure also reads or writes the key, it waits for them.
+    public func adjust(
+        _ key: some BytesConvertible, by amount: Int64,
+        within bounds: ClosedRange<Int64> = .min ... .max
+    ) {
+        view.write(TransactionStep.adjust(key, by: amount, within: bounds).operation)
+    }
+
     /// Commits the writes, on the condition that all read values are unchanged.
     ///
     /// - Returns: Whether the values were unchanged.

@@ -9,6 +9,9 @@ package struct Addition: Hashable, Sendable {
     package var lifetime: TimeSpan?
     /// Whether the due time of the current value, if it has one, takes precedence over ``lifetime``.
     package var keepsLifetime = false
+    /// Whether the step is an *adjustment*: it returns no sum, so transactions can share the key's
+    /// lock (Rule S14). An adjustment has no lifetime, and needs ``LogicVersion/aging``.
+    package var isShared = false
 
     /// Whether the sum may get a lifetime, which needs ``LogicVersion/aging``.
     package var mayExpire: Bool { lifetime != nil || keepsLifetime }
@@ -24,16 +27,27 @@ package struct Addition: Hashable, Sendable {
         self.init(key: key, amount: amount, lowest: bounds.lowerBound, highest: bounds.upperBound)
     }
 
+    /// The same addition as an adjustment.
+    package var shared: Addition {
+        precondition(!mayExpire, "an adjustment by \(amount) with a lifetime")
+        var adjustment = self
+        adjustment.isShared = true
+        return adjustment
+    }
+
     /// The longest text of a number, in bytes: a sign and 19 digits.
     private static let textBytesMax = 20
+
+    /// Returns the number that a value has as decimal text; nil if the value is no number.
+    package static func number(in text: Bytes) -> Int64? {
+        text.count <= textBytesMax ? text.text.flatMap { Int64($0) } : nil
+    }
 
     /// Returns the new value. A key without a value counts as 0.
     ///
     /// - Returns: nil if the current value is no number, or if the sum is out of bounds.
     package func sum(with current: StoredValue?) -> Bytes? {
-        let text = current?.bytes ?? "0"
-        guard text.count <= Addition.textBytesMax, let number = text.text.flatMap({ Int64($0) })
-        else { return nil }
+        guard let number = Addition.number(in: current?.bytes ?? "0") else { return nil }
         let (sum, overflow) = number.addingReportingOverflow(amount)
         return !overflow && sum >= lowest && sum <= highest ? Bytes(String(sum)) : nil
     }
@@ -58,5 +72,12 @@ package struct Addition: Hashable, Sendable {
         keepsLifetime = try reader.flag("keeps")
         lifetime = try reader.flag("lifetime") ? reader.lifetime() : nil
         guard self.mayExpire else { throw .malformed("an expiring addition without a lifetime") }
+    }
+}
+
+extension Operation {
+    /// Whether the operation is an addition that returns no sum.
+    package var isAdjustment: Bool {
+        if case .add(let addition) = self { addition.isShared } else { false }
     }
 }

@@ -11,7 +11,12 @@ extension StateMachine {
     func runTransaction(
         _ transaction: Transaction, at version: Timestamp, _ run: EntryRun
     ) -> Outcome? {
-        let then = planIfSucceeding(transaction, at: version, run)
+        // An adjustment of a key without holders is a plain addition.
+        let shares = transactions.sums.isEmpty ? [] : LockRequest(.transaction(transaction)).shares
+        guard let verdict = transactions.sums.decide(shares, begin: { _ in nil }) else {
+            return .notRun(.locked)
+        }
+        let then = planIfSucceeding(transaction, sharing: verdict, at: version, run)
         let plan = then ?? plan(transaction.else, at: version, run)
         // In a full entry, release 0.1 also refused steps that return no value (Rule U2).
         let isStrict = logic == .migrated && plan.answers.count > 0
@@ -21,31 +26,42 @@ extension StateMachine {
         guard let results = plan.answers.results(in: self, run) else { return nil }
         for part in plan.deleted.parts { deleteRange(part.interval, at: version) }
         write(plan.finalWrites, at: version, by: version, run)
+        if then != nil { write(transactions.end(verdict.shares, of: nil, at: version)) }
         return .transaction(version: version, succeeded: then != nil, results: results)
     }
 
     /// Decides the steps of `then`. Returns nil if a condition or an addition fails.
     func planIfSucceeding(
-        _ transaction: Transaction, at version: Timestamp, _ run: EntryRun
+        _ transaction: Transaction, sharing verdict: ShareVerdict, at version: Timestamp,
+        _ run: EntryRun
     ) -> TransactionPlan? {
         let holds = transaction.conditions.allSatisfy {
             let count = $0.condition.comparedCount
             return $0.condition.holds(
                 ofNewest: run.reads.value(of: $0.key, withBytesIf: count, in: store))
         }
-        guard holds, transaction.scanned.isEmpty || !run.reads.hasPhantom(at: version) else {
+        guard holds, verdict.succeeds,
+            transaction.scanned.isEmpty || !run.reads.hasPhantom(at: version)
+        else {
             return nil
         }
-        let plan = plan(transaction.then, at: version, run)
+        let plan = plan(transaction.then, sharing: verdict, at: version, run)
         return plan.hasFailedAddition ? nil : plan
     }
 
     /// Decides `steps`. The plan is incomplete if its answers are too large.
-    func plan(_ steps: [Operation], at version: Timestamp, _ run: EntryRun) -> TransactionPlan {
+    func plan(
+        _ steps: [Operation], sharing verdict: ShareVerdict? = nil, at version: Timestamp,
+        _ run: EntryRun
+    ) -> TransactionPlan {
         var plan = TransactionPlan(state: self, reads: run.reads, version: version)
         plan.defaultLifetime = run.terms.defaultLifetime.map { .span($0) }
         for step in steps where plan.answers.bytes <= configuration.answerBytesMax {
-            plan.add(step)
+            if case .add(let addition) = step, verdict?.covers(addition.key) == true {
+                plan.addShared()
+            } else {
+                plan.add(step)
+            }
         }
         return plan
     }
@@ -129,6 +145,9 @@ struct TransactionPlan {
         }
     }
 
+    /// Adds an adjustment whose sum a ``SharedSum`` computes.
+    mutating func addShared() { answers.append(.written) }
+
     private mutating func append(_ write: PlannedWrite, _ result: OperationResult? = nil) {
         lastWrites[write.key] = writes.count
         writes.append(write)
@@ -147,6 +166,7 @@ struct TransactionPlan {
         append(
             PlannedWrite(
                 key: key, value: sum, lifetime: kept ?? addition.lifetime.map { .span($0) }))
+        if addition.isShared { return answers.append(.written) }
         answers.append(value(of: key), of: key, as: OperationResult.value)
     }
 

@@ -5,6 +5,8 @@ package struct LockRequest: Hashable, Sendable {
     /// The keys that the command only reads.
     package private(set) var reads: [Bytes] = []
     package private(set) var writes: [Bytes] = []
+    /// The keys that the command only adjusts, and only in its list `then` (Rule S14).
+    var shares: [Share] = []
     /// The ranges that the command deletes. They are sorted, and do not overlap.
     package private(set) var ranges: [KeyInterval] = []
     /// The ranges that the command has scanned. They are sorted, and do not overlap.
@@ -15,9 +17,12 @@ package struct LockRequest: Hashable, Sendable {
 
     /// The number of keys and ranges, as a measure of the work of a check.
     package var count: Int {
-        reads.count + writes.count + ranges.count
+        reads.count + writes.count + shares.count + ranges.count
             + (scanned.isEmpty ? 0 : scanned.count + LockRequest.scanWeight)
     }
+
+    package var sharedKeys: [Bytes] { shares.map(\.key) }
+    package var hasRanges: Bool { !ranges.isEmpty || !scanned.isEmpty }
 
     /// Collects the keys of `operation`. Both lists of a transaction count.
     package init(_ operation: Operation) {
@@ -26,12 +31,34 @@ package struct LockRequest: Hashable, Sendable {
             return
         }
         reads = transaction.conditions.map(\.key)
-        for step in transaction.then { add(step) }
+        var adjustments: [Addition] = []
+        for step in transaction.then {
+            if case .add(let addition) = step, addition.isShared {
+                adjustments.append(addition)
+            } else {
+                add(step)
+            }
+        }
         for step in transaction.else { add(step) }
         LockRequest.sortDistinct(&writes, without: [])
         LockRequest.sortDistinct(&reads, without: writes)
         if !ranges.isEmpty { ranges = ranges.merged() }
         scanned = transaction.scanned
+        guard !adjustments.isEmpty else { return }
+        shares = Share.all(of: adjustments)
+        guard count > shares.count else { return }
+        let (used, covered) = (Set(reads + writes), (ranges + scanned).merged())
+        stopSharing { used.contains($0.key) || covered.covers($0.key) }
+    }
+
+    /// Asks for exclusive locks instead of the shares for which `isExclusive` holds.
+    mutating func stopSharing(where isExclusive: (Share) -> Bool) {
+        guard shares.contains(where: isExclusive) else { return }
+        for share in exchange(&shares, with: []) {
+            if isExclusive(share) { writes.append(share.key) } else { shares.append(share) }
+        }
+        LockRequest.sortDistinct(&writes, without: [])
+        LockRequest.sortDistinct(&reads, without: writes)
     }
 
     /// Sorts `keys` in place, and removes repetitions and the sorted keys `others`.
@@ -63,26 +90,22 @@ package struct LockRequest: Hashable, Sendable {
     }
 }
 
-/// The locks of transactions on keys. Many transactions may read a key, but a writer excludes all
-/// other transactions.
+/// The locks of transactions on keys. Many transactions may read a key, or many may adjust it. A
+/// writer excludes all other transactions.
 package struct LockTable {
     private var writers: [Bytes: TransactionID] = [:]
     private var readers: [Bytes: Set<TransactionID>] = [:]
+    private var sharers: [Bytes: Set<TransactionID>] = [:]
     private var scanners = RangeLocks()
-
-    package init() {}
-
-    /// Locks the single keys of `request`. If a key has a writer, that writer keeps its lock.
-    package mutating func lock(_ request: LockRequest, for id: TransactionID) {
-        for key in request.writes where writers[key] == nil { writers[key] = id }
-        for key in request.reads { readers[key, default: []].insert(id) }
-    }
 
     /// The number of locks on ranges.
     var rangeCount: Int { scanners.count }
 
-    /// Locks the scanned ranges of `request` against writers.
-    mutating func lockRanges(of request: LockRequest, for id: TransactionID) {
+    /// Locks the keys and the scanned ranges of `request`, against which there are no holders.
+    mutating func lock(_ request: LockRequest, for id: TransactionID) {
+        for key in request.writes { writers[key] = id }
+        for key in request.reads { readers[key, default: []].insert(id) }
+        for share in request.shares { sharers[share.key, default: []].insert(id) }
         if !request.scanned.isEmpty { scanners.lock(request.scanned, for: id) }
     }
 
@@ -96,6 +119,10 @@ package struct LockTable {
             readers[key]?.remove(id)
             if readers[key]?.isEmpty == true { readers[key] = nil }
         }
+        for share in request.shares {
+            sharers[share.key]?.remove(id)
+            if sharers[share.key]?.isEmpty == true { sharers[share.key] = nil }
+        }
     }
 
     /// Returns the transactions whose locks stand in the way of `request`.
@@ -103,12 +130,25 @@ package struct LockTable {
     /// - Complexity: O(1) for each key. A request with ranges visits all locks once.
     package func holders(against request: LockRequest) -> Set<TransactionID> {
         var holders: Set<TransactionID> = []
-        for key in request.reads { if let id = writers[key] { holders.insert(id) } }
+        for key in request.reads {
+            if let id = writers[key] { holders.insert(id) }
+            if let ids = sharers[key] { holders.formUnion(ids) }
+        }
+        for share in request.shares {
+            if let id = writers[share.key] { holders.insert(id) }
+            if let ids = readers[share.key] { holders.formUnion(ids) }
+        }
         for key in request.writes {
+            if let ids = sharers[key] { holders.formUnion(ids) }
             if let id = writers[key] { holders.insert(id) }
             if let ids = readers[key] { holders.formUnion(ids) }
         }
         if scanners.count > 0 { holders.formUnion(scanners.holders(against: request)) }
+        guard request.hasRanges else { return holders }
+        // Tidy: the result is a set.
+        for (key, ids) in sharers where request.scanned.covers(key) || request.ranges.covers(key) {
+            holders.formUnion(ids)
+        }
         if !request.scanned.isEmpty {
             // Tidy: the result is a set.
             for (key, id) in writers where request.scanned.covers(key) { holders.insert(id) }
@@ -123,7 +163,7 @@ package struct LockTable {
 
     /// Returns the work of checking the ranges of `operation`, as bytes that take as long to write.
     func workBytes(of operation: Operation) -> Int {
-        let count = writers.count + readers.count + scanners.count
+        let count = writers.count + readers.count + sharers.count + scanners.count
         guard count > 0 else { return 0 }
         let steps = operation.steps.map { $0.then + $0.else } ?? [operation]
         let hasRanges =
@@ -133,7 +173,7 @@ package struct LockTable {
     }
 
     func isLocked(_ key: Bytes) -> Bool {
-        writers[key] != nil || readers[key] != nil || scanners.contains(key)
+        writers[key] != nil || readers[key] != nil || sharers[key] != nil || scanners.contains(key)
     }
 
     func writer(of key: Bytes) -> TransactionID? { writers[key] }

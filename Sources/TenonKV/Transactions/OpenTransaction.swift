@@ -75,6 +75,7 @@ struct OpenTransaction: Hashable {
 
     /// The bytes that count for each key, besides its length.
     private static let keyOverheadBytes = 64
+    private static let shareOverheadBytes = 512
 
     init(
         _ header: TransactionHeader, vote: Decision, locks: LockRequest, then: [PlannedWrite],
@@ -86,13 +87,16 @@ struct OpenTransaction: Hashable {
             KeyInterval(lower: $0.lower.compacted(), upper: $0.upper?.compacted())
         }
         let keys = locks.reads + locks.writes + scanned.map(\.lower) + scanned.compactMap(\.upper)
-        self.locks = LockRequest(
+        var kept = LockRequest(
             reads: locks.reads.map { $0.compacted() }, writes: locks.writes.map { $0.compacted() },
             scanned: scanned)
+        kept.shares = locks.shares
+        self.locks = kept
         self.then = then.map(\.compacted)
         self.otherwise = otherwise.map(\.compacted)
         byteCount =
             keys.reduce(0) { $0 + Self.keyOverheadBytes + $1.count }
+            + locks.shares.reduce(0) { $0 + Self.shareOverheadBytes + $1.key.count }
             + (then + otherwise).reduce(0) { $0 + $1.key.count + ($1.value?.count ?? 0) }
     }
 
@@ -112,13 +116,14 @@ struct OpenTransaction: Hashable {
         if !locks.scanned.isEmpty { locks.scanned.encodeScanned(to: &writer) }
     }
 
-    init(from reader: inout ByteReader) throws(DecodingError) {
+    init(from reader: inout ByteReader, shares: [Share]) throws(DecodingError) {
         let header = try TransactionHeader(from: &reader)
         let vote = try Decision(from: &reader)
         let (reads, writes) = (try reader.keys(), try reader.keys())
         let (then, otherwise) = (try reader.writes(), try reader.writes())
         let scanned = reader.remaining == 0 ? [] : try reader.scannedRanges()
-        let locks = LockRequest(reads: reads, writes: writes, scanned: scanned)
+        var locks = LockRequest(reads: reads, writes: writes, scanned: scanned)
+        locks.shares = shares
         self.init(header, vote: vote, locks: locks, then: then, otherwise: otherwise)
     }
 }

@@ -47,21 +47,30 @@ struct RangeLocks {
     /// - Complexity: O(log locks) for each key. A request that meets a lock, or that deletes a
     ///   range, visits all locks once.
     func holders(against request: LockRequest) -> [TransactionID] {
-        let (keys, ranges) = (request.writes.filter(contains).sorted(), request.ranges)
+        let (keys, ranges) = (
+            (request.writes + request.sharedKeys).filter(contains).sorted(), request.ranges
+        )
         guard !keys.isEmpty || !ranges.isEmpty else { return [] }
         return locks.filter { lock in
             let lower = lock.range.lower
             let key = keys.firstPlace { $0 >= lower }
             if key < keys.count, lock.range.contains(keys[key]) { return true }
-            let range = ranges.firstPlace { $0.upper.map { lower < $0 } ?? true }
-            return range < ranges.count && !ranges[range].clipped(to: lock.range).isEmpty
+            return ranges.overlaps(lock.range)
         }.map(\.holder)
+    }
+}
+
+extension [KeyInterval] {
+    /// Whether an interval of this normal list has a key of `range`.
+    func overlaps(_ range: KeyInterval) -> Bool {
+        let place = firstPlace { $0.upper.map { range.lower < $0 } ?? true }
+        return place < count && !self[place].clipped(to: range).isEmpty
     }
 }
 
 extension Array {
     /// Returns the first index at which `isPast` holds, or `count`. It holds at all later indices.
-    fileprivate func firstPlace(where isPast: (Element) -> Bool) -> Int {
+    func firstPlace(where isPast: (Element) -> Bool) -> Int {
         var (low, high) = (0, count)
         while low < high {
             let middle = (low + high) / 2

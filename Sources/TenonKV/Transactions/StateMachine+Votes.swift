@@ -22,9 +22,7 @@ extension StateMachine {
         case (.prepare(let prepare), let session?):
             return vote(for: prepare, prepare.header(session), at: version, run)
         case (.commit(let id, let decision), nil): return try commit(id, decision, at: version, run)
-        case (.abort(let id), nil):
-            if let ended = transactions.end(id, with: nil) { events.append(.aborted(ended.header)) }
-            expiries.revisitSkipped()
+        case (.abort(let id), nil): return abort(id, at: version)
         case (.refuse(let header), nil): refuse(header, at: version)
         case (.forget(let id), nil): transactions.forget(id)
         default: throw .malformed("only a prepare has a session")
@@ -43,7 +41,15 @@ extension StateMachine {
             return .notRun(.locked)
         }
         let part = prepare.part
-        let then = planIfSucceeding(part, at: version, run)
+        var locks = LockRequest(.transaction(part))
+        let verdict = transactions.sums.decide(locks.shares) { key in
+            // A value without its bytes is too long for a number.
+            let text: Bytes? =
+                if let value = run.reads.value(of: key, in: store) { value.bytes } else { "0" }
+            return SharedSum(stored: text.flatMap(Addition.number), since: version)
+        }
+        guard let verdict else { return .notRun(.locked) }
+        let then = planIfSucceeding(part, sharing: verdict, at: version, run)
         let otherwise = plan(part.else, at: version, run)
         var answers = then?.answers ?? PlannedAnswers()
         answers.append(contentsOf: otherwise.answers)
@@ -53,15 +59,15 @@ extension StateMachine {
         }
         guard let found = answers.results(in: self, run) else { return nil }
         let decision = Decision(version: version, succeeded: then != nil)
-        var locks = LockRequest(.transaction(part))
         if isPlanted(.sharedLocksLeftOut) { locks = LockRequest(reads: [], writes: locks.writes) }
         if isPlanted(.rangeLocksLeftOut) {
             locks = LockRequest(reads: locks.reads, writes: locks.writes)
         }
+        locks.shares = verdict.shares
         transactions.add(
             OpenTransaction(
                 header, vote: decision, locks: locks, then: then?.finalWrites ?? [],
-                otherwise: otherwise.finalWrites))
+                otherwise: otherwise.finalWrites), sharing: verdict)
         events.append(.voted(header, decision))
         let results =
             zip(prepare.places, found.dropLast(otherwise.answers.count)).map(Vote.Result.init)
@@ -87,15 +93,27 @@ extension StateMachine {
             return nil
         }
         defer { run.reads.endCommand() }
-        guard let ended = transactions.end(id, with: decision) else {
-            preconditionFailure("tablet \(tablet) has lost an open transaction")
-        }
+        write(transactions.end(id, with: decision))
         write(
             writes,
             at: isPlanted(.commitAtOwnVersion) ? vote.version : decision.version, by: version, run)
-        events.append(.committed(ended.header, decision))
+        events.append(.committed(open.header, decision))
         expiries.revisitSkipped()
         return .written(version: decision.version)
+    }
+
+    /// Releases the locks of an open transaction, and writes the sums that have waited for it.
+    private func abort(_ id: TransactionID, at version: Timestamp) -> Outcome {
+        expiries.revisitSkipped()
+        guard let header = transactions.open[id]?.header else { return .upkeep(version: version) }
+        let sums = transactions.end(id, with: nil)
+        write(sums)
+        events.append(.aborted(header))
+        return sums.isEmpty ? .upkeep(version: version) : .written(version: version)
+    }
+
+    func write(_ sums: [SharedSums.Write]) {
+        for sum in sums { write(sum.key, sum.value, at: sum.version, isLate: true) }
     }
 
     /// Makes sure that the tablet never votes yes, unless it has done so already.
@@ -167,8 +185,21 @@ extension StateMachine {
     /// Returns the lowest vote of the open transactions that write one of `keys`; nil if there is
     /// none.
     package func lowestVote(writing keys: [Bytes]) -> Timestamp? {
-        keys.compactMap { locks.writer(of: $0).flatMap { transactions.open[$0]?.vote.version } }
-            .min()
+        keys.compactMap { key in
+            locks.writer(of: key).flatMap { transactions.open[$0]?.vote.version }
+                ?? transactions.sums[key]?.first?.vote
+        }.min()
+    }
+
+    /// Returns the round of the shared lock on `key`; nil if the key has no such lock.
+    package func sharedRound(of key: Bytes) -> SharedRound? { transactions.sums[key]?.round }
+
+    /// Returns the locks for which `request` has to wait now. A share that cannot join the round of
+    /// its key waits like a writer, and so does a share whose key `isClosed`.
+    package func awaitedLocks(of request: LockRequest, isClosed: (Bytes) -> Bool) -> LockRequest {
+        var awaited = request
+        awaited.stopSharing { transactions.sums.excludes($0) || isClosed($0.key) }
+        return awaited
     }
 
     /// Returns the lowest vote of the open transactions that write in `interval`; nil if there is
@@ -178,7 +209,10 @@ extension StateMachine {
     package func lowestVote(writingIn interval: KeyInterval) -> Timestamp? {
         guard hasOpenTransactions else { return nil }
         return transactions.open.values.lazy
-            .filter { $0.locks.writes.contains(where: interval.contains) }.map(\.vote.version).min()
+            .filter {
+                $0.locks.writes.contains(where: interval.contains)
+                    || $0.locks.shares.contains { interval.contains($0.key) }
+            }.map(\.vote.version).min()
     }
 
     /// Returns the highest version up to which no key in `interval` can change any more.

@@ -8,7 +8,8 @@ internal import TenonStore
 ///
 /// The table depends only on the applied entries. A flush writes its changes as system keys:
 ///
-///     key  3 · tablet 8 · id 24     value  1 · open transaction, or 2 · header · decision
+///     key  3 · tablet 8 · id 24     value  1 · open transaction, or 2 · header · decision,
+///                                   or 3 · count 4 · shares · length 4 · amounts · open transaction
 ///
 /// - Invariant: A transaction is open or remembered, never both. Only open transactions hold locks.
 struct TransactionTable {
@@ -24,6 +25,7 @@ struct TransactionTable {
     private(set) var open: [TransactionID: OpenTransaction] = [:]
     private(set) var commits: [TransactionID: Commit] = [:]
     private(set) var locks = LockTable()
+    private(set) var sums = SharedSums()
     private var openBytes = 0
     /// The transactions whose rows the next flush writes or deletes.
     private var changed: Set<TransactionID> = []
@@ -43,27 +45,39 @@ struct TransactionTable {
 
     func contains(_ id: TransactionID) -> Bool { open[id] != nil || commits[id] != nil }
 
-    mutating func add(_ transaction: OpenTransaction) {
+    mutating func add(_ transaction: OpenTransaction, sharing verdict: ShareVerdict) {
         let id = transaction.header.id
         precondition(!contains(id), "tablet \(tablet) votes twice for write \(id.sequence)")
         open[id] = transaction
         openBytes += transaction.byteCount
         locks.lock(transaction.locks, for: id)
-        locks.lockRanges(of: transaction.locks, for: id)
+        sums.hold(verdict, for: id, vote: transaction.vote.version)
         noteChange(of: id)
     }
 
-    /// Ends an open transaction, and returns it; nil if the transaction is not open.
+    /// Ends an open transaction, and returns the shared sums that are final now.
     ///
     /// - Parameter decision: the commit, which the table remembers; nil for an abort.
-    mutating func end(_ id: TransactionID, with decision: Decision?) -> OpenTransaction? {
-        guard let transaction = open.removeValue(forKey: id) else { return nil }
+    mutating func end(_ id: TransactionID, with decision: Decision?) -> [SharedSums.Write] {
+        guard let transaction = open.removeValue(forKey: id) else {
+            preconditionFailure("tablet \(tablet) ends write \(id.sequence), which is not open")
+        }
         openBytes -= transaction.byteCount
         precondition(openBytes >= 0, "open transactions of \(openBytes) B")
         locks.unlock(transaction.locks, of: id)
         commits[id] = decision.map { (transaction.header, $0) }
         noteChange(of: id)
-        return transaction
+        let version = decision?.succeeded == true ? decision?.version : nil
+        return end(transaction.locks.shares, of: id, at: version)
+    }
+
+    /// Ends shares like ``SharedSums/end(_:of:at:)``, and notes the rows that have their amounts.
+    mutating func end(_ shares: [Share], of id: TransactionID?, at version: Timestamp?)
+        -> [SharedSums.Write]
+    {
+        let writes = sums.end(shares, of: id, at: version)
+        for share in shares { if let first = sums[share.key]?.first { changed.insert(first.id) } }
+        return writes
     }
 
     mutating func forget(_ id: TransactionID) {
@@ -110,7 +124,15 @@ struct TransactionTable {
     private func row(of id: TransactionID) -> Bytes? {
         var writer = ByteWriter()
         if let transaction = open[id] {
-            writer.uint8(1)
+            let shares = transaction.locks.shares
+            writer.uint8(shares.isEmpty ? 1 : 3)
+            if !shares.isEmpty {
+                writer.uint32(UInt32(shares.count))
+                for share in shares { share.encode(to: &writer) }
+                var amounts = ByteWriter()
+                sums.encodeAmounts(of: shares, for: id, to: &amounts)
+                writer.lengthPrefixed(Bytes(amounts.take()))
+            }
             transaction.encode(to: &writer)
         } else if let commit = commits[id] {
             writer.uint8(2)
@@ -130,16 +152,32 @@ struct TransactionTable {
         let id = try TransactionID(from: &keyReader)
         var reader = ByteReader(value)
         switch try reader.uint8() {
-        case 1:
-            let transaction = try OpenTransaction(from: &reader)
-            guard transaction.header.id == id, locks.holders(against: transaction.locks).isEmpty
-            else { throw .malformed("locks of write \(id.sequence) of client \(id.client)") }
-            add(transaction)
+        case 1: try restoreOpen(id, hasShares: false, from: &reader)
+        case 3: try restoreOpen(id, hasShares: true, from: &reader)
         case 2: commits[id] = (try TransactionHeader(from: &reader), try Decision(from: &reader))
         case let kind: throw .unknownKind(field: "transaction", value: UInt64(kind))
         }
         try reader.finish()
         stored.insert(id)
         changed.remove(id)
+    }
+
+    private mutating func restoreOpen(
+        _ id: TransactionID, hasShares: Bool, from reader: inout ByteReader
+    ) throws(DecodingError) {
+        var (shares, amounts) = ([Share](), ByteReader(Bytes()))
+        if hasShares {
+            for _ in 0..<(try reader.count("shares", itemBytes: 52)) {
+                shares.append(try Share.read(from: &reader))
+            }
+            amounts = ByteReader(
+                try reader.lengthPrefixedBytes("amounts", atMost: reader.remaining))
+        }
+        let transaction = try OpenTransaction(from: &reader, shares: shares)
+        guard transaction.header.id == id, locks.holders(against: transaction.locks).isEmpty
+        else { throw .malformed("locks of write \(id.sequence) of client \(id.client)") }
+        add(transaction, sharing: ShareVerdict())
+        try sums.restore(transaction, amounts: &amounts)
+        try amounts.finish()
     }
 }

@@ -124,6 +124,7 @@ extension Tablet {
             if applying.fetched.hasRoom { applying.fetched.set(reads, at: index) }
             history.noteWrite(clock.last)
             transactions.splitPause.proposed(at: LogPosition(index: index, term: raft.term))
+            transactions.proposed.proposed(at: index)
             let times = ProposalTimes(proposedAt: waiters[0].meter.now)
             proposals.append(
                 Proposal(index: index, term: raft.term, waiters: waiters, times: times))

@@ -20,11 +20,12 @@ struct DueValues {
         }
     }
 
-    /// Returns the locks of the deletions that go before `request`, although it only reads their
-    /// keys; nil if no value is due.
+    /// Returns the locks of the deletions that go before `request`, although it only reads or
+    /// adjusts their keys; nil if no value is due.
     func deletions(before request: LockRequest) -> LockRequest? {
         guard !expiries.isEmpty else { return nil }
-        return LockRequest(reads: [], writes: request.reads.filter { expiries[$0] != nil })
+        return LockRequest(
+            reads: [], writes: (request.reads + request.sharedKeys).filter { expiries[$0] != nil })
     }
 
     /// Removes and returns the values whose keys are free, in the order of keys.

@@ -52,20 +52,19 @@ struct LockQueue {
     private static let keysMax = 32_768
 
     private var writes: [LockedWrite] = []
-    /// The keys of the waiting writes, and of the prepares that have just left. Younger writes do
-    /// not overtake them.
-    private var claims = LockTable()
+    /// The keys and ranges of the waiting writes. Younger writes do not overtake them.
+    private var claims = KeyClaims()
     /// Bytes of the commands of all waiting writes.
     private(set) var bytes = 0
     private var keyCount = 0
-    /// Whether a lock or the queue has changed since the last call of ``release(where:)``.
+    /// Whether a lock or the queue has changed since the last call of ``release(claimingRanges:awaited:)``.
     private(set) var needsCheck = false
 
     var isEmpty: Bool { writes.isEmpty }
 
     /// Whether a waiting write wants a key of `request`.
     func isClaimed(_ request: LockRequest) -> Bool {
-        !writes.isEmpty && !claims.holders(against: request).isEmpty
+        !writes.isEmpty && claims.conflicts(with: request)
     }
 
     /// Adds a write. Returns false if the queue is full.
@@ -77,43 +76,53 @@ struct LockQueue {
         writes.insert(locked, at: place)
         bytes += locked.write.command.count
         keyCount += locked.request.count
-        claims.lock(locked.request, for: locked.seniority.id)
+        claims.addKeys(of: locked.request)
+        claims.addRanges(of: locked.request)
         needsCheck = true
         return true
     }
 
     mutating func locksChanged() { needsCheck = !writes.isEmpty }
 
-    /// Removes and returns the writes that may run: `isFree` holds, and no older write wants
-    /// their keys.
+    /// Removes and returns the writes that may run: no older write wants their keys, and they wait
+    /// for no lock.
     ///
+    /// - Parameter awaited: returns the locks for which a write waits; nil if the write may run.
     /// - Complexity: O(keys of all writes).
-    mutating func release(where isFree: (LockedWrite) -> Bool) -> [ArrivingWrite] {
-        var older = LockTable()
-        let released = remove { locked in
-            let isNext = isFree(locked) && older.holders(against: locked.request).isEmpty
+    mutating func release(claimingRanges: Bool, awaited: (LockedWrite) -> LockRequest?)
+        -> [LockedWrite]
+    {
+        var older = KeyClaims()
+        let released = take { locked in
+            let wanted = older.conflicts(with: locked.request) ? locked.request : awaited(locked)
             // A write that leaves takes no lock, unless it is a prepare.
-            if !isNext || locked.header != nil {
-                older.lock(locked.request, for: locked.seniority.id)
+            if wanted != nil || locked.header != nil {
+                older.addKeys(of: wanted ?? locked.request)
+                if claimingRanges { older.addRanges(of: locked.request) }
             }
-            return isNext
+            return wanted == nil
         }
-        (claims, needsCheck) = (older, false)
+        (claims, needsCheck) = (writes.isEmpty ? KeyClaims() : older, false)
         return released
     }
 
     /// Removes and returns the writes for which `isLeaving` holds, the oldest first.
     mutating func remove(where isLeaving: (LockedWrite) -> Bool) -> [ArrivingWrite] {
-        var leaving: [ArrivingWrite] = []
+        take(where: isLeaving).map(\.write)
+    }
+
+    private mutating func take(where isLeaving: (LockedWrite) -> Bool) -> [LockedWrite] {
+        var leaving: [LockedWrite] = []
         writes = writes.filter { locked in
             guard isLeaving(locked) else { return true }
-            leaving.append(locked.write)
+            leaving.append(locked)
             return false
         }
         keyCount = writes.reduce(0) { $0 + $1.request.count }
-        bytes -= leaving.reduce(0) { $0 + $1.command.count }
+        bytes -= leaving.reduce(0) { $0 + $1.write.command.count }
         precondition(bytes == 0 || !writes.isEmpty, "no write waits for a lock, but \(bytes) B")
         needsCheck = !writes.isEmpty && (needsCheck || !leaving.isEmpty)
+        if writes.isEmpty { claims = KeyClaims() }
         return leaving
     }
 }

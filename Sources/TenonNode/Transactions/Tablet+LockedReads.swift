@@ -21,6 +21,9 @@ struct LockWait {
 /// 1. The read waits for the transactions that were open when it first met a lock. Their clients
 ///    may have been told of a commit.
 /// 2. If new transactions lock its keys now, the read continues at the tablet's present version.
+///
+/// The versions within a round of a shared lock need not follow real time. So a linearizable read
+/// of one key closes the round, and returns the number between two rounds (Rule S14).
 extension Tablet {
     /// Whether no open transaction stands in the way of a read. May choose the read's version.
     func isClearOfLocks(_ read: inout PendingRead) -> Bool {
@@ -41,7 +44,16 @@ extension Tablet {
             ?? LockWait(
                 metAt: machine.lastVersion,
                 closedSince: raft.closedSince(applied: machine.appliedIndex))
-        if lowest > wait.metAt, wait.version.map({ $0 < machine.readFloor }) ?? true {
+        if let key = read.linearizableKey, let round = machine.sharedRound(of: key),
+            !isPlanted(.readInsideRound)
+        {
+            let isClear = round.since > wait.metAt && !round.hasWritten
+            wait.version = isClear ? lowest.previous : nil
+            if !isClear {
+                reached(.roundClosedForRead)
+                transactions.closing.close(round, of: key, now: times.lastTurn)
+            }
+        } else if lowest > wait.metAt, wait.version.map({ $0 < machine.readFloor }) ?? true {
             wait.version = machine.lastVersion
         }
         read.lockWait = wait
@@ -59,6 +71,18 @@ extension Tablet {
             watch.reaching == nil ? nil : machine.lowestVote(writingIn: watch.interval)
         case .backup(let backup):
             backup.subject == .present ? nil : machine.lowestVote(writingIn: backup.keys)
+        }
+    }
+}
+
+extension PendingRead {
+    /// The key of a read of one key that accepts no stale value; nil for all other reads.
+    fileprivate var linearizableKey: Bytes? {
+        guard staleness == .none else { return nil }
+        return switch question {
+        case .get(let key, _), .lifetime(let key): key
+        case .getMany(let keys, _): keys.count == 1 ? keys[0] : nil
+        case .scan, .watch, .backup: nil
         }
     }
 }

@@ -12,7 +12,8 @@ extension Tablet {
     func admit(_ write: ArrivingWrite, into output: inout TabletOutput) {
         let mayWait =
             machine.hasOpenTransactions || !transactions.queue.isEmpty
-            || transactions.splitPause.until != nil
+            || transactions.splitPause.until != nil || !transactions.proposed.isEmpty
+            || Command.isPrepare(write.command)
         guard mayWait, servesAsLeader else { return accept(write, into: &output) }
         let locked = LockedWrite(write)
         if let silent = silentParticipant(of: locked) {
@@ -20,11 +21,15 @@ extension Tablet {
             let refusal = Refusal(.locked, text, retryAfterMilliseconds: 200)
             return answer(write.waiter, .refusal(refusal), into: &output)
         }
-        guard
-            isPaused(locked) || !holders(against: locked).isEmpty
-                || transactions.queue.isClaimed(locked.request)
-        else { return accept(write, into: &output) }
+        guard transactions.queue.isClaimed(locked.request) || obstacle(to: locked) != nil
+        else { return proceed(locked, into: &output) }
         wait(locked, into: &output)
+    }
+
+    /// Accepts a write whose keys are free. A prepare claims them until its entry is applied.
+    private func proceed(_ locked: LockedWrite, into output: inout TabletOutput) {
+        accept(locked.write, into: &output)
+        if locked.header != nil { transactions.proposed.add(locked.request) }
     }
 
     /// Keeps a write that has met a lock or a due value when its entry was applied.
@@ -57,12 +62,19 @@ extension Tablet {
             && (transactions.splitPause.until != nil || !machine.hasSpaceForTransaction)
     }
 
-    /// Returns the transactions that will still lock keys of a write at the end of the log. A
-    /// repeated prepare needs no lock, because it only fetches its vote.
-    private func holders(against locked: LockedWrite) -> [TransactionID] {
-        if let header = locked.header, machine.isPastVoting(for: header) { return [] }
-        let deletions = transactions.due.deletions(before: locked.request)
-        return holders(against: locked.request) + (deletions.map(holders) ?? [])
+    /// Returns the locks for which a write must wait, and the open transactions that will still
+    /// hold them at the end of the log. Returns nil if the write may be proposed.
+    private func obstacle(to locked: LockedWrite) -> (LockRequest, holders: [TransactionID])? {
+        let request = machine.awaitedLocks(of: locked.request) {
+            transactions.closing.excludes($0, arrivedAt: locked.write.waiter.arrivedAt)
+        }
+        let deletions = transactions.due.deletions(before: request)
+        let found = holders(against: request) + (deletions.map(holders) ?? [])
+        // A repeated prepare needs no lock, because it only fetches its vote.
+        guard !found.isEmpty || transactions.proposed.conflicts(with: request),
+            locked.header.map(machine.isPastVoting) != true
+        else { return isPaused(locked) ? (request, []) : nil }
+        return (request, found)
     }
 
     private func holders(against request: LockRequest) -> [TransactionID] {
@@ -86,21 +98,27 @@ extension Tablet {
 
     /// Lets the waiting writes continue whose keys are free now.
     func releaseLockedWrites(into output: inout TabletOutput) {
+        let hasDraft = !pending.draft.isEmpty
+        if transactions.proposed.release(through: machine.appliedIndex, hasDraft: hasDraft) {
+            transactions.queue.locksChanged()
+        }
         guard transactions.queue.needsCheck else { return }
         releaseDueValues()
         var younger: Set<TransactionID> = []
         var queue = exchange(&transactions.queue, with: LockQueue())
-        let released = queue.release { locked in
-            let holders = holders(against: locked)
+        // A lock may last as long as a participant is down. It must not spread to a whole range.
+        let claimsRanges = transactions.lead?.votes.silent.isEmpty ?? true
+        let released = queue.release(claimingRanges: claimsRanges) { locked in
+            guard let (request, holders) = obstacle(to: locked) else { return nil }
             for id in holders {
                 let seniority = machine.age(of: id).map { Seniority(time: $0, id: id) }
                 if let seniority, locked.seniority < seniority { younger.insert(id) }
             }
-            return holders.isEmpty && !isPaused(locked)
+            return request
         }
         transactions.queue = queue
         for id in younger.sorted() { transactions.lead?.votes.demandVotes(for: id) }
-        for write in released { accept(write, into: &output) }
+        for locked in released { proceed(locked, into: &output) }
     }
 
     /// Lets the waiting prepares of transactions continue for which the tablet has voted no. Their

@@ -23,6 +23,8 @@ extension Tablet {
         let term = servesAsLeader ? raft.term : nil
         guard transactions.lead?.term != term else { return }
         transactions.ending = []
+        transactions.proposed = ProposedLocks()
+        transactions.closing = ClosingRounds()
         transactions.due = DueValues()
         transactions.splitPause.end()
         transactions.queue.locksChanged()
@@ -51,7 +53,10 @@ extension Tablet {
             }
         }
         transactions.queue.locksChanged()
-        if hasEnded { reads.retryLocked() }
+        if hasEnded {
+            transactions.closing.removeEnded(in: machine)
+            reads.retryLocked()
+        }
         if !declined.isEmpty { releasePrepares(of: declined, into: &output) }
     }
 

@@ -6,6 +6,8 @@ struct TransactionWork {
     /// The exchange with other leaders, and the term in which this replica leads; nil otherwise.
     var lead: (term: Term, votes: VoteExchange)?
     var queue = LockQueue()
+    var proposed = ProposedLocks()
+    var closing = ClosingRounds()
     var due = DueValues()
     /// The open transactions whose commit or abort is in the log, but not applied yet. A write that
     /// is proposed now finds their keys free.
@@ -15,7 +17,7 @@ struct TransactionWork {
     /// Whether this replica leads, and has votes, waiting writes or a pause to look after.
     var hasLeaderWork: Bool {
         guard let isIdle = lead?.votes.isIdle else { return false }
-        return !isIdle || queue.needsCheck || splitPause.until != nil
+        return !isIdle || queue.needsCheck || splitPause.until != nil || !proposed.isEmpty
     }
 }
 

@@ -158,7 +158,7 @@ struct BenchWorker {
     private mutating func transfer(from place: UInt64) async throws(TenonError) {
         let other = (place + 1 + random.below(max(1, plan.keys.count - 1))) % plan.keys.count
         let steps = [(place, -1), (other, 1)].map { place, amount in
-            Operation.add(Addition(key: plan.keys.account(place), amount: Int64(amount)))
+            Operation.add(Addition(key: plan.keys.account(place), amount: Int64(amount)).shared)
         }
         if try await !keyspace.transaction(if: [], then: steps).succeeded { result.mismatches += 1 }
     }

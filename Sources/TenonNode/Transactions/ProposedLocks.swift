@@ -1,0 +1,45 @@
+import TenonCore
+import TenonKV
+
+/// The locks that prepares will take when their entries are applied.
+///
+/// A write that conflicts with them waits in the ``LockQueue``. Otherwise, all replicas would log
+/// the write only to find its keys locked. A wrong claim costs time, but never changes an outcome.
+struct ProposedLocks {
+    private var claims = KeyClaims()
+    /// The prepares in the draft of the next entry.
+    private var drafted: [LockRequest] = []
+    private var entries = FIFO<(index: LogIndex, requests: [LockRequest])>()
+
+    var isEmpty: Bool { drafted.isEmpty && entries.isEmpty }
+
+    func conflicts(with request: LockRequest) -> Bool { claims.conflicts(with: request) }
+
+    mutating func add(_ request: LockRequest) {
+        drafted.append(request)
+        claims.addKeys(of: request)
+        claims.addRanges(of: request)
+    }
+
+    /// Notes that the draft has become the entry at `index`.
+    mutating func proposed(at index: LogIndex) {
+        if !drafted.isEmpty { entries.append((index, exchange(&drafted, with: []))) }
+    }
+
+    /// Ends the claims of applied entries. Returns whether a claim has ended.
+    ///
+    /// - Parameter hasDraft: false if the remaining prepares were refused, or wait for the disk.
+    mutating func release(through applied: LogIndex, hasDraft: Bool) -> Bool {
+        var ended = hasDraft ? [] : exchange(&drafted, with: [])
+        while let index = entries.first?.index, index <= applied {
+            ended += entries.removeFirst().requests
+        }
+        for request in ended { claims.removeKeys(of: request) }
+        if ended.contains(where: \.hasRanges) {
+            claims.removeAllRanges()
+            let left = (0..<entries.count).flatMap { entries[$0].requests } + drafted
+            for request in left { claims.addRanges(of: request) }
+        }
+        return !ended.isEmpty
+    }
+}
