@@ -20,7 +20,8 @@ package enum CommandKind: UInt8, Sendable {
     case abort = 18
     case refuse = 19
     case forget = 20
-    case adjust = 30
+    case adjust = 21
+    case adjustExpiring = 22
 }
 
 /// The fields before the body of a command. Code that needs only these fields does not decode the
@@ -105,7 +106,8 @@ extension Operation {
         case .raiseSessionFloor: .raiseSessionFloor
         case .contentDigest: .contentDigest
         case .putExpiring: .putExpiring
-        case .add(let addition) where addition.isShared: .adjust
+        case .add(let addition) where addition.isShared:
+            addition.mayExpire ? .adjustExpiring : .adjust
         case .add(let addition): addition.mayExpire ? .addExpiring : .add
         case .expire: .expire
         case .step(let step): step.kind
@@ -183,8 +185,8 @@ extension Operation {
                 lifetime: try reader.lifetime())
         case .add, .addExpiring:
             self = .add(try Addition(from: &reader, mayExpire: kind == .addExpiring))
-        case .adjust:
-            self = .add(try Addition(from: &reader, mayExpire: false).shared)
+        case .adjust, .adjustExpiring:
+            self = .add(try Addition(from: &reader, mayExpire: kind == .adjustExpiring).shared)
         case .expire:
             var expiries: [Expiry] = []
             for _ in 0..<(try reader.count("expiries", itemBytes: 30, atMost: Expiry.countMax)) {
@@ -257,7 +259,8 @@ extension Transaction {
             // Only plain reads and writes may be nested, so a message cannot make the decoder
             // recurse.
             switch kind {
-            case .put, .delete, .deleteRange, .get, .putExpiring, .add, .addExpiring, .adjust:
+            case .put, .delete, .deleteRange, .get, .putExpiring, .add, .addExpiring, .adjust,
+                .adjustExpiring:
                 operations.append(try Operation(kind: kind, from: &reader))
             case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
                 .contentDigest, .expire,

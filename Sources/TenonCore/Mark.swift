@@ -159,7 +159,7 @@ package enum Mark: Int, CaseIterable, Sendable {
     case readMetLock
     case voteDemanded
     case shareWaited
-    case roundClosedForRead
+    case poolClosedForRead
     case commitReportedGone
     case splitWaitsForTransactions
     case watchReadsStore

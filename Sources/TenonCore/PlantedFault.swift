@@ -210,8 +210,8 @@ package enum PlantedFault: Sendable {
     case sumWrittenEarly
     /// A flush leaves out the committed amounts whose sums are not written yet (Rule S14).
     case waitingAmountsNotFlushed
-    /// A linearizable read of a key returns a sum from the middle of a round (Rule S14).
-    case readInsideRound
+    /// A linearizable read of a key returns a sum from the middle of a pool (Rule S14).
+    case readInsidePool
     /// A read does not wait for an open transaction that writes its key (Rule S10).
     case readPassesLock
     /// Each participant writes at the version of its own vote (Rule S10).
@@ -312,7 +312,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .loadIgnoresPolicy: true
             case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
                 true
-            case .waitingAmountsNotFlushed, .readInsideRound: true
+            case .waitingAmountsNotFlushed, .readInsidePool: true
             case .repeatedAppendRefused, .resetBeforeRecord, .identityMigratedFirst: true
             default: false
             }

@@ -94,7 +94,7 @@ extension StateMachine {
             .refuse,
             .forget:
             guard origin == .leader else { throw .notForClients }
-        case .get, .add, .addExpiring, .adjust, .putExpiring: throw .notForClients
+        case .get, .add, .addExpiring, .adjust, .adjustExpiring, .putExpiring: throw .notForClients
         }
         guard header.terms.isEmpty || origin == .leader else { throw .notForClients }
         guard let session = header.session else {

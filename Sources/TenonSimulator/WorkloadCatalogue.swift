@@ -10,9 +10,10 @@ package enum WorkloadCatalogue {
     package static let aging = AgingLoad.Kind.allCases.map(\.workloadName)
 
     /// The names of the workloads that fit every scenario. `stale` is missing, because it needs
-    /// tablets that are never split. `ledger` and `bookings` need several tablets.
+    /// tablets that are never split. `ledger`, `bookings` and `payday` need several tablets.
     package static let general = makers.map(\.name).filter {
         $0 != StaleWorkload.name && $0 != LedgerWorkload.name && $0 != BookingWorkload.name
+            && $0 != PaydayWorkload.name
     }
 
     /// Returns a new workload; nil if no workload has this name.
@@ -34,6 +35,7 @@ package enum WorkloadCatalogue {
         (SessionWorkload.name, { SessionWorkload($0) }),
         (StaleWorkload.name, { StaleWorkload($0) }),
         (LedgerWorkload.name, { LedgerWorkload($0) }),
+        (PaydayWorkload.name, { PaydayWorkload($0) }),
         (BookingWorkload.name, { BookingWorkload($0) }),
     ]
 }

@@ -264,6 +264,7 @@
                 .expiryIgnoresVersion, .expiryIgnoresLocks, .dueValuePasses:
                 "transactions"
             case .purgeDropsNeededTombstone, .purgePassesFloor, .garbageIgnored: "aging"
+            case .shareIgnoresHolders, .sumWrittenEarly: "payday"
             case .splitWhileOpen: "participants"
             case .phantomPasses, .rangeLocksLeftOut: "phantoms"
             case .clientTimeGuessed, .answersUnbounded, .strangerEndsNode: ScenarioCatalogue.wide
@@ -291,6 +292,8 @@
                 .readPassesLock, .splitWhileOpen:
                 [.noCycles, .bankTotal]
             case .phantomPasses, .rangeLocksLeftOut: [.noCycles]
+            case .shareIgnoresHolders: [.boundsKept]
+            case .sumWrittenEarly: [.sumsExact]
             case .commitAtOwnVersion: [.bankTotal]
             case .watchPassesOpen, .watchPassesSnapshot: [.watchesComplete]
             case .expiryIgnoresVersion, .expiryIgnoresLocks: [.valuesStay]

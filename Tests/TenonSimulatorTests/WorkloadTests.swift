@@ -26,7 +26,7 @@ import Testing
     /// faults test their checks.
     @Test(
         arguments: WorkloadCatalogue.names.filter {
-            $0 != "ledger" && $0 != "bookings" && !WorkloadCatalogue.aging.contains($0)
+            !["ledger", "bookings", "payday"].contains($0) && !WorkloadCatalogue.aging.contains($0)
         })
     func `a right tablet passes`(name: String) {
         for seed in UInt64(1)...4 {

@@ -10,7 +10,7 @@ package struct Addition: Hashable, Sendable {
     /// Whether the due time of the current value, if it has one, takes precedence over ``lifetime``.
     package var keepsLifetime = false
     /// Whether the step is an *adjustment*: it returns no sum, so transactions can share the key's
-    /// lock (Rule S14). An adjustment has no lifetime, and needs ``LogicVersion/aging``.
+    /// lock unless the sum may expire (Rule S14). It needs ``LogicVersion/aging``.
     package var isShared = false
 
     /// Whether the sum may get a lifetime, which needs ``LogicVersion/aging``.
@@ -29,7 +29,6 @@ package struct Addition: Hashable, Sendable {
 
     /// The same addition as an adjustment.
     package var shared: Addition {
-        precondition(!mayExpire, "an adjustment by \(amount) with a lifetime")
         var adjustment = self
         adjustment.isShared = true
         return adjustment

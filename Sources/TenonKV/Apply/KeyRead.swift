@@ -106,7 +106,7 @@ package struct KeyRead: Hashable, Sendable {
         let header = try CommandHeader(from: &reader)
         switch header.kind {
         case .put: return try reader.uint8() != 0 || !header.terms.isEmpty
-        case .adjust: return false
+        case .adjust, .adjustExpiring: return false
         case .delete, .transaction, .prepare, .expire: return true
         case .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
             .contentDigest, .add, .addExpiring, .putExpiring, .commit, .abort, .refuse, .forget:

@@ -33,7 +33,7 @@ package struct LockRequest: Hashable, Sendable {
         reads = transaction.conditions.map(\.key)
         var adjustments: [Addition] = []
         for step in transaction.then {
-            if case .add(let addition) = step, addition.isShared {
+            if case .add(let addition) = step, addition.isShared, !addition.mayExpire {
                 adjustments.append(addition)
             } else {
                 add(step)

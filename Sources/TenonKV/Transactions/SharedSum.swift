@@ -1,7 +1,7 @@
 internal import TenonCore
 
-/// A number whose lock open transactions share, from the first vote until no holder is left. This
-/// time is a *round* (Rule S14).
+/// A number whose lock open transactions share. They form a *pool*, which lasts from the first
+/// vote until no holder is left (Rule S14).
 ///
 ///     vote ──▶ holder ──commit──▶ waiting amount ──no vote at or below its version──▶ written
 ///
@@ -47,14 +47,14 @@ struct SharedSum {
     private var waitingTotal: Int128 = 0
     /// The number in the store; nil if the value is no number. All additions fail then.
     private var stored: Int128?
-    private(set) var round: SharedRound
+    private(set) var pool: SharedPool
 
     init(stored: Int64?, since: Timestamp) {
         self.stored = stored.map { Int128($0) }
-        round = SharedRound(since: since)
+        pool = SharedPool(since: since)
     }
 
-    /// The holder with the lowest vote; nil at the end of the round.
+    /// The holder with the lowest vote; nil at the end of the pool.
     var first: (id: TransactionID, vote: Timestamp)? { holders.first.map { ($0.id, $0.vote) } }
     /// The number of holders and waiting amounts.
     var count: Int { holders.count + waiting.count }
@@ -106,7 +106,7 @@ struct SharedSum {
             guard let sum = stored.flatMap({ Int64(exactly: $0 + amount) }) else {
                 preconditionFailure("the addition at \(version) has a vote, but no sum")
             }
-            (stored, round.hasWritten) = (Int128(sum), true)
+            (stored, pool.hasWritten) = (Int128(sum), true)
             waitingTotal -= amount
             write(Bytes(String(sum)), version)
         }

@@ -1,10 +1,10 @@
 package import TenonCore
 
-/// The facts about the round of a shared lock that reads need. No outcome depends on them.
-package struct SharedRound: Hashable, Sendable {
-    /// The first vote of the round; zero if the replica has restored the round from its store.
+/// The facts about the pool of a shared lock that reads need. No outcome depends on them.
+package struct SharedPool: Hashable, Sendable {
+    /// The first vote of the pool; zero if the replica has restored the pool from its store.
     package let since: Timestamp
-    /// Whether the store has a sum of this round.
+    /// Whether the store has a sum of this pool.
     package internal(set) var hasWritten = false
 }
 
@@ -13,7 +13,7 @@ struct ShareVerdict {
     /// The shares, in the order of their keys.
     var shares: [Share] = []
     var succeeds = true
-    /// The rounds that a yes vote begins.
+    /// The pools that a yes vote begins.
     var begun: [(key: Bytes, sum: SharedSum)] = []
 
     /// Whether a share stands for the additions to `key`.
@@ -31,7 +31,7 @@ struct SharedSums {
     /// A sum that the store must get.
     typealias Write = (key: Bytes, value: Bytes, version: Timestamp)
 
-    /// The size of all holders and waiting amounts from which no transaction joins a round. One
+    /// The size of all holders and waiting amounts from which no transaction joins a pool. One
     /// command may have to write all amounts. A change needs a new logic version (Rule S6).
     private static let bytesMax = 2 << 20
     /// The bytes that count for a holder or an amount, besides its key.
@@ -51,7 +51,7 @@ struct SharedSums {
 
     /// Decides the shares of a transaction. Returns nil if the transaction must wait.
     ///
-    /// - Parameter begin: returns a new round for a key without holders; nil to leave the key out.
+    /// - Parameter begin: returns a new pool for a key without holders; nil to leave the key out.
     func decide(_ wanted: [Share], begin: (Bytes) -> SharedSum?) -> ShareVerdict? {
         var verdict = ShareVerdict()
         for var share in wanted {
@@ -95,7 +95,7 @@ struct SharedSums {
 
     private mutating func change(_ key: Bytes, _ body: (inout SharedSum) -> Void) {
         guard let place = sums.index(forKey: key) else {
-            preconditionFailure("a share is in none of \(sums.count) rounds")
+            preconditionFailure("a share is in none of \(sums.count) pools")
         }
         let before = sums.values[place].count
         body(&sums.values[place])

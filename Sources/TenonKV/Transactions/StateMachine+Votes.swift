@@ -191,10 +191,10 @@ extension StateMachine {
         }.min()
     }
 
-    /// Returns the round of the shared lock on `key`; nil if the key has no such lock.
-    package func sharedRound(of key: Bytes) -> SharedRound? { transactions.sums[key]?.round }
+    /// Returns the pool of the shared lock on `key`; nil if the key has no such lock.
+    package func sharedPool(of key: Bytes) -> SharedPool? { transactions.sums[key]?.pool }
 
-    /// Returns the locks for which `request` has to wait now. A share that cannot join the round of
+    /// Returns the locks for which `request` has to wait now. A share that cannot join the pool of
     /// its key waits like a writer, and so does a share whose key `isClosed`.
     package func awaitedLocks(of request: LockRequest, isClosed: (Bytes) -> Bool) -> LockRequest {
         var awaited = request

@@ -22,8 +22,8 @@ struct LockWait {
 ///    may have been told of a commit.
 /// 2. If new transactions lock its keys now, the read continues at the tablet's present version.
 ///
-/// The versions within a round of a shared lock need not follow real time. So a linearizable read
-/// of one key closes the round, and returns the number between two rounds (Rule S14).
+/// The versions within a pool of a shared lock need not follow real time. So a linearizable read
+/// of one key closes the pool, and returns the number between two pools (Rule S14).
 extension Tablet {
     /// Whether no open transaction stands in the way of a read. May choose the read's version.
     func isClearOfLocks(_ read: inout PendingRead) -> Bool {
@@ -44,14 +44,14 @@ extension Tablet {
             ?? LockWait(
                 metAt: machine.lastVersion,
                 closedSince: raft.closedSince(applied: machine.appliedIndex))
-        if let key = read.linearizableKey, let round = machine.sharedRound(of: key),
-            !isPlanted(.readInsideRound)
+        if let key = read.linearizableKey, let pool = machine.sharedPool(of: key),
+            !isPlanted(.readInsidePool)
         {
-            let isClear = round.since > wait.metAt && !round.hasWritten
+            let isClear = pool.since > wait.metAt && !pool.hasWritten
             wait.version = isClear ? lowest.previous : nil
             if !isClear {
-                reached(.roundClosedForRead)
-                transactions.closing.close(round, of: key, now: times.lastTurn)
+                reached(.poolClosedForRead)
+                transactions.closing.close(pool, of: key, now: times.lastTurn)
             }
         } else if lowest > wait.metAt, wait.version.map({ $0 < machine.readFloor }) ?? true {
             wait.version = machine.lastVersion

@@ -24,7 +24,7 @@ extension Tablet {
         guard transactions.lead?.term != term else { return }
         transactions.ending = []
         transactions.proposed = ProposedLocks()
-        transactions.closing = ClosingRounds()
+        transactions.closing = ClosingPools()
         transactions.due = DueValues()
         transactions.splitPause.end()
         transactions.queue.locksChanged()

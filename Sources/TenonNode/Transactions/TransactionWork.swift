@@ -7,7 +7,7 @@ struct TransactionWork {
     var lead: (term: Term, votes: VoteExchange)?
     var queue = LockQueue()
     var proposed = ProposedLocks()
-    var closing = ClosingRounds()
+    var closing = ClosingPools()
     var due = DueValues()
     /// The open transactions whose commit or abort is in the log, but not applied yet. A write that
     /// is proposed now finds their keys free.

@@ -7,7 +7,7 @@ package enum ScenarioCatalogue {
         snapshots,
         headers, elections, sessions, everything, five, fiveEverything, tablets,
         members, membersEverything, moves, time, relay, quietGroups, splits,
-        splitSessions, cities, leases, stale, elsewhere, learners, witness,
+        splitSessions, cities, leases, stale, elsewhere, learners, witness, payday,
         keyspaces, absences, scans, evictions, borders, stalls,
         backlogs, revocations, transactions, participants, aging, phantoms,
     ]
