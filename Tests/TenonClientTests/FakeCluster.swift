@@ -27,6 +27,7 @@ final class FakeCluster: Sendable {
         var leader = NodeID(1)
         var faults: [Fault] = []
         var writesRun = 0
+        var adjustments = 0
         var requests = 0
         /// The number of failed puts that are refused, because their answers have no space.
         var putsToRefuse = 0
@@ -239,6 +240,12 @@ extension FakeCluster.State {
         case .get(let key): return .value(values[key])
         case .delete(let key, _):
             return .deleted(found: values.removeValue(forKey: key) != nil)
+        case .add(let addition):
+            values[addition.key] = addition.sum(with: values[addition.key]).map {
+                StoredValue(bytes: $0, version: now)
+            }
+            if addition.isShared { adjustments += 1 }
+            return addition.isShared ? .written : .value(values[addition.key])
         default: return .written
         }
     }

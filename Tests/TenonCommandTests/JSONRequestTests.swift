@@ -12,6 +12,14 @@ struct JSONRequestTests {
         try JSONRequest(JSONParser.parse(Array(text.utf8)[...]))
     }
 
+    @Test func `a txn can adjust a number, but gives it no lifetime`() throws {
+        let start = #"{"op":"txn","then":[{"op":"adjust","key":"k","amount":-1,"#
+        guard case .transaction(_, let steps, _) = try request(start + #""min":0}]}"#).work
+        else { throw InputError("another request") }
+        #expect(steps == [.add(Addition(key: "k", amount: -1, lowest: 0).shared)])
+        #expect(problem(start + #""expiresInMs":5}]}"#) != nil)
+    }
+
     @Test func `a get can ask for the lifetime, and an add can keep or set it`() throws {
         let add = #"{"op":"add","key":"k","amount":1,"expiresInMs":5,"keepLifetime":true}"#
         guard case .add(let addition) = try request(add).work,
