@@ -174,7 +174,9 @@ import Testing
 
     /// Runs three transfers, of which the balance covers only two, with a failure during `step`.
     /// The second transfer commits first, so its amount waits. Returns whether the books are right.
-    private func survives(_ failure: Failure, at step: Int, after delay: TimeSpan) throws -> Bool {
+    private func survives(
+        _ failure: Failure, of victim: Int = 0, at step: Int, after delay: TimeSpan
+    ) throws -> Bool {
         let script: [(amount: Int64, side: Int)] = [
             (30, 0), (40, 0), (40, 1), (50, 0), (30, 1), (50, 1),
         ]
@@ -182,7 +184,7 @@ import Testing
         for (place, (amount, side)) in script.enumerated() {
             replies[amount, default: []].append(prepare(amount, side))
             cluster.run(for: place == step ? delay : .milliseconds(50))
-            if place == step { try inject(failure, at: keys[0]) }
+            if place == step { try inject(failure, at: keys[victim]) }
         }
         let hasEnded = cluster.run(within: .seconds(20), every: .milliseconds(20)) {
             replies.values.joined().allSatisfy { $0.result != nil }
@@ -195,8 +197,10 @@ import Testing
 
     @Test(arguments: Failure.allCases, 0..<6)
     func `the books are right after a failure at any step`(failure: Failure, step: Int) throws {
-        for delay in failure == .blackoutAfterFlush ? [50] : [2, 5, 50] {
-            #expect(try HotAccountTests().survives(failure, at: step, after: .milliseconds(delay)))
+        for (victim, delay) in [(0, 2), (1, 5), (0, 50)] {
+            #expect(
+                try HotAccountTests().survives(
+                    failure, of: victim, at: step, after: .milliseconds(delay)))
         }
     }
 
