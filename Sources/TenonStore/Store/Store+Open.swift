@@ -40,6 +40,12 @@ extension Store {
             try manifest.write(to: folder)
         }
         try removeLeftovers(names, manifest, folder)
+        if folder.currentKey != .plain, names.count > manifest.tables.count + 1 {
+            // A power cut must not bring back a leftover that is not encrypted.
+            try folder.unreferenced { fileSystem throws(FileError) in
+                try fileSystem.syncDirectory(directory)
+            }
+        }
         return Store(
             folder: folder, configuration: configuration, cache: cache, manifest: manifest,
             levels: levels)

@@ -49,6 +49,8 @@ struct StoreFolder: Sendable {
 
     /// Removes files that no manifest names. Returns the number of files that could not be removed.
     /// The next open of the store removes these files.
+    ///
+    /// With encryption, the removal is durable: a power cut must not bring back a readable table.
     func removeUnreferenced(_ names: [String]) -> Int {
         var left = 0
         for name in names {
@@ -58,7 +60,8 @@ struct StoreFolder: Sendable {
                 if error.reason != .notFound { left += 1 }
             }
         }
-        return left
+        let needsSync = currentKey != .plain && left < names.count
+        return needsSync && (try? fileSystem.syncDirectory(path)) == nil ? names.count : left
     }
 
     /// Removes the unfinished files of a failed job, then syncs the folder. Some file systems free
