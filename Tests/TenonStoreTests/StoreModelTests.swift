@@ -40,13 +40,27 @@ struct StoreModelTests {
         for _ in 0..<600 { try run.step() }
         try run.compareEverything()
     }
+
+    @Test("reads agree while keys change, and unused keys are destroyed", arguments: [1, 2, 3])
+    func rotating(seed: UInt64) throws {
+        let cipher = ToyCipher()
+        var run = try ModelRun(seed: seed, .small, cacheBytes: 0)
+        for key in 1...12 as ClosedRange<UInt32> {
+            for _ in 0..<60 { try run.step() }
+            run.rig.keyring = cipher.keyring(
+                run.rig.store.keyUsage.usedKeys.map(\.rawValue) + [key])
+        }
+        try run.compareEverything()
+        try run.rig.settle()
+        #expect(run.rig.store.keyUsage.usedKeys == [KeyID(12)])
+    }
 }
 
 /// One run of the model test.
 private struct ModelRun {
     private var generator: SeededGenerator
     private var reference = ReferenceStore()
-    private let rig: StoreRig
+    let rig: StoreRig
     private var clock: UInt64 = 100
     private var index: UInt64 = 0
     /// Writes of the reference that the newest flush holds; a reopen applies the others again.

@@ -11,6 +11,8 @@ final class StoreRig {
     var configuration: StoreConfiguration
     var cacheBytes: Int
     var store: Store
+    /// The keys of the store, also after a reopen.
+    var keyring: (any Keyring)? { didSet { store.use(keyring: keyring) } }
     /// How many times a read had to ask for blocks.
     var rounds = 0
 
@@ -34,15 +36,15 @@ final class StoreRig {
 
     private static func open(
         _ disk: SimulatedDisk, _ configuration: StoreConfiguration, _ directory: String,
-        _ cacheBytes: Int
+        _ cacheBytes: Int, _ keyring: (any Keyring)? = nil
     ) throws(StoreError) -> Store {
         try Store.open(
             fileSystem: disk, directory: directory, configuration: configuration,
-            cache: BlockCache(bytesMax: cacheBytes))
+            cache: BlockCache(bytesMax: cacheBytes), keyring: keyring)
     }
 
     func reopen() throws(StoreError) {
-        store = try StoreRig.open(disk, configuration, directory, cacheBytes)
+        store = try StoreRig.open(disk, configuration, directory, cacheBytes, keyring)
     }
 
     /// Runs one job to its end, if there is any; tells the store when it throws.
