@@ -30,6 +30,12 @@ struct SplitTests {
             #expect(lines.allSatisfy { $0.contains("\"ok\":true") })
             let list = try await cluster.tenon("tablet", "list", "--json").output
             #expect(list.contains("\"from\":\"w0100\",\"to\":\"w0200\""), "\(list)")
+            let showsLoad = try await Eventually.holds {
+                _ = try await cluster.tenon("get", "w0000")
+                return try await cluster.tenon("tablet", "list", "--keyspace", "default", "--json")
+                    .output.contains(/"requestsPerSecond":[1-9]/)
+            }
+            #expect(showsLoad)
             let all = try await cluster.tenon("scan", "--prefix", "w").output
             #expect(all.split(separator: "\n").count == 400)
             #expect(try await cluster.tenon("verify").exitCode == 0)

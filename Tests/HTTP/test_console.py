@@ -56,6 +56,7 @@ class ThreeNodes(ConsoleTest):
         self.browser.open(self.link().replace(self.cluster.monitor, self.cluster.admin), "up")
         self.browser.show("tablets")
         self.browser.expect(key)
+        self.browser.expect("Load of the nodes")
         self.browser.open(self.link(), "up")
         self.browser.show("tablets")
         self.assertNotIn(key, self.browser.text)

@@ -30,11 +30,30 @@ import Testing
         .replicaRemoved(TabletID(2), ReplicaID(7)),
         .askMembership(TabletID(2), ReplicaID(7), newest: Generation(6)), .splitTablet(split),
         .locality("city=sh"),
+        .load(load),
         .requestSplit(
             SplitRequest(
                 tablet: TabletID(2), generation: Generation(4), at: "m", bytesBelow: 5,
                 bytesFrom: 6)),
     ]
+
+    private static let load = LoadReport(
+        tablets: [
+            .init(
+                id: TabletID(2), generation: Generation(4), rate: 9,
+                cuts: [.init(key: "m", percentBelow: 50)])
+        ], otherRate: 7)
+
+    @Test func `a report of load has a fixed layout, and no cut without a side`() {
+        let bytes = encoded(.load(ClusterMessages.load))
+        let words: [UInt8] = [7, 1, 2, 0, 4, 0, 9, 1, 1]
+        let body: [UInt8] = words.flatMap { [$0, 0, 0, 0] }
+        #expect(bytes == [70] + body + [109, 50])
+        #expect(throws: DecodingError.self) {
+            var reader = ByteReader(Array(bytes.dropLast()) + [100])
+            _ = try ClusterMessage(from: &reader)
+        }
+    }
 
     private static let split = TabletSplit(
         tablet: TabletID(2), generation: Generation(4), configuration: Generation(5), at: "m",

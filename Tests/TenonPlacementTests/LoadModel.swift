@@ -62,6 +62,15 @@ struct LoadModel {
         }
     }
 
+    /// Splits the only tablet at these keys, as an operator would.
+    mutating func addTablets(at borders: [Int]) {
+        for border in borders {
+            placement.tablets.append(placement.tablets[0])
+            placement.tablets[ranges.count].id = TabletID(UInt64(ranges.count) + 2)
+            ranges.append(Range(lower: border))
+        }
+    }
+
     /// Gives the directory a new leader, which first gets the last report of each node.
     mutating func changeDirectoryLeader() {
         history = MoveHistory()
@@ -96,6 +105,7 @@ struct LoadModel {
     private mutating func measure(_ place: Int) -> LoadReport.Tablet {
         let numbers = numbers(of: place)
         let exact = rate * numbers.count / 65_536
+        if exact == 0 { ranges[place].samples = KeySamples() }
         for _ in 0..<min(exact, KeySamples.perSecond) where ranges[place].isSampling {
             let key = key(numbers.lowerBound + Int(random.below(UInt64(numbers.count))))
             let bytes = Bytes([UInt8(key / 256), UInt8(key % 256)])
@@ -134,7 +144,8 @@ struct LoadModel {
         tablet.id = TabletID(UInt64(ranges.count) + 2)
         placement.tablets.append(tablet)
         ranges[place] = Range(lower: ranges[place].lower, generation: split.generation.next)
-        ranges.append(Range(lower: Int(key[0]) * 256 + Int(key[1]), generation: split.generation.next))
+        ranges.append(
+            Range(lower: Int(key[0]) * 256 + Int(key[1]), generation: split.generation.next))
         history.loadSteps.began(split, newTablet: tablet.id, now: now)
     }
 }

@@ -33,39 +33,44 @@ package struct KeySamples: Sendable {
         let count = spans.count
         guard count >= KeySamples.countMin else { return [] }
         let order = spans.indices.sorted { spans[$0].lowerBound < spans[$1].lowerBound }
-        let ends = spans.map(\.upperBound).sorted()
+        let ends = order.map { spans[$0].upperBound }.sorted()
         let step = count / LoadReport.cutsMax + 1
-        var cuts: [LoadReport.Cut] = []
-        var (ended, newerBelow, lastCut) = (0, 0, 0)
-        for below in 1...count - step {
-            if order[below - 1] >= count / 2 { newerBelow += 1 }
-            let (previous, key) = (
-                spans[order[below - 1]].lowerBound, spans[order[below]].lowerBound
-            )
+        // Of each `step` neighbours, the best cut has the fewest crossings, then the shortest key.
+        var best = [(rank: (Int, Int), cut: LoadReport.Cut)?](
+            repeating: nil, count: LoadReport.cutsMax)
+        var ended = 0
+        for below in step...count - step {
+            let previous = spans[order[below - 1]].lowerBound
+            let key = spans[order[below]].lowerBound
             while ends[ended] < key { ended += 1 }
-            guard below >= lastCut + step, previous < key, ended > 0,
+            guard previous < key, ended >= step,
                 (below - ended) * 100 <= count * KeySamples.crossingPercentMax,
-                KeySamples.isSteady(below, newer: newerBelow),
-                KeySamples.isSteady(count - below, newer: count - count / 2 - newerBelow)
+                !isTrail(order[(below - 4)...below])
             else { continue }
             let border = KeySamples.shortestPrefix(of: key, above: max(previous, ends[ended - 1]))
-            cuts.append(
-                LoadReport.Cut(key: border, percentBelow: (below * 100 + count / 2) / count))
-            lastCut = below
+            let rank = (below - ended, border.count)
+            if let other = best[below / step], other.rank <= rank { continue }
+            best[below / step] = (
+                rank, LoadReport.Cut(key: border, percentBelow: below * 100 / count)
+            )
         }
-        return cuts
+        // The planner chooses by share alone, so a cut must not stand beside a cleaner one.
+        return best.indices.compactMap { place in
+            let near = best[max(0, place - 2)...].prefix(5).compactMap { $0?.rank.0 }
+            return best[place].flatMap { $0.rank.0 == near.min() ? $0.cut : nil }
+        }
     }
 
-    /// Whether the requests on one side of a cut come from both the older and the newer half of the
-    /// samples.
-    private static func isSteady(_ count: Int, newer: Int) -> Bool {
-        min(newer, count - newer) * 4 >= count
+    /// Whether samples with neighbouring keys also have similar ages. The load has then only passed
+    /// these keys, as the append point of a journal does.
+    private func isTrail(_ neighbours: ArraySlice<Int>) -> Bool {
+        ((neighbours.max() ?? 0) - (neighbours.min() ?? 0)) * 4 < spans.count
     }
 
     /// A short border keeps keys with a common prefix together, and the directory small.
     private static func shortestPrefix(of key: Bytes, above lower: Bytes) -> Bytes {
         var common = 0
         while common < lower.count, lower[common] == key[common] { common += 1 }
-        return key[0..<common + 1].compacted()
+        return key[0..<common + 1]
     }
 }

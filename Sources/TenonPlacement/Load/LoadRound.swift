@@ -5,9 +5,7 @@ import TenonCore
 /// The load of a node is the sum of the tablets that it leads. A busy node gives a tablet to the
 /// idlest node that the tablet's policy allows. If no tablet fits there, the directory splits one.
 struct LoadRound {
-    /// The load of a node from which it gives load to another node, in percent of that node's load.
-    private static let unevenPercent = 130
-    /// The number of a node's tablets that a search examines, busiest first.
+    /// The number of nodes, and of each node's tablets, that a search examines, busiest first.
     private static let examinedMax = 32
 
     /// A tablet, and a much idler node that may lead it. Nodes and tablets are indexes in the
@@ -52,10 +50,9 @@ struct LoadRound {
         history.loadSteps.expire(now: now)
         if history.load.isBusy, !isPlanted(.loadIgnored) { sumLoads() }
         let busiestFirst = rates.indices.sorted { (rates[$1], $0) < (rates[$0], $1) }
-            .prefix(Placement.transfersMax)
-        let isUneven = busiestFirst.contains { !reliefs(of: $0).isEmpty }
-        guard history.loadSteps.note(isUneven: isUneven, now: now) else { return }
-        for node in busiestFirst { relieve(node) }
+        let uneven = busiestFirst.prefix(LoadRound.examinedMax).filter { !reliefs(of: $0).isEmpty }
+        guard history.loadSteps.note(isUneven: !uneven.isEmpty, now: now) else { return }
+        for node in uneven.prefix(Placement.transfersMax) { relieve(node) }
     }
 
     private mutating func sumLoads() {
@@ -108,7 +105,7 @@ struct LoadRound {
     // MARK: The search
 
     private func isUneven(_ from: Int, _ to: Int) -> Bool {
-        rates[from] * 100 > rates[to] * LoadRound.unevenPercent
+        rates[from] * 100 > rates[to] * history.loadSteps.unevenPercent(now: now)
             && rates[from] - rates[to] >= history.load.partRateMin
     }
 

@@ -63,6 +63,10 @@ package struct LoadSteps: Sendable {
         return now >= since + LoadSteps.patience
     }
 
+    /// Returns the load from which a node gives load to another, in percent of that node's load.
+    /// Steps end at a lower bound than they begin, so that noise does not start them again.
+    func unevenPercent(now: Instant) -> Int { now < lastStep + LoadSteps.settling * 2 ? 125 : 135 }
+
     /// Whether the reports show the effect of the last step.
     func isSettled(now: Instant) -> Bool { now >= lastStep + LoadSteps.settling }
 

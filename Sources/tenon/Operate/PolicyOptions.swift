@@ -47,7 +47,8 @@ struct PolicyOptions: ParsableArguments {
     var localReadsWithin: TimeOption?
     @Option(
         help: ArgumentHelp(
-            "The size on disk at which a tablet is split: 512MiB, 1GiB, never (default: 1GiB).",
+            "The size on disk at which a tablet is split: 512MiB, 1GiB, never (default: 1GiB). "
+                + "With never, load splits no tablet either.",
             valueName: "size"))
     var splitAbove: SizeOption?
     @OptionGroup var quota: QuotaOptions

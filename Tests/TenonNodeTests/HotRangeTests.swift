@@ -1,0 +1,72 @@
+import TenonCore
+import TenonDirectory
+import TenonNode
+import TenonSimulator
+import TenonWire
+import Testing
+
+/// Splits and moves by load, in clusters of whole nodes under virtual time.
+@Suite struct HotRangeTests {
+    private func formed(
+        nodes: Int = 3, seed: UInt64 = 1, logic: LogicVersion = .newest
+    ) -> SimulatedCluster {
+        var options = ClusterOptions(seed: seed)
+        options.nodeCount = nodes
+        let cluster = SimulatedCluster(options)
+        for host in cluster.hosts {
+            host.adjust = { ($0.balanceAboveRate, $0.logicVersions) = (50, .first...logic) }
+        }
+        #expect(cluster.form())
+        cluster.run(for: .seconds(1))
+        return cluster
+    }
+
+    /// Returns the requests per second of each node from second 25 to second 30 of a hot range.
+    private func spreadRates(nodes: Int) -> [Int] {
+        let clients = BusyClients(6 * nodes, on: formed(nodes: nodes), capacity: 150)
+        clients.run(seconds: 25)
+        let rates = clients.run(seconds: 5)
+        #expect(clients.failures == 0)
+        #expect((rates.max() ?? 0) * 2 <= (rates.min() ?? 0) * 3, "\(rates)")
+        print("\(nodes) nodes, \(clients.tablets.count) tablets: \(rates) requests/s")
+        return rates
+    }
+
+    @Test func `a hot range spreads within 30 s, and nine nodes serve far more than three`() {
+        let (three, nine) = (spreadRates(nodes: 3).reduce(0, +), spreadRates(nodes: 9).reduce(0, +))
+        #expect(nine * 2 >= three * 5)
+    }
+
+    @Test func `a keyspace that is never split stays whole until the operator allows splits`() {
+        let cluster = formed()
+        #expect(cluster.direct(.alterKeyspace(name: "default", .init(splitAboveBytes: 0))) == nil)
+        let clients = BusyClients(2, on: cluster, capacity: 80)
+        clients.run(seconds: 10)
+        #expect(clients.tablets.count == 1)
+        let allowing = KeyspaceSettings(splitAboveBytes: 1 << 30)
+        #expect(cluster.direct(.alterKeyspace(name: "default", allowing)) == nil)
+        clients.run(seconds: 5)
+        #expect(clients.tablets.count > 1)
+    }
+
+    @Test func `load splits nothing while older programs may run`() {
+        let clients = BusyClients(2, on: formed(logic: .backups), capacity: 80)
+        clients.run(seconds: 10)
+        #expect(clients.tablets.count == 1 && clients.failures == 0)
+    }
+
+    /// The followers have slower disks, so the first request for a pre-vote finds no replica.
+    @Test(arguments: 1...4 as ClosedRange<UInt64>)
+    func `writers wait for no timer during a split`(seed: UInt64) {
+        let cluster = formed(seed: seed)
+        for node in 1...3 where node != cluster.leader() {
+            cluster.host(node).logSlowness = .milliseconds(3)
+        }
+        let clients = BusyClients(3, on: cluster, capacity: 1_000, putPercent: 100)
+        #expect(cluster.direct(.splitTablet(InitialDirectory.firstTablet, at: "hot/5")) == nil)
+        clients.run(seconds: 1)
+        let wait = clients.longestWait.wholeMilliseconds
+        #expect(clients.tablets.count == 2 && clients.failures == 0)
+        #expect(wait < 100)
+    }
+}
