@@ -24,7 +24,7 @@ package struct ChainVerifier: Sendable {
     /// The number of the oldest head that no trim excuses.
     private let oldestStored: UInt64
     /// The domain of all signers; nil until it is known.
-    private var domain: String?
+    private(set) var domain: String?
     private var authors: [[Bytes]: (holder: Holder, key: PublicKey)] = [:]
     private var origins: [NodeID: AuditRecord.Origin] = [:]
     private var isBeginningExplained = false

@@ -10,6 +10,13 @@ extension TenonClient {
         try await describe(deadline: deadline(after: timeout))
     }
 
+    /// Requests the directory from its presumed leader, which has the newest copy.
+    package func describeAtLeader() async throws(TenonError) -> Directory {
+        let answer = try await perform(.ask(.describe), .tablet(.directory), timeout: nil)
+        guard case .directory(let directory) = answer else { throw answer.unexpectedAnswer }
+        return directory
+    }
+
     /// Requests a node's own status. If the node cannot be reached, the call fails as `unavailable`
     /// without a retry.
     package func status(
@@ -75,6 +82,12 @@ extension TenonClient {
         -> Timestamp
     {
         try order.check()
+        // An older node could not read the order.
+        if case .access(.safeguard) = order, try await describeAtLeader().logic.inForce < .aging {
+            throw TenonError(
+                .invalid, .notApplied, "safeguards need logic version 4: run `tenon upgrade finish`"
+            )
+        }
         let deadline = deadline(after: timeout)
         for _ in 0..<TenonClient.conflictsMax {
             let answer = try await perform(

@@ -72,6 +72,13 @@ package enum FolderRecovery {
         guard underWay == plan else { throw .otherPlanUnderWay(directory: directory) }
     }
 
+    /// Checks that the folder belongs to a stopped survivor of `plan`. Blocks the thread.
+    package static func rehearse(
+        _ plan: RecoveryPlan, in directory: String, fileSystem: any FileSystem
+    ) throws(RecoveryError) {
+        try check(SurvivorFolder.lock(directory, fileSystem).identity, of: directory, against: plan)
+    }
+
     /// Returns the plan of an unfinished recovery in a data folder; nil if there is none. Blocks
     /// the thread.
     package static func unfinishedPlan(

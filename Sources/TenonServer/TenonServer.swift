@@ -177,8 +177,11 @@ package struct TenonServer: Sendable {
                 monitoring.report(notice, at: clock.wallTime)
             }
             let workers = WorkerThreads(count: settings.threads.workerThreads)
+            let node = Node(start: start, now: clock.now, workers: workers)
+            try RecoveryGate.pass(
+                node, in: settings.data, certificates?.current, at: clock.wallTime)
             let driver = NodeDriver(
-                node: Node(start: start, now: clock.now, workers: workers), in: folder,
+                node: node, in: folder,
                 logThread: LogThread(log: log), loop: loop, ioThreads: settings.threads.ioThreads,
                 clock: clock, logger: logger,
                 inbound: InboundBounds(descriptors: descriptors, memory: settings.memory),

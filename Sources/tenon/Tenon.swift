@@ -88,7 +88,10 @@ struct Tenon: AsyncParsableCommand {
                 subcommands: [ConsoleCommand.self, Events.self, Slow.self, DebugCommand.self]),
             CommandGroup(
                 name: "Security",
-                subcommands: [CertCommand.self, AccessCommand.self, AuditCommand.self]),
+                subcommands: [
+                    CertCommand.self, AccessCommand.self, AuditCommand.self, ApprovalCommand.self,
+                    ProofCommand.self,
+                ]),
             CommandGroup(
                 name: "Trial and test",
                 subcommands: [Cluster.self, DrillCommand.self, Bench.self]),

@@ -12,6 +12,8 @@ struct ClusterSettings: Hashable, Sendable {
     var keyspaces: [Keyspace]
     /// Nil if the agent lacked the right to read the rules.
     var rules: AccessRules?
+    /// The safeguards, without approvals.
+    var safeguards = Safeguards()
 
     init(_ directory: Directory, rules: AccessRules?) {
         let tablets = Dictionary(grouping: directory.tablets, by: \.keyspace)
@@ -19,11 +21,14 @@ struct ClusterSettings: Hashable, Sendable {
             Keyspace(record: $0, borders: (tablets[$0.id] ?? []).dropFirst().map(\.lower))
         }
         self.rules = rules
+        safeguards = directory.safeguards
+        safeguards.approvals = []
     }
 }
 
 extension ClusterSettings: WireValue {
-    /// Layout: count 4 · (keyspace · count 4 · borders)… · (flag 1, access rules).
+    /// Layout: count 4 · (keyspace · count 4 · borders)… · (flag 1, access rules) ·
+    /// safeguards, if any.
     func encode(to writer: inout ByteWriter) {
         writer.uint32(UInt32(keyspaces.count))
         for keyspace in keyspaces {
@@ -33,6 +38,7 @@ extension ClusterSettings: WireValue {
         }
         writer.flag(rules != nil)
         rules?.encode(to: &writer)
+        if !safeguards.isEmpty { safeguards.encode(to: &writer) }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -45,5 +51,6 @@ extension ClusterSettings: WireValue {
             keyspaces.append(keyspace)
         }
         rules = try reader.flag("rules") ? AccessRules(from: &reader) : nil
+        if !reader.isAtEnd { safeguards = try Safeguards(from: &reader) }
     }
 }

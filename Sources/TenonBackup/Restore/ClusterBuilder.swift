@@ -17,6 +17,7 @@ struct ClusterBuilder {
     /// The access rules; nil if they are not restored.
     let rules: AccessRules?
     let keepsPolicies: Bool
+    var safeguards = Safeguards()
     /// Settings that were left out, each with its remedy.
     private(set) var notes: [String] = []
 
@@ -32,6 +33,9 @@ struct ClusterBuilder {
             try cluster.requireDataRights(in: name)
         }
         for order in optionOrders { try cluster.apply(order) }
+        for order in safeguardPlan.beforeLoad + safeguardPlan.afterLoad {
+            try cluster.apply(.access(order))
+        }
         for order in plan?.rights ?? [] { try cluster.apply(.access(order)) }
         let unchecked = "without the role auditor or security, your rights for data are unchecked"
         return (plan?.notes ?? []) + (cluster.sender == nil ? [unchecked] : [])
@@ -46,6 +50,20 @@ struct ClusterBuilder {
         for (settings, name) in keyspaces {
             progress("creating \(name)")
             try await create(settings, as: name)
+        }
+        try await enforce(safeguardPlan.beforeLoad)
+    }
+
+    private var safeguardPlan: SafeguardPlan { SafeguardPlan(safeguards, of: keyspaces) }
+
+    /// Gives orders, and waits until all tablets follow them.
+    private func enforce(_ orders: [AccessOrder]) async throws {
+        guard let last = orders.last else { return }
+        for order in orders.dropLast() { try await client.direct(.access(order)) }
+        guard try await client.changeAccess(last)?.tabletsBehind.isEmpty == true else {
+            throw BackupError(
+                .refused,
+                "some tablets lack their safeguards: see `tenon status`, then give --resume")
         }
     }
 
@@ -62,6 +80,7 @@ struct ClusterBuilder {
     /// end during a long load.
     func finish() async throws {
         for order in optionOrders { try await client.direct(order) }
+        try await enforce(safeguardPlan.afterLoad)
         guard rules != nil, let plan = accessPlan(in: try await model()) else { return }
         for order in plan.rights { try await client.direct(.access(order)) }
     }

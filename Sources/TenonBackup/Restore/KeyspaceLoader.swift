@@ -28,6 +28,8 @@ struct KeyspaceLoader {
     let plan: RestorePlan
     let target: any BackupTarget
     let keyspace: Keyspace
+    /// Whether the keyspace is under a legal hold, so that it keeps overdue values (Rule H1).
+    var isHeld = false
 
     /// Writes all records whose lifetime has not ended.
     ///
@@ -38,7 +40,9 @@ struct KeyspaceLoader {
             var (underWay, total) = (0, 0)
             while let (batch, bytes) = try await nextBatch(of: reader) {
                 if underWay < Self.batchesMax { underWay += 1 } else { try await group.next() }
-                group.addTask { [keyspace] in try await KeyspaceLoader.write(batch, to: keyspace) }
+                group.addTask { [keyspace, isHeld] in
+                    try await KeyspaceLoader.write(batch, to: keyspace, isHeld: isHeld)
+                }
                 total += bytes
                 progress(total)
             }
@@ -57,14 +61,17 @@ struct KeyspaceLoader {
         return batch.isEmpty ? nil : (batch, bytes)
     }
 
-    private static func write(_ batch: [StateReader.Record], to keyspace: Keyspace) async throws {
+    private static func write(_ batch: [StateReader.Record], to keyspace: Keyspace, isHeld: Bool)
+        async throws
+    {
         let now = WallTime.now
-        let living = batch.filter { $0.due?.wallTime ?? .never > now }
+        let living = batch.filter { isHeld || $0.due?.wallTime ?? .never > now }
         var lifetimes: [Int: TimeSpan] = [:]
         for (place, record) in living.enumerated() {
             guard let due = record.due?.wallTime else { continue }
             let left = min(
-                due.milliseconds - now.milliseconds, UInt64(Limits.lifetimeMax.wholeMilliseconds))
+                max(due.milliseconds, now.milliseconds + 1) - now.milliseconds,
+                UInt64(Limits.lifetimeMax.wholeMilliseconds))
             lifetimes[place] = .milliseconds(Int(left))
         }
         guard !living.isEmpty else { return }
@@ -82,7 +89,7 @@ struct KeyspaceLoader {
                 result.found.combine(found.value.bytes)
                 guard found.key == record.key, found.value.bytes == record.value else { break }
                 item = try await items.next()
-            } else if let due = record.due,
+            } else if !isHeld, let due = record.due,
                 due.wallTime <= WallTime.now.later(by: Self.clockErrorMax)
             {
                 result.expired += 1

@@ -48,6 +48,7 @@ package struct Restore {
     private var keyspaces: [(settings: ClusterSettings.Keyspace, loader: KeyspaceLoader)] = []
     /// The access rules of the last round; nil if they are not restored.
     private var rules: AccessRules?
+    private var safeguards = Safeguards()
     private var rehearsalNotes: [String] = []
 
     /// Plans a restore, and finds every reason to refuse it before the first write.
@@ -71,7 +72,7 @@ package struct Restore {
         ClusterBuilder(
             client: client, credential: options.credential,
             keyspaces: keyspaces.map { ($0.settings, $0.loader.keyspace.name) }, rules: rules,
-            keepsPolicies: options.keepsPolicies)
+            keepsPolicies: options.keepsPolicies, safeguards: safeguards)
     }
 
     /// The notes about things that the backup lacks.
@@ -106,8 +107,30 @@ package struct Restore {
             let into = client.keyspace(options.keyspace?.newName ?? keyspace.record.name)
             keyspaces.append((keyspace, KeyspaceLoader(plan: plan, target: target, keyspace: into)))
         }
+        try await planSafeguards(at: manifest, newest: newest)
         // A right that was revoked after the chosen second must not return.
         if name == nil { rules = try await newest.readSettings(from: target).rules }
+    }
+
+    /// Takes the newest safeguards of each keyspace, because a later hold also covers older data.
+    private mutating func planSafeguards(at manifest: Manifest, newest: Manifest) async throws {
+        let then = try await manifest.readSettings(from: target)
+        // A damaged last round must not prevent the restore of one keyspace at an earlier version.
+        let last = (try? await newest.readSettings(from: target)) ?? then
+        if options.keyspace == nil { safeguards.persons = last.safeguards.persons }
+        for place in keyspaces.indices {
+            let id = keyspaces[place].settings.record.id
+            let source = last.keyspaces.contains { $0.record.id == id } ? last : then
+            safeguards[id] = source.safeguards[id]
+            keyspaces[place].loader.isHeld = !safeguards[id].holds.isEmpty
+        }
+    }
+
+    /// The reminder of the two-person rule. Its persons may lack certificates of the new cluster.
+    private var reminders: [String] {
+        let persons = safeguards.persons.joined(separator: " ")
+        return persons.isEmpty
+            ? [] : ["the two-person rule is off: run `tenon approval on \(persons)`"]
     }
 
     /// Returns the error for damaged files, with the newest earlier version that does not need them.
@@ -159,7 +182,7 @@ package struct Restore {
         var restored: [Restored] = []
         for (_, loader) in keyspaces { restored.append(try await load(loader, progress)) }
         try await builder.finish()
-        return (restored, builder.notes + omissions)
+        return (restored, builder.notes + omissions + reminders)
     }
 
     /// Reads all records as ``run(progress:)`` does, but writes nothing. Returns the notes.
@@ -169,7 +192,7 @@ package struct Restore {
             let reader = StateReader(loader.plan, in: target)
             while try await reader.next() != nil { try Task.checkCancellation() }
         }
-        return rehearsalNotes + omissions
+        return rehearsalNotes + omissions + reminders
     }
 
     private func load(_ loader: KeyspaceLoader, _ progress: (String) -> Void) async throws

@@ -1,5 +1,5 @@
-import TenonCore
-import TenonWire
+package import TenonCore
+package import TenonWire
 
 /// A node's copy of the access rules, and the versions that other nodes have (Rule P1).
 ///
@@ -104,5 +104,16 @@ struct RulesCopy {
         guard !hasFailed else { return nextSave = now + RulesCopy.repeatInterval }
         saved = version
         announceSoon()
+    }
+}
+
+extension AccessRules {
+    /// Returns the rules in a data folder; the founding rules if it has no whole copy. Blocks.
+    package static func saved(in folder: String, _ fileSystem: any FileSystem) throws(FileError)
+        -> AccessRules
+    {
+        let content: CheckedFile.Content<AccessRules> = try RulesCopy.file.read(
+            from: folder, fileSystem)
+        return if case .whole(let rules) = content { rules } else { .founding }
     }
 }

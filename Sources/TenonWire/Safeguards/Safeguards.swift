@@ -30,6 +30,7 @@ package struct Safeguards: Hashable, Sendable, WireValue {
     /// Returns the part that a client without a duty may see. The names of holds can be secrets.
     func clipped(to visible: [Directory.Keyspace]) -> Safeguards {
         var copy = Safeguards()
+        if !persons.isEmpty { copy.persons = ["(hidden)"] }
         for var own in keyspaces where visible.contains(where: { $0.id == own.keyspace }) {
             if !own.holds.isEmpty { own.holds = ["(hidden)"] }
             copy.keyspaces.append(own)

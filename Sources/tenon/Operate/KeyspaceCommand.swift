@@ -20,7 +20,10 @@ struct KeyspaceCommand: AsyncParsableCommand {
               tenon keyspace describe accounts
               tenon keyspace drop accounts --yes
             """,
-        subcommands: [Create.self, Alter.self, List.self, Describe.self, Compact.self, Drop.self])
+        subcommands: [
+            Create.self, Alter.self, List.self, Describe.self, Compact.self, Drop.self,
+            Lifetime.self, Hold.self, Release.self, Signatures.self, ListSafeguards.self,
+        ])
 }
 
 extension KeyspaceCommand {
@@ -164,6 +167,7 @@ extension KeyspaceCommand {
                             + "\(row.retention), split above \(row.splitAbove), \(row.state)\n"
                             + keyspace.policy.text)
                     print("quota: \(keyspace.quota.text)")
+                    if let line = directory.safeguards[keyspace.id].text { print(line) }
                     print(TextTable(header: TabletRow.header, rows: tablets.map(\.cells)))
                 }
             }
@@ -179,17 +183,26 @@ extension KeyspaceCommand {
         @OptionGroup var wait: WaitOptions
         @Flag(help: "Confirm that all data of the keyspace is deleted.")
         var yes = false
+        @Flag(help: "Print the effect, and change nothing.")
+        var dryRun = false
         @Argument(help: "The name of the keyspace.")
         var name: String
 
         func validate() throws {
-            guard yes else {
+            guard yes || dryRun else {
                 throw ValidationError("This deletes all data of \(name). Add --yes to confirm.")
             }
         }
 
         func run() async throws {
             try await connection.withClient { client in
+                guard !dryRun else {
+                    let directory = try await client.describe()
+                    let id = try directory.requireKeyspace(named: name).id
+                    let tablets = directory.tablets.count { $0.keyspace == id }
+                    print("this deletes all data of \(name) for good (tablets: \(tablets))")
+                    return try await connection.rehearse(GuardedAction(.drop, name), client)
+                }
                 try await client.direct(.dropKeyspace(name: name))
                 try await wait.wait(
                     "keyspace \(name) still exists", success: "keyspace \(name) is deleted", client

@@ -27,6 +27,13 @@ struct RecoverApply: AsyncParsableCommand {
     var data: [String]
 
     @OptionGroup var confirmation: ConfirmationOptions
+    @OptionGroup var consent: ConsentOptions
+
+    @Option(
+        help: ArgumentHelp(
+            "The node's certificates, to check approvals (default: certs in --data).",
+            valueName: "dir"))
+    var nodeCerts: String?
 
     @Flag(help: "Print JSON.")
     var json = false
@@ -38,8 +45,10 @@ struct RecoverApply: AsyncParsableCommand {
     func run() async throws {
         try await reportingRecoveryErrors {
             let plan = try RecoveryFile.plan(at: plan)
-            try confirmation.require(plan)
+            if !consent.dryRun { try confirmation.require(plan) }
             try await plan.requireSilence()
+            try consent.require(plan, on: data.map { ($0, nodeCerts ?? $0 + "/certs") })
+            guard !consent.dryRun else { return try rehearse(plan) }
             var lines: [JSON] = []
             var hasBegun = false
             for folder in data {
@@ -51,6 +60,14 @@ struct RecoverApply: AsyncParsableCommand {
             }
             if json { print(JSON.array(lines).text) }
         }
+    }
+
+    private func rehearse(_ plan: RecoveryPlan) throws {
+        for folder in data {
+            try FolderRecovery.rehearse(
+                plan, in: LocalFile.absolute(folder), fileSystem: PosixFileSystem())
+        }
+        print(json ? plan.json.text : plan.text + "\n\nthis was a dry run: nothing was changed")
     }
 
     /// Applies the plan to a folder.

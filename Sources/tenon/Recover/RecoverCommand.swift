@@ -31,7 +31,8 @@ struct RecoverCommand: AsyncParsableCommand {
             3 if it may have changed folders before it failed.
             """,
         subcommands: [
-            RecoverInspect.self, RecoverPlan.self, RecoverApply.self, RecoverDismiss.self,
+            RecoverInspect.self, RecoverPlan.self, RecoverApprove.self, RecoverApply.self,
+            RecoverDismiss.self,
             RecoverLocal.self,
         ],
         defaultSubcommand: RecoverLocal.self)

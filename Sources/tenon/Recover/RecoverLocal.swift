@@ -20,6 +20,7 @@ struct RecoverLocal: AsyncParsableCommand {
 
     @OptionGroup var folder: ClusterFolder
     @OptionGroup var loss: LossOptions
+    @OptionGroup var consent: ConsentOptions
 
     @Option(help: "The confirmation that the plan asks for.")
     var confirm: String?
@@ -30,10 +31,11 @@ struct RecoverLocal: AsyncParsableCommand {
     func run() async throws {
         try await reportingRecoveryErrors {
             let cluster = try LocalCluster.open(directory: folder.directory)
-            guard let confirm else {
+            guard let confirm, !consent.dryRun else {
                 let plan = try await plan(
                     for: cluster, try cluster.survivorReports(lost: loss.names))
                 print(json ? plan.json.text : plan.text)
+                if consent.dryRun { try requireConsent(to: plan, in: cluster) }
                 if !json { print("\nTo apply the plan, add: --confirm '\(plan.confirmation)'") }
                 return
             }
@@ -60,12 +62,19 @@ struct RecoverLocal: AsyncParsableCommand {
                     throw InputError(
                         "nothing was changed: confirm with --confirm '\(plan.confirmation)'")
                 }
+                try requireConsent(to: plan, in: cluster)
                 hasBegun = true
                 return plan
             }
         } catch {
             throw hasBegun ? BegunRecoveryError(cause: error) : error
         }
+    }
+
+    private func requireConsent(to plan: RecoveryPlan, in cluster: LocalCluster) throws {
+        let survivors = cluster.layout.nodes.filter { !loss.names.contains($0.name) }
+        try consent.require(
+            plan, on: survivors.map { (cluster.dataPath(of: $0), cluster.certificates(of: $0)) })
     }
 
     /// Returns the plan of an interrupted recovery. If there is none, returns a plan for `reports`.

@@ -90,8 +90,12 @@ extension AuditCommand {
 
         func run() async throws {
             print("this deletes all records up to \(before - 1) for good")
-            guard !dryRun else { return }
+            guard !dryRun || change.connection.hasEndpoints else { return }
             try await change.connection.withClient { client in
+                guard !dryRun else {
+                    return try await change.connection.rehearse(
+                        GuardedAction(.trim, "\(before)"), client)
+                }
                 // The event of the trim must come after the first record that stays.
                 guard try await client.auditHeads().contains(where: { $0.number >= before }) else {
                     throw missingRecord

@@ -19,6 +19,7 @@ struct Export: AsyncParsableCommand {
             EXAMPLES
               tenon export > accounts.ndjson
               tenon export --format csv --prefix account/ > accounts.csv
+              tenon export --pseudonymize name,owner.iban --pseudonym-secret secret.txt
             """)
 
     @OptionGroup var options: KeyspaceOptions
@@ -32,6 +33,7 @@ struct Export: AsyncParsableCommand {
         help: ArgumentHelp(
             "Export the values that were current at this version.", valueName: "version"))
     var at: UInt64?
+    @OptionGroup var pseudonyms: PseudonymOptions
 
     func run() async throws {
         try await options.withKeyspace(defaultTimeout: .seconds(30)) { keyspace in
@@ -47,6 +49,7 @@ struct Export: AsyncParsableCommand {
             // The export reads the last tablets late, so all tablets must keep their history until
             // then.
             async let _: Void = Export.keepHistory(of: range, at: version, keyspace)
+            let disguise = try await pseudonyms.prepare(for: range, at: version, in: keyspace)
             var read = 0
             defer {
                 Console.progressEnded()
@@ -62,6 +65,7 @@ struct Export: AsyncParsableCommand {
                 for item in page.items {
                     var record = TransferRecord(key: item.key, value: item.value.bytes)
                     record.expiresAt = try await lifetimes?.expiry(of: item)
+                    try disguise?(&record)
                     writer.write(record, to: &lines)
                 }
                 try await output.write(lines)

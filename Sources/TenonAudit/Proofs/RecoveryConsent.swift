@@ -1,0 +1,116 @@
+package import TenonCore
+package import TenonSecurity
+import TenonText
+package import TenonWire
+
+/// The approvals of a forced recovery (Rule H2). The cluster is down, so each approval is a file
+/// that a person has signed.
+///
+/// `tenon recover` leaves this value in the folder of each survivor. The node checks it with its
+/// own authorities before it starts.
+package struct RecoveryConsent: Sendable, WireValue {
+    /// The text that names the cluster, its epoch and the losses.
+    private let subject: Bytes
+    /// The epoch that the recovery begins.
+    package let newEpoch: Epoch
+    /// The time of the recovery, at which the approvals must be valid.
+    private let time: WallTime
+    private var approvals: [Bytes] = []
+
+    /// The time for which an approval counts.
+    private static let lifetime = TimeSpan.days(1)
+
+    package init(to subject: String, beginning newEpoch: Epoch, at time: WallTime) {
+        (self.subject, self.newEpoch, self.time) = (
+            Bytes("tenon approves " + subject), newEpoch, time
+        )
+    }
+
+    /// Returns the file in a data folder.
+    package static func file(in dataFolder: String) -> PrivateFile {
+        PrivateFile("recovery-consent", in: dataFolder)
+    }
+
+    /// Returns the text of a person's approval. It signs: subject · end 8.
+    package func approval(by person: Credentials) throws(SecurityError) -> String {
+        var writer = ByteWriter()
+        writer.raw(subject)
+        writer.time(time.later(by: Self.lifetime))
+        return Base64.encode(try SignedBytes.sign(Bytes(writer.take()), as: person))
+    }
+
+    /// Adds the content of a file with an approval.
+    package mutating func add(_ file: Bytes) throws(SecurityError) {
+        guard let bytes = file.withoutTextMarks.text.flatMap(Base64.decode),
+            (try? SignedBytes(bytes)) != nil
+        else {
+            throw SecurityError("it is no approval: give the output of `tenon recover approve`")
+        }
+        guard approvals.count < Safeguards.personsMax else {
+            throw SecurityError("there are too many approvals: two suffice")
+        }
+        approvals.append(bytes)
+    }
+
+    /// Returns the persons who have approved; none if the two-person rule is off.
+    ///
+    /// - Parameter node: the certificates of a survivor.
+    /// - Throws: ``SecurityError`` if an approval is not valid, or if two persons have not approved.
+    package func persons(by rules: AccessRules, trustedBy node: () throws -> Credentials) throws
+        -> [String]
+    {
+        guard !rules.safeguards.persons.isEmpty else { return [] }
+        let persons = Set(try approvals.map { try person(of: $0, rules, node()) })
+        guard persons.count >= 2 else {
+            throw SecurityError(
+                "the two-person rule is on: two of \(rules.safeguards.persons.joined(separator: ", ")) "
+                    + "must run `tenon recover approve`; give both files with --approval")
+        }
+        return persons.sorted()
+    }
+
+    private func person(of approval: Bytes, _ rules: AccessRules, _ node: Credentials) throws
+        -> String
+    {
+        let signed = try SignedBytes(approval)
+        let chain = try signed.chain.map(Certificate.init(bytes:))
+        guard let own = chain.first, let holder = own.holder, own.domain == node.domain,
+            try chain.isIssued(by: node.authorities),
+            try own.publicKey().hasSigned(signed.message, signature: signed.signature)
+        else { throw SecurityError("an approval was changed, or is from another cluster") }
+        let credential = Credential(holder, serial: "\(own.serial)", issuedAt: own.issuedAt)
+        guard let name = try? rules.safeguards.person(of: credential), own.problem(at: time) == nil,
+            !Principal(credential, by: rules, at: time).rights.duties.isEmpty
+        else {
+            throw SecurityError(
+                "\(holder) may not approve: it needs a place in the rule, a duty and a valid certificate"
+            )
+        }
+        var reader = ByteReader(signed.content)
+        guard (try? reader.bytes(subject.count)) == subject, let end = try? reader.time(),
+            reader.isAtEnd, time < end
+        else {
+            throw SecurityError("the approval of \(name) is for another plan, or over a day old")
+        }
+        return name
+    }
+
+    /// Layout: subject · new epoch 8 · time 8 · count 4 · approvals.
+    package func encode(to writer: inout ByteWriter) {
+        writer.lengthPrefixed(subject)
+        writer.identifier(newEpoch)
+        writer.time(time)
+        writer.uint32(UInt32(approvals.count))
+        for approval in approvals { writer.lengthPrefixed(approval) }
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodingError) {
+        subject = try reader.lengthPrefixedBytes("subject", atMost: Limits.valueBytesMax)
+        newEpoch = try reader.identifier(Epoch.self)
+        time = try reader.time()
+        for _ in 0..<(try reader.count("approvals", itemBytes: 4, atMost: Safeguards.personsMax)) {
+            approvals.append(
+                try reader.lengthPrefixedBytes("approval", atMost: Limits.frameBytesMax))
+        }
+    }
+}

@@ -1,0 +1,35 @@
+import TenonAudit
+import TenonCore
+import TenonNode
+import TenonSecurity
+import TenonWire
+
+/// Keeps a node from starting after a recovery that two persons have not approved (Rule H2).
+enum RecoveryGate {
+    /// Checks the approvals in the data folder, records them, and deletes their file. Blocks.
+    static func pass(_ node: Node, in dataFolder: String, _ own: Credentials?, at time: WallTime)
+        throws
+    {
+        let file = RecoveryConsent.file(in: dataFolder)
+        guard file.exists else { return }
+        do {
+            let consent = try RecoveryConsent(decoding: file.read())
+            // In another epoch, the recovery was refused before it changed the folder.
+            if consent.newEpoch == node.identity.epoch {
+                let persons = try consent.persons(by: node.accessRules) {
+                    guard let own else { throw SecurityError("start the node without --insecure") }
+                    return own
+                }
+                node.record(
+                    AuditEvent(
+                        "recover", by: "\(Holder.node(node.id))", at: time,
+                        detail: "approved by \(persons.joined(separator: ", "))"))
+            }
+        } catch {
+            throw ServerError(
+                "the recovery is not approved (\(error)): repeat `tenon recover apply`",
+                isFinal: true)
+        }
+        try file.remove()
+    }
+}

@@ -1,0 +1,85 @@
+import ArgumentParser
+import TenonAudit
+import TenonCore
+import TenonNode
+import TenonRecovery
+import TenonSecurity
+import TenonServer
+import TenonText
+import TenonWire
+
+struct RecoverApprove: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "approve",
+        abstract: "Sign a plan, for the two-person rule.",
+        discussion: """
+            The command needs no cluster. It shows the plan, and writes an approval that counts \
+            for a day to standard output.
+
+            EXAMPLE
+              tenon recover approve plan.json --certs ./alice > alice.approval
+            """)
+
+    @Argument(help: "The file of `tenon recover plan`, or the output of `tenon recover --json`.")
+    var plan: String
+    @Option(help: ArgumentHelp("The folder with your certificates.", valueName: "dir"))
+    var certs: String
+
+    func run() async throws {
+        try await reportingErrors(isOrder: false) {
+            let plan = try RecoveryFile.plan(at: plan)
+            let approval = try RecoveryConsent(to: plan).approval(
+                by: CertificateFolder(certs, of: .client).load())
+            Console.note(plan.text)
+            print(approval)
+        }
+    }
+}
+
+/// The approvals of a recovery (Rule H2).
+struct ConsentOptions: ParsableArguments {
+    @Option(
+        parsing: .singleValue,
+        help: ArgumentHelp(
+            "A file of `tenon recover approve`. The two-person rule needs two.", valueName: "file"))
+    var approval: [String] = []
+    @Flag(help: "Check the plan and the approvals, and change nothing.") var dryRun = false
+
+    /// Checks the approvals by the rules of each survivor, and leaves them for the nodes.
+    func require(_ plan: RecoveryPlan, on survivors: [(data: String, certificates: String)]) throws
+    {
+        var consent = RecoveryConsent(to: plan)
+        var guarded: [String] = []
+        do {
+            for path in approval {
+                let bytes = try PrivateFile(path: path).read()
+                do { try consent.add(bytes) } catch { throw SecurityError("\(path): \(error)") }
+            }
+            for (data, certificates) in survivors {
+                let rules = try AccessRules.saved(in: data, PosixFileSystem())
+                let persons = try consent.persons(by: rules) {
+                    try CertificateFolder(certificates, of: .node).load()
+                }
+                if !persons.isEmpty { guarded.append(data) }
+            }
+            for data in guarded where !dryRun {
+                try RecoveryConsent.file(in: data).write(consent.encoded())
+            }
+        } catch {
+            guard dryRun else { throw InputError("nothing was changed: \(error)") }
+            Console.error("the recovery would be refused: \(error)")
+            throw Exit.negative
+        }
+    }
+}
+
+extension RecoveryConsent {
+    /// An approval names the decisions of a plan, so it also fits a plan that is made again.
+    fileprivate init(to plan: RecoveryPlan) {
+        let survivors = plan.survivors.map(\.name).sorted().joined(separator: ",")
+        self.init(
+            to:
+                "\(plan.confirmation) in epoch \(plan.epoch) from \(survivors) abandoning \(plan.abandoned)",
+            beginning: plan.newEpoch, at: .now)
+    }
+}

@@ -1,0 +1,176 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonText
+import TenonWire
+
+/// `tenon approval`: the two-person rule (Rule H2).
+struct ApprovalCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "approval",
+        abstract: "Require two persons for actions that cannot be undone.",
+        discussion: """
+            One person approves, and another person acts. The rule covers `keyspace drop`, \
+            `keyspace destroy`, `keyspace release`, `audit trim`, `key export`, `approval off` and \
+            `recover`. Each of them has --dry-run.
+
+            EXAMPLES
+              tenon approval on alice bob carol
+              tenon approval give drop accounts --certs ./bob
+              tenon keyspace drop accounts --yes --certs ./alice
+            """,
+        subcommands: [On.self, Off.self, Give.self, Withdraw.self, List.self])
+}
+
+extension ApprovalCommand {
+    struct On: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Switch the two-person rule on.",
+            discussion: """
+                Each person needs a certificate and a duty. Name three or more: a recovery needs \
+                two of them. The command needs the role security.
+
+                EXAMPLE
+                  tenon approval on alice bob carol
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @Argument(help: "The principals who may approve and act.") var persons: [NameArgument]
+
+        func validate() throws {
+            guard (2...Safeguards.personsMax).contains(persons.count) else {
+                throw ValidationError("Name 2 to \(Safeguards.personsMax) persons.")
+            }
+        }
+
+        func run() async throws {
+            try await change.carryOut(
+                .safeguard(.setPersons(persons.map(\.description))),
+                saying: "the two-person rule is on")
+        }
+    }
+
+    struct Off: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Switch the two-person rule off. This needs an approval.",
+            discussion: "EXAMPLE\n  tenon approval off --dry-run")
+
+        @OptionGroup var change: AccessChangeOptions
+        @Flag(help: "Print the effect, and change nothing.") var dryRun = false
+
+        func run() async throws {
+            guard dryRun else {
+                return try await change.carryOut(
+                    .safeguard(.setPersons([])), saying: "the two-person rule is off")
+            }
+            print("this lets one person act alone, and deletes all approvals")
+            try await change.connection.withClient {
+                try await change.connection.rehearse(GuardedAction(.switchOff), $0)
+            }
+        }
+    }
+
+    struct Give: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Let another person take an action once.",
+            discussion: """
+                For a recovery, see `tenon recover approve`.
+
+                EXAMPLES
+                  tenon approval give drop accounts
+                  tenon approval give trim 100000 --for 8h
+                """)
+
+        @OptionGroup var connection: ConnectionOptions
+        @OptionGroup var words: ActionArguments
+        @Option(
+            name: .customLong("for"),
+            help: ArgumentHelp(
+                "How long the approval counts, at most 7d (default: 1h).", valueName: "time"))
+        var lifetime: TimeOption?
+
+        func run() async throws {
+            let (action, span) = (try words.parsed(), lifetime?.span ?? .seconds(3_600))
+            try await connection.withClient {
+                try await $0.direct(.access(.safeguard(.approve(action, span))))
+            }
+            print("approved for \(span.text): \(action)")
+        }
+    }
+
+    struct Withdraw: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete all approvals of an action.",
+            discussion: "EXAMPLE\n  tenon approval withdraw drop accounts")
+
+        @OptionGroup var connection: ConnectionOptions
+        @OptionGroup var words: ActionArguments
+
+        func run() async throws {
+            let action = try words.parsed()
+            try await connection.withClient { client in
+                let known = try await client.safeguards().all.approvals
+                try await client.direct(.access(.safeguard(.withdraw(action))))
+                guard known.contains(where: { $0.action == action }) else {
+                    throw InputError("\"\(action)\" had no approval: see `tenon approval list`")
+                }
+            }
+            print("no longer approved: \(action)")
+        }
+    }
+
+    struct List: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show the persons of the rule, and the unused approvals.",
+            discussion: "EXAMPLE\n  tenon approval list --json")
+
+        @OptionGroup var connection: ConnectionOptions
+        @Flag(help: "Print JSON.") var json = false
+
+        func run() async throws {
+            try await connection.withClient { present(try await $0.safeguards().all) }
+        }
+
+        private func present(_ safeguards: Safeguards) {
+            let header = ["action", "person", "until"]
+            let rows: [[String]] = safeguards.approvals.filter { $0.until > .now }.map {
+                ["\($0.action)", $0.person, $0.until.secondsText]
+            }
+            if json {
+                let approvals = rows.map {
+                    JSON.object(zip(header, $0).map { JSON.Member($0, .string($1)) })
+                }
+                let answer: JSON = [
+                    "persons": .strings(safeguards.persons), "approvals": .array(approvals),
+                ]
+                return print(answer.text)
+            }
+            guard !safeguards.persons.isEmpty else { return print("the two-person rule is off") }
+            print("the two-person rule is on: \(safeguards.persons.joined(separator: ", "))")
+            if !rows.isEmpty { print(TextTable(header: header, rows: rows)) }
+        }
+    }
+}
+
+/// A guarded action on the command line.
+struct ActionArguments: ParsableArguments {
+    private static let forms: String = GuardedAction.Kind.allCases
+        .map { ([$0.name] + $0.parameters).joined(separator: " ") }.joined(separator: ", ")
+
+    @Argument(help: "One of: \(ActionArguments.forms).") var action: [String]
+
+    func validate() throws { _ = try parsed() }
+
+    func parsed() throws -> GuardedAction {
+        guard let kind = GuardedAction.Kind.allCases.first(where: { $0.name == action.first }),
+            action.count == 1 + kind.parameters.count
+        else { throw ValidationError("Name one of these actions: \(Self.forms).") }
+        guard kind == .trim else {
+            return GuardedAction(kind, arguments: Array(action.dropFirst()))
+        }
+        guard let number = UInt64(action[1]) else {
+            throw ValidationError("Give the number of `tenon audit trim --before`.")
+        }
+        return GuardedAction(.trim, "\(number)")
+    }
+}

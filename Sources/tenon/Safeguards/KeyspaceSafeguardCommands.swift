@@ -1,0 +1,180 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonText
+import TenonWire
+
+/// The commands for the safeguards of a keyspace. They need the role `security`.
+extension KeyspaceCommand {
+    struct Lifetime: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Set the lifetime of new values whose writes name none.",
+            discussion: """
+                Existing values keep their lifetimes. The command needs the role security.
+
+                EXAMPLES
+                  tenon keyspace lifetime sessions 30d
+                  tenon keyspace lifetime sessions none
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @Argument(help: "The name of the keyspace.") var name: String
+        @Argument(help: "A time with its unit, such as 12h or 3650d, or none.") var lifetime: String
+
+        func validate() throws {
+            // A plain number could mean days, and would delete the values after seconds.
+            guard lifetime == "none" || TimeSpan(text: lifetime) != nil else {
+                throw ValidationError("Give a time with its unit from 1ms to 11574d, or none.")
+            }
+        }
+
+        func run() async throws {
+            let span = TimeSpan(text: lifetime)
+            try await change.carryOut(
+                .safeguard(.setDefaultLifetime(keyspace: name, span)),
+                saying: span.map { "new values of \(name) expire after \($0.text)" }
+                    ?? "\(name) has no default lifetime")
+        }
+    }
+
+    struct Hold: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Place a legal hold: stop expiry, deletes, drop and destroy.",
+            discussion: """
+                Puts continue, and may replace values. A keyspace can have several holds. The \
+                command needs the role security.
+
+                EXAMPLE
+                  tenon keyspace hold accounts case-17
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @Argument(help: "The name of the keyspace.") var name: String
+        @Argument(help: "The name of the hold: letters, digits, - and _.") var hold: NameArgument
+
+        func run() async throws {
+            try await change.carryOut(
+                .safeguard(.hold(keyspace: name, name: "\(hold)")),
+                saying: "\(name) is under the legal hold \(hold)")
+        }
+    }
+
+    struct Release: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "End a legal hold.",
+            discussion: """
+                After the last hold, all values whose lifetime has ended are deleted at once. The \
+                command needs the role security.
+
+                EXAMPLE
+                  tenon keyspace release accounts case-17 --dry-run
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @Flag(help: "Print the effect, and change nothing.") var dryRun = false
+        @Argument(help: "The name of the keyspace.") var name: String
+        @Argument(help: "The name of the hold.") var hold: NameArgument
+
+        func run() async throws {
+            try await change.connection.withClient { client in
+                let holds = try await client.safeguards(of: name).holds
+                guard holds.contains("\(hold)") else {
+                    throw InputError("\(name) has no hold \(hold): see `tenon keyspace safeguards`")
+                }
+                let others = holds.filter { $0 != "\(hold)" }.joined(separator: ", ")
+                let effect =
+                    others.isEmpty
+                    ? "values of \(name) expire again" : "\(name) stays under \(others)"
+                guard !dryRun else {
+                    print("without \(hold), \(effect)")
+                    return try await change.connection.rehearse(
+                        GuardedAction(.release, name, "\(hold)"), client)
+                }
+                try await change.carryOut(
+                    .safeguard(.release(keyspace: name, name: "\(hold)")), client,
+                    saying: "\(hold) is released; \(effect)")
+            }
+        }
+    }
+
+    struct Signatures: AsyncParsableCommand {
+        enum Setting: String, CaseIterable, ExpressibleByArgument {
+            case on
+            case off
+        }
+
+        static let configuration = CommandConfiguration(
+            abstract: "Require the client's signature on each write.",
+            discussion: """
+                Clients sign by themselves, with the keys of their certificates. Tokens and HTTP \
+                can no longer write. Each write waits until the audit log has its signature, for \
+                `tenon proof`. The command needs the role security.
+
+                EXAMPLE
+                  tenon keyspace signatures orders on
+                """)
+
+        @OptionGroup var change: AccessChangeOptions
+        @Argument(help: "The name of the keyspace.") var name: String
+        @Argument(help: "Whether writes need signatures.") var setting: Setting
+
+        func run() async throws {
+            try await change.carryOut(
+                .safeguard(.requireSignatures(keyspace: name, setting == .on)),
+                saying: "\(name) takes \(setting == .on ? "only signed" : "unsigned") writes")
+        }
+    }
+
+    struct ListSafeguards: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "safeguards",
+            abstract: "Show default lifetimes, legal holds and signatures.",
+            discussion: "EXAMPLE\n  tenon keyspace safeguards --json")
+
+        @OptionGroup var connection: ConnectionOptions
+        @Flag(help: "Print JSON.") var json = false
+
+        func run() async throws {
+            try await connection.withClient { client in
+                let (safeguards, keyspaces) = try await client.safeguards()
+                if json {
+                    let rows = keyspaces.map {
+                        [JSON.Member("name", .string($0.name))] + safeguards[$0.id].json
+                    }
+                    return print(JSON.array(rows.map(JSON.object)).text)
+                }
+                print(
+                    TextTable(
+                        header: ["keyspace"] + KeyspaceSafeguards.header,
+                        rows: keyspaces.map { [$0.name] + safeguards[$0.id].cells }))
+            }
+        }
+    }
+}
+
+extension KeyspaceSafeguards {
+    fileprivate static let header = ["default lifetime", "signatures", "legal holds"]
+
+    fileprivate var cells: [String] {
+        [
+            defaultLifetime?.text ?? "none", requiresSignatures ? "on" : "off",
+            holds.isEmpty ? "none" : holds.joined(separator: ","),
+        ]
+    }
+
+    /// The safeguards on one line; nil if the keyspace has none.
+    var text: String? {
+        guard self != KeyspaceSafeguards(of: keyspace) else { return nil }
+        return zip(Self.header, cells).map { "\($0) \($1)" }.joined(separator: ", ")
+    }
+
+    fileprivate var json: [JSON.Member] {
+        [
+            JSON.Member(
+                "defaultLifetimeMs", defaultLifetime.map { .integer($0.wholeMilliseconds) } ?? .null
+            ),
+            JSON.Member("signatures", .bool(requiresSignatures)),
+            JSON.Member("holds", .strings(holds)),
+        ]
+    }
+}

@@ -1,0 +1,155 @@
+import ArgumentParser
+import TenonAudit
+import TenonClient
+import TenonCore
+import TenonSecurity
+import TenonText
+import TenonWire
+
+/// `tenon proof`: proves who has written a value (Rule H3).
+struct ProofCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "proof",
+        abstract: "Prove who has signed a value.",
+        discussion: """
+            The value must have been written after `tenon keyspace signatures`.
+
+            EXAMPLES
+              tenon proof orders 4711 > proof.json
+              tenon proof verify proof.json --authorities ca.pem
+            """,
+        subcommands: [Create.self, Verify.self], defaultSubcommand: Create.self)
+}
+
+extension ProofCommand {
+    struct Create: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Write the proof of a value to standard output (the default).",
+            discussion: """
+                The command needs the role auditor, and the right to read the key. The exit code is \
+                1 if the key has no signed value. To prove a value that the cluster no longer has, \
+                give both --value-file and --at.
+
+                EXAMPLE
+                  tenon proof orders 4711 > proof.json
+                """)
+
+        @OptionGroup var connection: ConnectionOptions
+        @Option(
+            help: ArgumentHelp(
+                "Prove the value that was current at this version.", valueName: "version"))
+        var at: UInt64?
+        @Option(
+            help: ArgumentHelp(
+                "The exact bytes that the write of version --at has put.", valueName: "file"))
+        var valueFile: String?
+        @Flag(help: "The key is in base64.") var base64 = false
+        @Argument(help: "The keyspace.") var keyspace: String
+        @Argument(help: "The key.") var key: String
+
+        func validate() throws {
+            guard valueFile == nil || at != nil else {
+                throw ValidationError("--value-file needs --at.")
+            }
+        }
+
+        func run() async throws {
+            guard let key = base64 ? Base64.decode(key) : Bytes(key) else {
+                throw ValidationError("The key is not base64.")
+            }
+            try await connection.withClient(isOrder: false) { client in
+                let auditor = try connection.certificateFolder().load()
+                let search = ProofSearch(
+                    for: try await value(of: key, client), of: key, in: keyspace, client)
+                let proof = try await search.run(as: auditor) { Console.progress("record \($0)") }
+                Console.progressEnded()
+                guard let proof else {
+                    Console.error(
+                        "the audit log has no signed put of this value: it is older than `tenon "
+                            + "keyspace signatures`, it is a sum, or its record was trimmed")
+                    throw Exit.negative
+                }
+                print(proof.json.text)
+            }
+        }
+
+        private func value(of key: Bytes, _ client: TenonClient) async throws -> StoredValue {
+            if let valueFile, let at {
+                return StoredValue(
+                    bytes: try PrivateFile(path: valueFile).read(), version: Version(at))
+            }
+            guard
+                let value = try await client.keyspace(keyspace).get(key, at: at.map { Version($0) })
+            else {
+                Console.error("the key has no value")
+                throw Exit.negative
+            }
+            return value
+        }
+    }
+
+    struct Verify: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Check a proof, without a cluster.",
+            discussion: """
+                The exit code is 1 if the proof fails.
+
+                EXAMPLE
+                  tenon proof verify proof.json --authorities ca.pem
+                """)
+
+        @Argument(help: "A file from `tenon proof`.") var file: String
+        @Option(help: ArgumentHelp("The CAs to trust.", valueName: "file")) var authorities =
+            "ca.pem"
+        @Flag(help: "Print JSON.") var json = false
+
+        func run() async throws {
+            try await reportingErrors(isOrder: false) {
+                let bytes = try PrivateFile(path: file).read()
+                let trusted = PrivateFile(path: authorities)
+                guard trusted.exists else {
+                    throw InputError(
+                        "there is no file \(authorities): name the cluster's ca.pem in --authorities"
+                    )
+                }
+                do {
+                    let proof = try WriteProof(file: bytes)
+                    present(proof, try proof.verify(trusting: trusted.certificates()))
+                } catch let flaw as WriteProof.Flaw {
+                    if json {
+                        print((["valid": false, "problem": .string("\(flaw)")] as JSON).text)
+                    }
+                    Console.error("the proof fails: \(flaw)")
+                    throw Exit.negative
+                }
+            }
+        }
+
+        private func present(_ proof: WriteProof, _ found: WriteProof.Findings) {
+            let facts: [JSON.Member] = [
+                JSON.Member("keyspace", .string(proof.keyspace)),
+                JSON.Member("key", bytes: proof.key),
+                JSON.Member("value", bytes: proof.value),
+                JSON.Member("signer", .string(found.event.principal)),
+                JSON.Member("certificate", .string(found.serial)),
+                JSON.Member("cluster", .string("\(found.cluster)")),
+                JSON.Member("time", .string(found.event.time.text)),
+                JSON.Member("version", found.version.map { .string("\($0)") } ?? .null),
+                JSON.Member("record", .integer(found.record)),
+                JSON.Member("head", .string(found.head.text)),
+            ]
+            guard !json else {
+                return print(JSON.object([JSON.Member("valid", true)] + facts).text)
+            }
+            print("the proof is valid: \(found.event.principal) has signed this value")
+            // As JSON, a value cannot forge a line.
+            for fact in facts where fact.value != .null {
+                print("  \(fact.name): \(fact.value.text)")
+            }
+            if found.version == nil {
+                print(
+                    "it is part of a transaction over tablets: the proof does not show the commit")
+            }
+        }
+    }
+}

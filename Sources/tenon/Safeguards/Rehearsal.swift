@@ -1,0 +1,53 @@
+import TenonClient
+import TenonCore
+import TenonSecurity
+import TenonText
+import TenonWire
+
+extension ConnectionOptions {
+    /// Ends a dry run: prints whether holds and the two-person rule allow an action.
+    ///
+    /// - Throws: ``Exit/negative`` if one of them forbids the action.
+    func rehearse(_ action: GuardedAction, _ client: TenonClient) async throws {
+        var actor = Credential.insecure
+        if let own = try foundCertificates?.load(), identity.token == .empty {
+            actor = Credential(
+                own.holder, serial: "\(own.certificate.serial)", issuedAt: own.certificate.issuedAt)
+        }
+        do {
+            if action.kind != .release, let name = action.keyspace {
+                try await client.safeguards(of: name).requireNoHold(on: name)
+            }
+            let approval = try await client.safeguards().all.approval(
+                of: action, for: actor, at: .now)
+            if let approval {
+                print("\(approval.person) has approved it until \(approval.until.secondsText)")
+            }
+        } catch let refusal as Refusal {
+            print("the nodes would refuse, because \(refusal.message)")
+            throw Exit.negative
+        }
+    }
+}
+
+extension TenonClient {
+    /// Returns the safeguards, and the users' keyspaces whose names this client may know.
+    func safeguards() async throws -> (all: Safeguards, keyspaces: [Directory.Keyspace]) {
+        let directory = try await describeAtLeader()
+        var keyspaces = directory.keyspaces
+        // Only clients with a duty see the audit log. They may ask for the names of all keyspaces.
+        if directory.isClipped, directory.keyspace(.audit) != nil {
+            keyspaces = try await accessReport().keyspaces
+        }
+        return (directory.safeguards, keyspaces.filter { !$0.id.isSystem })
+    }
+
+    /// Returns the safeguards of a keyspace.
+    func safeguards(of name: String) async throws -> KeyspaceSafeguards {
+        let (all, keyspaces) = try await safeguards()
+        guard let keyspace = keyspaces.first(where: { $0.name == name }) else {
+            throw InputError("there is no keyspace \(name): see `tenon keyspace safeguards`")
+        }
+        return all[keyspace.id]
+    }
+}
