@@ -257,6 +257,9 @@
             case .historyNotHeld: "scans"
             case .writesUnpaced, .jobOvertakesItsKey: "backlogs"
             case .rulesFloorIgnored, .newTabletWithoutFloor, .floorBeforeRules: "revocations"
+            case .heldValuesExpire, .expiryIgnoresRulesFloor, .ownApprovalCounts,
+                .unsignedWritePasses:
+                "safeguards"
             case .repeatedAppendRefused, .resetBeforeRecord: "evictions"
             case .directoryUnpaged: "borders"
             case .refusedInMemory, .commitForgottenEarly, .sessionForgetsNo, .sharedLocksLeftOut,
@@ -372,6 +375,9 @@
             case .jobOvertakesItsKey: [.jobsInOrder]
             case .rulesFloorIgnored, .newTabletWithoutFloor: [.revocationsHold]
             case .floorBeforeRules: [.floorsFollowRules]
+            case .heldValuesExpire, .expiryIgnoresRulesFloor: [.holdsKeepValues]
+            case .ownApprovalCounts: [.twoPersonsAgree]
+            case .unsignedWritePasses: [.writesSigned]
             case .damagedSuffixDropped:
                 [
                     .committedKept, .leaderCompleteness, .stateMachineSafety, .durableQuorum,

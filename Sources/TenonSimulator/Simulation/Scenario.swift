@@ -41,6 +41,8 @@ package struct Scenario: Sendable {
     package var hasLocalReads = false
     /// Whether principals get and lose their rights during the load (Rule P1).
     package var hasRevocations = false
+    /// Whether a ``Custodian`` tries legal holds, approvals and signatures.
+    var hasSafeguards = false
     /// The size of each aging load of a run; empty without such loads. With them, stores are
     /// always small, and the run ends with a check of their garbage (Rule S13).
     package var agingSizes: [AgingSize] = []

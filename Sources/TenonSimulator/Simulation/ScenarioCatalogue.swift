@@ -9,7 +9,7 @@ package enum ScenarioCatalogue {
         members, membersEverything, moves, time, relay, quietGroups, splits,
         splitSessions, cities, leases, stale, elsewhere, learners, witness, payday,
         keyspaces, absences, scans, evictions, borders, stalls,
-        backlogs, revocations, transactions, participants, aging, phantoms,
+        backlogs, revocations, safeguards, transactions, participants, aging, phantoms,
     ]
 
     /// Returns the scenario with this name; nil if there is none.

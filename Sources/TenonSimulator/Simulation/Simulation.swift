@@ -16,6 +16,7 @@ package final class Simulation {
     let injector: ScheduleRunner
     private var runs: [WorkloadRun] = []
     private var revoker: Revoker?
+    private var custodian: Custodian?
     private(set) var report: SimulationReport
 
     /// The time within which all tablets must accept a write after all faults are healed.
@@ -143,6 +144,8 @@ package final class Simulation {
         if scenario.hasLocalReads { injector.askForLocalReads() }
         if scenario.hasRevocations { revoker = Revoker(cluster, seed: report.seed) }
         revoker?.begin()
+        if scenario.hasSafeguards { custodian = Custodian(cluster) }
+        custodian?.begin()
         // Every fault ends with the load at the latest.
         cluster.faultsEnd = cluster.now + scenario.span
         injector.begin()
@@ -151,6 +154,10 @@ package final class Simulation {
         revoker?.end()
         cluster.areClientsPatient = true
         cluster.makeDisksFast()
+        custodian?.end()
+        if let custodian, !pass(atMost: Simulation.closingBound, until: { custodian.isSettled }) {
+            fail(.liveness, "a hold does not end, or its value does not expire: \(everyReplica)")
+        }
         checkLiveness()
         if let revoker, !pass(atMost: Simulation.closingBound, until: { revoker.isSettled }) {
             fail(.liveness, "a revocation is not confirmed: \(everyReplica)")
@@ -218,9 +225,12 @@ package final class Simulation {
     func pass(atMost span: TimeSpan, until condition: () -> Bool) -> Bool {
         guard report.failure == nil else { return false }
         let isMet = cluster.run(within: span, every: .milliseconds(5)) {
-            checker.failure != nil || revoker?.failure != nil || condition()
+            checker.failure != nil || revoker?.failure != nil || custodian?.failure != nil
+                || condition()
         }
-        if let failure = checker.failure ?? revoker?.failure { report.failure = failure }
+        if let failure = checker.failure ?? revoker?.failure ?? custodian?.failure {
+            report.failure = failure
+        }
         return report.failure == nil && isMet
     }
 
