@@ -80,13 +80,18 @@ static inline int copenssl_serve_http(SSL *session) {
     return SSL_set_app_data(session, (void *)"\x08http/1.1");
 }
 
+// Makes a session serve HTTP/2 or HTTP/1.1, with an optional certificate of the client.
+static inline int copenssl_serve_grpc(SSL *session) {
+    return copenssl_serve_http(session) && SSL_set_app_data(session, (void *)"\x02h2\x08http/1.1");
+}
+
 static inline int copenssl_select_protocol(
     SSL *session, const unsigned char **chosen, unsigned char *chosen_bytes,
     const unsigned char *offered, unsigned int offered_bytes, void *unused) {
     const unsigned char *own = SSL_get_app_data(session);
     if (own == NULL) own = COPENSSL_PROTOCOL;
     int result = SSL_select_next_proto((unsigned char **)chosen, chosen_bytes, offered,
-        offered_bytes, own, own[0] + 1u);
+        offered_bytes, own, (unsigned int)strlen((const char *)own));
     return result == OPENSSL_NPN_NEGOTIATED ? SSL_TLSEXT_ERR_OK : SSL_TLSEXT_ERR_ALERT_FATAL;
 }
 

@@ -14,6 +14,10 @@ enum Permission {
     ) -> String? {
         switch body {
         case .describe: nil
+        case .security(.authorize(let request)):
+            [Verb.read, .write, .export].first {
+                !caller.rights.allows($0, from: Bytes(), to: nil, in: request.keyspace)
+            }.map(lacks)
         case .write: operation.map { denial(of: $0, in: keyspace, caller.rights) } ?? lacks(.write)
         case .get(let key, _, _), .lifetime(let key, _):
             caller.rights.allows(.read, key, in: keyspace) ? nil : lacks(.read)

@@ -8,6 +8,8 @@ extension RequestBody {
     /// order is part of its transaction.
     var isAlwaysAudited: Bool {
         switch self {
+        // The server records a login with the name of the gateway's client.
+        case .security(.authorize): false
         case .security(.showCertificate), .security(.auditHead): false
         case .transferLeadership, .acceptClock, .injectFault, .clearFaults, .security, .compact:
             true
@@ -34,6 +36,7 @@ extension RequestBody {
         case .clearFaults: ("drill heal", "")
         case .acceptClock: ("clock accept", "")
         case .accessReport: ("access list", "")
+        case .security(.authorize): ("gateway login", "")
         case .security(.showCertificate): ("cert show", "")
         case .security(.createKey): ("cert renew", "new key")
         case .security(.installCertificate): ("cert renew", "new certificate")

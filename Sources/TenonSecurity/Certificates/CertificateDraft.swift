@@ -119,7 +119,8 @@ package struct CertificateDraft {
                 (NID_key_usage, "critical,keyCertSign"), (NID_subject_alt_name, uri),
             ]
         }
-        let uses = if case .node = holder { "serverAuth,clientAuth" } else { "clientAuth" }
+        // A client with hosts is a gateway. Its name still keeps it from acting as a node.
+        let uses = holder.isNode || !hosts.isEmpty ? "serverAuth,clientAuth" : "clientAuth"
         let names = try ["\(uri)/\(holder)"] + hosts.map(Self.name(ofHost:))
         return identifiers + [
             (NID_basic_constraints, "critical,CA:FALSE"),

@@ -20,6 +20,8 @@ package final class TLSSession: @unchecked Sendable {
         case server
         /// The server of an HTTP address. Its client need not have a certificate.
         case httpServer
+        /// Like ``httpServer``, but it also offers HTTP/2.
+        case grpcServer
     }
 
     /// Stops OpenSSL from freeing its state at the end of the process, while other threads may
@@ -76,6 +78,7 @@ package final class TLSSession: @unchecked Sendable {
                     unsafe SSL_set_accept_state(session)
                 }
                 if role == .httpServer, unsafe copenssl_serve_http(session) != 1 { return false }
+                if role == .grpcServer, unsafe copenssl_serve_grpc(session) != 1 { return false }
                 return unsafe SSL_get_rbio(session) != nil && SSL_get_wbio(session) != nil
             })
     }

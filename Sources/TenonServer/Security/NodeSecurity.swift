@@ -252,6 +252,7 @@ final class NodeSecurity: @unchecked Sendable {
     /// Carries out a request that the node has allowed, and calls `reply` on the event loop.
     func perform(_ request: SecurityRequest, _ reply: @escaping @Sendable (Answer) -> Void) {
         switch request {
+        case .authorize(let request): reply(.document(authorize(request).encoded()))
         case .showCertificate: reply(.document(certificateReport().encoded()))
         case .auditHead: reply(.document(recorder.head.encoded()))
         case .digest(let key): reply(digest(of: key))
@@ -279,6 +280,18 @@ final class NodeSecurity: @unchecked Sendable {
                 self.noteNewCertificates()
             }
         }
+    }
+
+    /// Only the gateway vouches for its client, so the event has a verb of its own.
+    private func authorize(_ request: ClearanceRequest) -> Clearance {
+        let clearance = Clearance(for: request, by: node.accessRules, at: time)
+        guard request.isLogin else { return clearance }
+        var event = AuditEvent(
+            "gateway login", by: clearance.principal, from: request.credential.address, at: time,
+            detail: "keyspace \(request.keyspace)")
+        if clearance.rules.isEmpty { event.outcome = .denied }
+        node.record(event)
+        return clearance
     }
 
     private func digest(of key: Bytes) -> Answer {

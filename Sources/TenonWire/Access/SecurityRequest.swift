@@ -5,6 +5,8 @@ package import TenonCore
 package enum SecurityRequest: Hashable, Sendable {
     /// Returns a ``CertificateReport``.
     case showCertificate
+    /// Returns the ``Clearance`` of a gateway's client. It needs logic version 4.
+    indirect case authorize(ClearanceRequest)
     /// Creates the node's next private key, and returns the public key in PEM.
     case createKey
     /// Installs a chain of certificates in PEM for the next private key.
@@ -26,6 +28,7 @@ extension SecurityRequest: WireValue {
         let (kind, bytes): (UInt8, Bytes?) =
             switch self {
             case .showCertificate: (1, nil)
+            case .authorize(let request): (20, request.encoded())
             case .createKey: (2, nil)
             case .installCertificate(let pem): (3, pem)
             case .installAuthorities(let pem): (4, pem)
@@ -40,6 +43,9 @@ extension SecurityRequest: WireValue {
         let kind = try reader.uint8()
         switch kind {
         case 1: self = .showCertificate
+        case 20:
+            let bytes = try reader.lengthPrefixedBytes("client", atMost: Self.pemBytesMax)
+            self = .authorize(try ClearanceRequest(decoding: bytes))
         case 2: self = .createKey
         case 3, 4:
             let pem = try reader.lengthPrefixedBytes("certificates", atMost: Self.pemBytesMax)

@@ -120,8 +120,9 @@ extension CertCommand {
                 grant`. To renew a certificate, repeat the command. Running clients find new \
                 files within 10 s.
 
-                EXAMPLE
+                EXAMPLES
                   tenon cert client payments --for 90d
+                  tenon cert client gateway --host 10.0.0.1 --host 10.0.0.2
                 """)
 
         @OptionGroup var authority: AuthorityOptions
@@ -135,13 +136,17 @@ extension CertCommand {
             help: ArgumentHelp(
                 "The folder for the files (default: NAME in the CA's folder).", valueName: "dir"))
         var out: String?
+        @Option(
+            name: .customLong("host"),
+            help: "For tenon-gateway: a name or address at which it serves. May be repeated.")
+        var hosts: [String] = []
 
         func run() async throws {
             try await reportingErrors(isOrder: true) {
                 let path = try out ?? authority.existing.folder(named: "\(name)")
                 print(
                     try authority.existing.issueFolder(
-                        for: .client("\(name)"), in: path, lifetime: lifetime?.span
+                        for: .client("\(name)"), in: path, hosts: hosts, lifetime: lifetime?.span
                     ).line(in: path))
             }
         }
