@@ -31,6 +31,7 @@ let package = Package(
         .library(name: "TenonClient", targets: ["TenonClient"]),
         .library(name: "TenonDrills", targets: ["TenonDrills"]),
         .executable(name: "tenon", targets: ["tenon"]),
+        .executable(name: "tenon-gateway", targets: ["tenon-gateway"]),
         .executable(name: "tenon-sim", targets: ["tenon-sim"]),
     ],
     traits: [
@@ -205,6 +206,34 @@ let package = Package(
             name: "TenonEtcdMessages",
             dependencies: [.product(name: "SwiftProtobuf", package: "swift-protobuf")],
             exclude: ["etcd.proto"]),
+        .target(
+            name: "TenonEtcd",
+            dependencies: [
+                "TenonEtcdMessages", "TenonClient", "TenonWire", "TenonCore",
+                .product(name: "SwiftProtobuf", package: "swift-protobuf"),
+            ], swiftSettings: strict),
+        .target(
+            name: "TenonGateway",
+            dependencies: [
+                "TenonEtcd", "TenonEtcdMessages", "TenonOperations", "TenonClient", "TenonSecurity",
+                "TenonText", "TenonWire", "TenonCore",
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "NIOHTTP1", package: "swift-nio"),
+                .product(name: "NIOHTTP2", package: "swift-nio-http2"),
+                .product(name: "NIOHPACK", package: "swift-nio-http2"),
+                .product(name: "SwiftProtobuf", package: "swift-protobuf"),
+            ], swiftSettings: strict),
+        .executableTarget(
+            name: "tenon-gateway",
+            dependencies: [
+                "TenonGateway", "TenonEtcd", "TenonClient", "TenonSecurity", "TenonText",
+                "TenonCore",
+                .product(name: "ArgumentParser", package: "swift-argument-parser"),
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
+            ], swiftSettings: strict),
         // Whole clusters under virtual time, from seeds. No NIO in it.
         .executableTarget(
             name: "tenon-sim",

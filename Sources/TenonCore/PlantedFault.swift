@@ -178,6 +178,8 @@ package enum PlantedFault: Sendable {
     case lastAddressForgotten
     /// The thread that logs a line waits until standard error has taken the line (Rule S9).
     case logReaderAwaited
+    /// A gateway commits and answers although another gateway has taken the keyspace (Rule E1).
+    case gatewayHeadUnchecked
 
     // Access rules
 
@@ -293,7 +295,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             switch self {
             case .acknowledgedInMemory, .transferTargetNotTold, .fullLogPassesForWritten,
                 .stalledLeaderStays, .isolatedLeaderServes, .silentLeaderKept,
-                .exposedLayoutAllowed, .leadersStayAway, .loadIgnored,
+                .exposedLayoutAllowed, .leadersStayAway, .gatewayHeadUnchecked, .loadIgnored,
                 .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts, .epochFenceOff,
                 .oldAuthorityTrusted, .deadClientAwaited, .newestLogicAtOnce, .backupSkipsPage,
                 .lastAddressForgotten, .logReaderAwaited:

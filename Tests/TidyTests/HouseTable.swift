@@ -114,6 +114,22 @@ enum HouseTable {
             products: ["ArgumentParser", "Histogram", "Logging", "UnixSignals"],
             toolchain: ["Glibc", "Synchronization", "Foundation", "Dispatch"]),
         "TenonEtcdMessages": Row(targets: [], products: ["SwiftProtobuf"]),
+        "TenonEtcd": Row(
+            targets: ["TenonEtcdMessages", "TenonClient", "TenonWire", "TenonCore"],
+            products: ["SwiftProtobuf"], toolchain: ["FoundationEssentials"]),
+        "TenonGateway": Row(
+            targets: [
+                "TenonEtcd", "TenonEtcdMessages", "TenonOperations", "TenonClient", "TenonSecurity",
+                "TenonText", "TenonWire", "TenonCore",
+            ],
+            products: ["NIOCore", "NIOPosix", "NIOHTTP1", "NIOHTTP2", "NIOHPACK", "SwiftProtobuf"],
+            toolchain: ["Synchronization"]),
+        "tenon-gateway": Row(
+            targets: [
+                "TenonGateway", "TenonEtcd", "TenonClient", "TenonSecurity", "TenonText",
+                "TenonCore",
+            ], products: ["ArgumentParser", "NIOCore", "NIOPosix", "UnixSignals"],
+            toolchain: ["Glibc", "Dispatch", "FoundationEssentials"]),
         "tenon-sim": Row(
             targets: ["TenonSimulator", "TenonHistory", "TenonChecker", "TenonCore"],
             products: ["ArgumentParser"],

@@ -1,7 +1,7 @@
 import TenonCore
 
 /// A page in the text format of Prometheus, version 0.0.4.
-struct PrometheusText {
+package struct PrometheusText {
     /// The labels of a series, in their order.
     typealias Labels = KeyValuePairs<String, String>
 
@@ -9,13 +9,15 @@ struct PrometheusText {
         case counter, gauge, histogram
     }
 
-    private(set) var bytes: [UInt8] = []
+    package private(set) var bytes: [UInt8] = []
     /// The name of the current metric.
     private var name = ""
 
     /// The values of the label `le`, which are exact in decimal notation.
     private static let bounds =
         (0..<DurationHistogram.boundCount).map { "\(Double(1 << $0) / 16_384)" } + ["+Inf"]
+
+    package init() {}
 
     /// Begins a metric. All its series must follow before the next metric.
     mutating func begin(_ kind: Kind, _ name: String, _ help: String) {
@@ -41,7 +43,7 @@ struct PrometheusText {
     }
 
     /// Adds a counter with a single series.
-    mutating func counter(
+    package mutating func counter(
         _ name: String, _ help: String, _ value: some Numeric & CustomStringConvertible
     ) {
         begin(.counter, name, help)
@@ -49,7 +51,7 @@ struct PrometheusText {
     }
 
     /// Adds a gauge with a single series.
-    mutating func gauge(
+    package mutating func gauge(
         _ name: String, _ help: String, _ value: some Numeric & CustomStringConvertible
     ) {
         begin(.gauge, name, help)

@@ -1,0 +1,152 @@
+import TenonCore
+import TenonEtcdMessages
+import TenonWire
+
+/// The leases of a keyspace. Their ends exist only in memory, so each tenure renews all leases.
+final class LeaseTable {
+    /// The lifetimes that etcd grants, in seconds.
+    private static let lifetimes: ClosedRange<Int64> = 2...9_000_000_000
+    private static let leasesMax = 1_000_000
+    /// The memory of deletions after which a revocation continues in the next revision.
+    private static let revocationBytesMax = EtcdLimits.changeBytesMax / 2
+
+    private let store: RevisionStore
+    private var leases: [Int64: (seconds: Int64, end: Duration)]
+    /// No lease outside `expired` ends before this time.
+    private var firstEnd = Duration.zero
+    private var expired: [Int64] = []
+    /// The time for which the tenure has served.
+    var now = Duration.zero
+
+    init(_ store: RevisionStore) async throws {
+        self.store = store
+        leases = try await Self.read(store.view).mapValues { ($0, .seconds($0)) }
+    }
+
+    /// Returns the granted seconds of all stored leases.
+    static func read(_ view: RowView) async throws -> [Int64: Int64] {
+        var found: [Int64: Int64] = [:]
+        try await view.scan(from: RowKey.lease.prefix, to: RowKey.lease.end) { rows in
+            for row in rows {
+                var key = ByteReader(row.key.dropping(RowKey.prefixBytes))
+                var value = ByteReader(row.value)
+                found[try key.int64().byteSwapped] = try value.counter()
+            }
+            return true
+        }
+        return found
+    }
+
+    /// Stores a lease, or deletes its row if `seconds` is nil.
+    static func stage(_ id: Int64, seconds: Int64?, in view: RowView) {
+        var writer = ByteWriter()
+        if let seconds { writer.int64(min(max(seconds, 0), lifetimes.upperBound)) }
+        view.stage(RowKey.lease.key(id), Bytes(writer.take()))
+    }
+
+    var count: Int { leases.count }
+    var hasExpired: Bool { !expired.isEmpty }
+
+    func contains(_ id: Int64) -> Bool { leases[id] != nil }
+
+    func grant(_ request: EtcdLeaseGrantRequest) throws(EtcdError) -> EtcdLeaseGrantResponse {
+        guard request.ttl <= Self.lifetimes.upperBound else { throw .leaseTooLong }
+        guard !contains(request.id) else { throw .leaseExists }
+        guard count < Self.leasesMax else { throw .tooManyRequests }
+        var response = EtcdLeaseGrantResponse()
+        (response.id, response.ttl) = (request.id, max(request.ttl, Self.lifetimes.lowerBound))
+        while response.id == 0 || contains(response.id) { response.id = .random(in: 1 ... .max) }
+        let end = now + .seconds(response.ttl)
+        leases[response.id] = (response.ttl, end)
+        firstEnd = min(firstEnd, end)
+        Self.stage(response.id, seconds: response.ttl, in: store.view)
+        return response
+    }
+
+    func renew(_ id: Int64) -> EtcdLeaseKeepAliveResponse {
+        var response = EtcdLeaseKeepAliveResponse()
+        response.id = id
+        guard let lease = leases[id], lease.end > now else { return response }
+        leases[id]?.end = now + .seconds(lease.seconds)
+        response.ttl = lease.seconds
+        return response
+    }
+
+    func timeToLive(_ request: EtcdLeaseTimeToLiveRequest, _ permit: Permit, _ meter: AnswerMeter)
+        async throws -> EtcdLeaseTimeToLiveResponse
+    {
+        var response = EtcdLeaseTimeToLiveResponse()
+        (response.id, response.ttl) = (request.id, -1)
+        guard let lease = leases[request.id] else { return response }
+        response.grantedTtl = lease.seconds
+        response.ttl = max(0, (lease.end - now).components.seconds)
+        guard request.keys else { return response }
+        try await visitKeys(of: request.id, needing: .read, permit) { keys in
+            try meter.add(keys.reduce(0) { $0 + $1.count + 64 })
+            response.keys += keys.map(\.field)
+            return true
+        }
+        return response
+    }
+
+    /// Returns all leases in the order of their ends.
+    func list(_ meter: AnswerMeter) throws(EtcdError) -> EtcdLeaseLeasesResponse {
+        try meter.add(count * MemoryLayout<EtcdLeaseStatus>.stride)
+        var response = EtcdLeaseLeasesResponse()
+        response.leases = leases.sorted { $0.value.end < $1.value.end }.map { id, _ in
+            var status = EtcdLeaseStatus()
+            status.id = id
+            return status
+        }
+        return response
+    }
+
+    /// Deletes a lease with its keys. Returns false if the next batch has to continue.
+    func revoke(_ id: Int64, _ permit: Permit) async throws -> Bool {
+        guard contains(id) else { throw EtcdError.leaseNotFound }
+        let revision = store.head.revision + 1
+        var isComplete = true
+        try await visitKeys(of: id, needing: .write, permit) { keys in
+            let rows = try await store.view.rows(keys.map { RowKey.record.key(name: $0) })
+            for (key, row) in zip(keys, rows) {
+                try store.delete(KeyState(key: key, record: KeyRecord(decoding: row)), at: revision)
+            }
+            isComplete = store.pendingBytes < Self.revocationBytesMax
+            return isComplete
+        }
+        guard isComplete else { return false }
+        Self.stage(id, seconds: nil, in: store.view)
+        leases[id] = nil
+        return true
+    }
+
+    /// Looks for leases that have ended.
+    ///
+    /// - Complexity: O(leases), if one may have ended.
+    func findExpired() {
+        guard expired.isEmpty, firstEnd <= now else { return }
+        firstEnd = now + .seconds(Self.lifetimes.upperBound)
+        for (id, lease) in leases {
+            if lease.end <= now { expired.append(id) } else { firstEnd = min(firstEnd, lease.end) }
+        }
+    }
+
+    /// Revokes one lease that has ended.
+    func revokeNextExpired() async throws {
+        // A client may have revoked the lease, and granted its number again.
+        guard let id = expired.popLast(), let lease = leases[id], lease.end <= now else { return }
+        if try await !revoke(id, .everything) { expired.append(id) }
+    }
+
+    private func visitKeys(
+        of id: Int64, needing verb: Verb, _ permit: Permit, _ body: ([Bytes]) async throws -> Bool
+    ) async throws {
+        let prefix = RowKey.attachment.key(id)
+        let end = prefix.prefixSuccessor ?? RowKey.attachment.end
+        try await store.view.scan(from: prefix, to: end) { rows in
+            let keys = rows.map { $0.key.dropping(prefix.count).compacted() }
+            guard keys.allSatisfy({ permit.allows(verb, key: $0) }) else { throw EtcdError.denied }
+            return try await body(keys)
+        }
+    }
+}

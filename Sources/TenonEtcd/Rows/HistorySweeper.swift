@@ -1,0 +1,58 @@
+import TenonCore
+import TenonWire
+
+/// Compacts old revisions, and gradually deletes the rows that only compacted revisions need.
+struct HistorySweeper {
+    /// The rows of the log in one step. They contain up to 1,400 changes.
+    private static let stepRows = 16
+
+    /// The time for which revisions stay; nil if only clients compact.
+    private let history: Duration?
+    /// Past revisions, ten for each length of the history.
+    private var samples: [(time: Duration, revision: Int64)] = []
+    private var position = RowKey.log.prefix
+    /// The compacted revision for which no work is left.
+    private var swept: Int64 = -1
+
+    init(history: Duration?) { self.history = history }
+
+    func hasWork(_ head: HeadRow) -> Bool { swept < head.compacted }
+
+    /// Compacts the revisions that were replaced longer ago than the history.
+    mutating func compactOld(_ head: inout HeadRow, now: Duration) {
+        guard let history else { return }
+        if samples.last.map({ now - $0.time >= history / 10 }) ?? true {
+            samples.append((now, head.revision))
+        }
+        while let first = samples.first, now - first.time >= history {
+            head.compacted = max(head.compacted, samples.removeFirst().revision)
+        }
+    }
+
+    /// Stages the next deletions. No change may wait for its commit.
+    mutating func step(_ store: RevisionStore) async throws {
+        let (view, compacted) = (store.view, store.head.compacted)
+        let page = try await view.store.scan(
+            from: position, to: RowKey.log.end, limit: Self.stepRows, at: view.version)
+        if page.next == nil { swept = compacted }
+        var deletions: [KeyChange] = []
+        for (key, row) in page.rows {
+            let changes = try KeyChange.list(in: row)
+            guard changes.allSatisfy({ $0.revision < compacted }) else {
+                swept = compacted
+                break
+            }
+            for value in changes.compactMap({ $0.previous?.valueRow }) {
+                view.stage(value, Bytes())
+            }
+            deletions += changes.filter { !$0.record.isLive }
+            view.stage(key, Bytes())
+            position = key.successor
+        }
+        let keys = deletions.map { RowKey.record.key(name: $0.key) }
+        for (index, row) in try await view.rows(keys).enumerated()
+        where row == deletions[index].record.encoded() {
+            view.stage(keys[index], Bytes())
+        }
+    }
+}

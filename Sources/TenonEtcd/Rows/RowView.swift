@@ -1,0 +1,120 @@
+import TenonCore
+
+/// The rows of a keyspace at one version, with the writes that are not committed yet.
+///
+/// An empty value stands for an absent row.
+final class RowView {
+    let store: any RowStore
+    /// The version at which missing rows are read.
+    var version: Timestamp
+    private(set) var staged: [Bytes: Bytes] = [:]
+    private(set) var stagedBytes = 0
+    /// The staged values that later writes have replaced, the newest last.
+    private var undo: [(key: Bytes, value: Bytes?)] = []
+    private var cache: RowCache
+
+    init(_ store: any RowStore, at version: Timestamp, cacheBytesMax: Int = 0) {
+        self.store = store
+        self.version = version
+        cache = RowCache(bytesMax: cacheBytesMax)
+    }
+
+    /// Returns one row.
+    func row(_ key: Bytes) async throws -> Bytes {
+        if let known = staged[key] ?? cache.use(key) { return known }
+        return try await rows([key])[0]
+    }
+
+    /// Returns rows, and reads all missing ones together.
+    @discardableResult
+    func rows(_ keys: [Bytes]) async throws -> [Bytes] {
+        var missing: [Int] = []
+        var values: [Bytes] = []
+        values.reserveCapacity(keys.count)
+        for key in keys {
+            let known = staged[key] ?? cache.use(key)
+            if known == nil { missing.append(values.count) }
+            values.append(known ?? Bytes())
+        }
+        guard !missing.isEmpty else { return values }
+        let found = try await store.read(missing.map { keys[$0] }, at: version).values
+        for (place, stored) in zip(missing, found) {
+            values[place] = stored?.bytes ?? Bytes()
+            cache.insert(keys[place], values[place])
+        }
+        return values
+    }
+
+    /// Passes the pages of a range to `body` while it returns true. A page can be empty.
+    func scan(
+        from: Bytes, to: Bytes, pageRows: Int = 2_000,
+        _ body: ([(key: Bytes, value: Bytes)]) async throws -> Bool
+    ) async throws {
+        var own = staged.filter { $0.key >= from && $0.key < to }.sorted { $0.key < $1.key }[...]
+        var position = from
+        while position < to {
+            var page = try await store.scan(from: position, to: to, limit: pageRows, at: version)
+            position = page.next ?? to
+            let newer = own.prefix { $0.key < position }
+            if !newer.isEmpty {
+                own = own.dropFirst(newer.count)
+                let replaced = Set(newer.map(\.key))
+                page.rows.removeAll { replaced.contains($0.key) }
+                page.rows += newer.filter { !$0.value.isEmpty }
+                page.rows.sort { $0.key < $1.key }
+            }
+            guard try await body(page.rows) else { return }
+        }
+    }
+
+    /// Sets a row in the next commit.
+    func stage(_ key: Bytes, _ value: Bytes) {
+        undo.append((key, staged.updateValue(value, forKey: key)))
+        stagedBytes += key.count + value.count
+    }
+
+    /// The number of writes since the last commit.
+    var writeCount: Int { undo.count }
+
+    /// Takes back all but the first `count` writes.
+    func keepWrites(_ count: Int) {
+        while undo.count > count, let (key, value) = undo.popLast() {
+            stagedBytes -= key.count + (staged[key]?.count ?? 0)
+            staged[key] = value
+        }
+    }
+
+    /// Notes that the cluster has all staged rows.
+    func committed(at version: Timestamp) {
+        self.version = version
+        for (key, value) in staged { cache.insert(key, value) }
+        (staged, undo, stagedBytes) = ([:], [], 0)
+    }
+}
+
+/// Records and values in two generations. When the new one is full, it replaces the old one.
+private struct RowCache {
+    /// The memory of a row besides its bytes.
+    private static let overheadBytes = 192
+
+    private let bytesMax: Int
+    private var new: [Bytes: Bytes] = [:]
+    private var old: [Bytes: Bytes] = [:]
+    private var newBytes = 0
+
+    init(bytesMax: Int) { self.bytesMax = bytesMax }
+
+    mutating func use(_ key: Bytes) -> Bytes? {
+        if let value = new[key] { return value }
+        guard let value = old.removeValue(forKey: key) else { return nil }
+        insert(key, value)
+        return value
+    }
+
+    mutating func insert(_ key: Bytes, _ value: Bytes) {
+        guard bytesMax > 0, RowKey.record.matches(key) || RowKey.value.matches(key) else { return }
+        let replaced = new.updateValue(value, forKey: key)
+        newBytes += value.count + (replaced.map { -$0.count } ?? key.count + Self.overheadBytes)
+        if newBytes > bytesMax / 2 { (old, new, newBytes) = (new, [:], 0) }
+    }
+}

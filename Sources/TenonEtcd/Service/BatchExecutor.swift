@@ -1,0 +1,239 @@
+import TenonCore
+import TenonEtcdMessages
+import TenonWire
+
+/// The settings of an executor.
+package struct ExecutorSettings: Sendable {
+    package var cacheBytesMax = 256 << 20
+    /// The time for which replaced revisions stay; nil if only clients compact.
+    package var history: Duration? = .seconds(3_600)
+    /// The time between two progress reports to a quiet watch.
+    package var progressInterval = Duration.seconds(600)
+
+    package init() {}
+}
+
+/// Runs the requests of one tenure in order. Each turn has these steps:
+///
+/// 1. Load the rows that the waiting requests name.
+/// 2. Run each request in memory.
+/// 3. Commit all writes, or only confirm the tenure if there are none (Rule E1).
+/// 4. Send the answers and events, and begin the long reads.
+final class BatchExecutor {
+    /// The time between two searches for leases that have ended.
+    static let tickInterval = Duration.milliseconds(250)
+    /// A batch ends at the first of these bounds, so that it mostly fits into one transaction.
+    private static let keysMax = 2_048
+    private static let writesMax = 3_000
+    private static let writeBytesMax = 2 << 20
+    private static let answerBytesMax = 16 << 20
+    private static let timeMax = Duration.milliseconds(100)
+    /// The most that one turn ages the leases. During an outage, no client can renew them.
+    private static let agingMax = Duration.milliseconds(750)
+
+    private let service: EtcdService
+    private let settings: ExecutorSettings
+    private var tenure: Tenure
+    private let store: RevisionStore
+    private let leases: LeaseTable
+    private let sideReads: SideReads
+    private let watches: WatchHub
+    private var sweeper: HistorySweeper
+    /// The requests without an answer, the oldest first.
+    private var backlog: [Submission] = []
+    private var (lastTick, lastProgress) = (Duration.zero, Duration.zero)
+    private var figures = EtcdService.Figures()
+
+    init(_ tenure: Tenure, _ service: EtcdService, url: String, _ settings: ExecutorSettings)
+        async throws
+    {
+        (self.tenure, self.service, self.settings) = (tenure, service, settings)
+        let view = RowView(tenure.rows, at: tenure.version, cacheBytesMax: settings.cacheBytesMax)
+        store = RevisionStore(view, tenure.head)
+        leases = try await LeaseTable(store)
+        sideReads = SideReads(service, memberID: EtcdMember(url: url).id)
+        watches = WatchHub(store, sideReads)
+        sweeper = HistorySweeper(history: settings.history)
+        publishFigures()
+    }
+
+    /// Serves until the service stops or the tenure ends.
+    func run() async throws {
+        var failure = EtcdError.leaderChanged
+        defer {
+            service.stop()
+            sideReads.stop()
+            for submission in backlog + service.take() { submission.caller.fail(failure) }
+        }
+        var last = ContinuousClock.now
+        for await _ in service.signals {
+            let now = ContinuousClock.now
+            do {
+                try await turn(after: now - last)
+            } catch {
+                failure = EtcdError(reporting: error)
+                throw error
+            }
+            last = now
+        }
+    }
+
+    /// Runs one batch. `elapsed` is the time since the start of the previous turn.
+    func turn(after elapsed: Duration) async throws {
+        leases.now += min(elapsed, Self.agingMax)
+        backlog += service.take()
+        var keyCount = 0
+        let batch = Array(
+            backlog.prefix { submission in
+                defer { keyCount += max(1, submission.use.records.count) }
+                return keyCount < Self.keysMax
+            })
+        let isTick = leases.now - lastTick >= Self.tickInterval
+        let needsProof = isTick || !batch.isEmpty
+        // For a batch of reads, the confirmation travels together with the loads.
+        let provesEarly = needsProof && !batch.contains { $0.use.writes }
+        let held = tenure
+        async let early = provesEarly ? try held.confirm() : nil
+        try await keepHouse(isTick: isTick)
+        try await load(batch)
+        let answers = try await run(batch)
+        var changes: [KeyChange] = []
+        if let version = try await early { store.view.version = version }
+        if store.view.writeCount > 0 || store.head != tenure.head {
+            changes = try await store.commit(through: &tenure)
+            figures.commits += 1
+        } else if needsProof, !provesEarly {
+            store.view.version = try await tenure.confirm()
+        }
+        try await finish(batch, answers, changes)
+    }
+
+    private func keepHouse(isTick: Bool) async throws {
+        if isTick {
+            lastTick = leases.now
+            leases.findExpired()
+            watches.forgetGone()
+            sweeper.compactOld(&store.head, now: leases.now)
+        }
+        if sweeper.hasWork(store.head) { try await sweeper.step(store) }
+        let end = ContinuousClock.now + Self.timeMax / 4
+        while leases.hasExpired, !isFull, ContinuousClock.now < end {
+            try await leases.revokeNextExpired()
+        }
+    }
+
+    private var isFull: Bool {
+        store.view.writeCount >= Self.writesMax || store.pendingBytes >= Self.writeBytesMax
+    }
+
+    /// Brings the records of single keys into the cache, and then their values.
+    private func load(_ batch: [Submission]) async throws {
+        let wanted = batch.flatMap { $0.isSideRead ? [] : $0.use.records }
+        var valueRows: Set<Bytes> = []
+        var bytesLeft = min(Self.answerBytesMax, settings.cacheBytesMax / 4)
+        for (use, row) in zip(wanted, try await store.view.rows(wanted.map(\.row)))
+        where use.needsValue && !row.isEmpty && bytesLeft > 0 {
+            let record = try KeyRecord(decoding: row)
+            guard let key = record.valueRow, valueRows.insert(key).inserted else { continue }
+            bytesLeft -= record.valueBytes
+        }
+        try await store.view.rows(Array(valueRows))
+    }
+
+    /// The result of a request within its batch.
+    private enum Verdict {
+        case answer(any HeadedResponse)
+        case failure(EtcdError)
+        /// The request runs after the commit, or its client has left.
+        case later
+    }
+
+    /// Runs the first requests of a batch, and returns one verdict for each of these.
+    private func run(_ batch: [Submission]) async throws -> [Verdict] {
+        let (meter, end) = (AnswerMeter(), ContinuousClock.now + Self.timeMax)
+        var verdicts: [Verdict] = []
+        for submission in batch {
+            do {
+                guard let verdict = try await store.atomically({ try await run(submission, meter) })
+                else { break }
+                verdicts.append(verdict)
+            } catch let error as EtcdError {
+                verdicts.append(.failure(error))
+            }
+            if isFull || meter.bytes >= Self.answerBytesMax || ContinuousClock.now >= end { break }
+        }
+        return verdicts
+    }
+
+    /// Returns nil if the request continues in the next batch.
+    private func run(_ submission: Submission, _ meter: AnswerMeter) async throws -> Verdict? {
+        guard !submission.isSideRead, !submission.caller.isGone else { return .later }
+        let call = KeyCall(store, meter, leases: leases)
+        var response: any HeadedResponse
+        switch submission.request {
+        case .watch: return .later
+        case .range(let request): response = try await call.range(request)
+        case .put(let request): response = try await call.put(request)
+        case .delete(let request): response = try await call.delete(request)
+        case .transaction(let request): response = try await call.transaction(request)
+        case .compact(let request):
+            guard request.revision != store.head.compacted else { throw EtcdError.compacted }
+            try store.head.requireReadable(request.revision)
+            store.head.compacted = request.revision
+            response = EtcdCompactionResponse()
+        case .grant(let request): response = try leases.grant(request)
+        case .revoke(let request):
+            guard try await leases.revoke(request.id, submission.permit) else { return nil }
+            response = EtcdLeaseRevokeResponse()
+        case .renew(let request): response = leases.renew(request.id)
+        case .timeToLive(let request):
+            response = try await leases.timeToLive(request, submission.permit, meter)
+        case .leases: response = try leases.list(meter)
+        case .status: response = store.head.status(of: sideReads.memberID)
+        case .members:
+            var list = EtcdMemberListResponse()
+            list.members = service.members.withLock { $0 }.map(EtcdMember.init(url:))
+            response = list
+        case .alarms: response = EtcdAlarmResponse()
+        case .defragment: response = EtcdDefragmentResponse()
+        }
+        response.header = store.head.header(of: sideReads.memberID)
+        return .answer(response)
+    }
+
+    private func finish(_ batch: [Submission], _ verdicts: [Verdict], _ changes: [KeyChange])
+        async throws
+    {
+        for (submission, verdict) in zip(batch, verdicts) {
+            switch verdict {
+            case .answer(let response): submission.caller.send(response)
+            case .failure(let error): submission.caller.fail(error)
+            case .later: if submission.isSideRead { sideReads.enqueue(submission) }
+            }
+        }
+        backlog.removeFirst(verdicts.count)
+        sideReads.advance(on: store)
+        try await watches.publish(changes)
+        for submission in batch.prefix(verdicts.count) {
+            guard case .watch(let request) = submission.request else { continue }
+            watches.handle(request, of: submission.caller, submission.permit)
+        }
+        try await watches.catchUp()
+        if leases.now - lastProgress >= settings.progressInterval {
+            lastProgress = leases.now
+            watches.reportProgress()
+        }
+        figures.requests += verdicts.count
+        publishFigures()
+        if !backlog.isEmpty || leases.hasExpired || sweeper.hasWork(store.head) { service.wake() }
+    }
+
+    private func publishFigures() {
+        let head = store.head
+        (figures.term, figures.revision) = (head.term, head.revision)
+        (figures.compacted, figures.liveBytes) = (max(0, head.compacted), head.liveBytes)
+        (figures.watches, figures.watchesBehind) = (watches.count, watches.behindCount)
+        figures.leases = leases.count
+        service.published.withLock { $0 = figures }
+    }
+}

@@ -1,0 +1,74 @@
+import TenonCore
+import TenonEtcdMessages
+
+/// The changes that a watch wants, and their way from the log into events.
+struct EventFilter: Sendable {
+    /// The size of events after which a message ends with its revision.
+    static let messageBytes = 1 << 20
+    /// The memory of changes after which a read of the log ends with its revision.
+    private static let searchBytes = 16 << 20
+
+    var span: KeySpan
+    var wantsPuts = true
+    var wantsDeletions = true
+    var wantsPrevious = false
+
+    func matches(_ change: KeyChange) -> Bool {
+        (change.record.isLive ? wantsPuts : wantsDeletions) && span.contains(change.key)
+    }
+
+    /// Returns an estimate of the memory of a change's event.
+    func size(of change: KeyChange) -> Int {
+        let previous = wantsPrevious ? change.key.count + (change.previous?.valueBytes ?? 0) : 0
+        return 192 + change.key.count + change.record.valueBytes + previous
+    }
+
+    /// Returns the events of changes. As in etcd, a compacted record is no previous value.
+    func events(of changes: [KeyChange], compacted: Int64, in store: RevisionStore) async throws
+        -> [EtcdEvent]
+    {
+        let previous = changes.map { change -> KeyState? in
+            guard wantsPrevious, change.revision > compacted, let record = change.previous,
+                record.isLive
+            else { return nil }
+            return KeyState(key: change.key, record: record)
+        }
+        let messages = try await store.messages(
+            of: changes.map { KeyState(key: $0.key, record: $0.record) }
+                + previous.compactMap { $0 })
+        var older = messages[changes.count...]
+        return changes.indices.map { index in
+            var event = EtcdEvent()
+            event.type = changes[index].record.isLive ? .put : .delete
+            event.kv = messages[index]
+            if previous[index] != nil { event.prevKv = older.removeFirst() }
+            return event
+        }
+    }
+
+    /// Reads whole revisions from the committed log, and returns the revision that follows them.
+    func read(from first: Int64, in store: RevisionStore, _ meter: AnswerMeter) async throws
+        -> (events: [EtcdEvent], next: Int64)
+    {
+        var found: [KeyChange] = []
+        var (last, next, searched) = (first, store.head.revision + 1, 0)
+        let start = LogPlace(revision: first, serial: 0).row
+        try await store.view.scan(from: start, to: RowKey.log.end, pageRows: 256) { rows in
+            for row in rows {
+                for change in try KeyChange.list(in: row.value) where change.revision >= first {
+                    let isFull = meter.bytes >= Self.messageBytes || searched >= Self.searchBytes
+                    if isFull, change.revision > last {
+                        next = change.revision
+                        return false
+                    }
+                    (last, searched) = (change.revision, searched + change.footprint)
+                    guard matches(change) else { continue }
+                    try meter.add(size(of: change))
+                    found.append(change)
+                }
+            }
+            return true
+        }
+        return (try await events(of: found, compacted: store.head.compacted, in: store), next)
+    }
+}

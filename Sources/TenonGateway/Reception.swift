@@ -1,0 +1,95 @@
+import NIOCore
+import TenonCore
+import TenonEtcd
+import TenonEtcdMessages
+import TenonSecurity
+
+/// Passes the requests of one connection to the executor, each with the permit of its sender.
+final class Reception: Sendable {
+    /// The time after which a connection without an admitted request closes.
+    static let loginTimeMax = TimeAmount.seconds(30)
+    /// The most tokens of a connection. A refused token keeps its place for a second.
+    private static let tokensMax = 16
+    private static let tokenBytesMax = 1_024
+    /// The memory of a request that waits for its permit, besides its bytes.
+    private static let overheadBytes = 512
+
+    let line: ClientLine
+    let service: EtcdService
+    private let access: AccessControl?
+    private let peer = Locked<TLSPeer?>(nil)
+    private let permits = Locked<[String: EventLoopFuture<Permit>]>([:])
+    private let loginTimer: Locked<Scheduled<Void>?>
+
+    init(_ line: ClientLine, _ service: EtcdService, _ access: AccessControl?) {
+        (self.line, self.service, self.access) = (line, service, access)
+        loginTimer = Locked(line.close(in: Self.loginTimeMax))
+    }
+
+    /// Takes the certificate of the client, if it has one.
+    func meet(_ found: TLSPeer?) { peer.withLock { $0 = found } }
+
+    /// Takes a request on the event loop. The requests of an exchange keep their order.
+    func accept(_ bytes: ByteBuffer, of exchange: Exchange) {
+        let body = MessageBody(bytes: bytes, isJSON: exchange.stream == nil)
+        guard let access else { return submit(body, exchange, .everything) }
+        if case .authenticate = exchange.method { return authenticate(body, exchange, access) }
+        let size = bytes.readableBytes + Self.overheadBytes
+        line.hold(size)
+        permit(for: exchange.token, access).whenComplete { [self] result in
+            line.hold(-size)
+            switch result {
+            case .success(let permit): submit(body, exchange, permit)
+            case .failure(let error): exchange.fail(error as? EtcdError ?? .timedOut)
+            }
+        }
+    }
+
+    private func submit(_ body: MessageBody, _ exchange: Exchange, _ permit: Permit) {
+        loginTimer.withLock { $0.take() }?.cancel()
+        do {
+            let request = try exchange.method.request(in: body)
+            try service.submit(request, byteCount: body.byteCount, from: exchange, permit)
+        } catch {
+            exchange.fail(error)
+        }
+    }
+
+    /// The password is a service token, which also serves as etcd's token at every gateway.
+    private func authenticate(_ body: MessageBody, _ exchange: Exchange, _ access: AccessControl) {
+        do throws(EtcdError) {
+            let token = (try body.decoded() as EtcdAuthenticateRequest).password
+            guard !token.isEmpty else { throw .wrongPassword }
+            permit(for: token, access).whenComplete { result in
+                if case .failure(let error) = result {
+                    let error = error as? EtcdError ?? .timedOut
+                    return exchange.fail(error == .invalidToken ? .wrongPassword : error)
+                }
+                var response = EtcdAuthenticateResponse()
+                response.token = token
+                exchange.send(response)
+            }
+        } catch {
+            exchange.fail(error)
+        }
+    }
+
+    private func permit(for token: String, _ access: AccessControl) -> EventLoopFuture<Permit> {
+        if let known = permits.withLock({ $0[token] }) { return known }
+        let loop = line.channel.eventLoop
+        guard token.utf8.count <= Self.tokenBytesMax else {
+            return loop.makeFailedFuture(EtcdError.invalidToken)
+        }
+        guard permits.withLock({ $0.count }) < Self.tokensMax else {
+            return loop.makeFailedFuture(EtcdError.tooManyRequests)
+        }
+        let promise = loop.makePromise(of: Permit.self)
+        permits.withLock { $0[token] = promise.futureResult }
+        Task {
+            await access.admit(peer.withLock { $0 }, token: token, on: line, promise)
+            try? await Task.sleep(for: .seconds(1))
+            permits.withLock { $0[token] = nil }
+        }
+        return promise.futureResult
+    }
+}
