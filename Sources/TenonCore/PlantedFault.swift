@@ -256,6 +256,16 @@ package enum PlantedFault: Sendable {
     case remoteSizesIgnored
     /// A busy node sends snapshots at full speed (Rule Q4).
     case snapshotsUnpaced
+    /// A node encrypts with a new key before the key is durable (Rule K1).
+    case keyUsedBeforeSaved
+    /// A node deletes an old key that a table still needs (Rule K2).
+    case keyDeletedInUse
+    /// A rotation deletes the old keys, but rewrites no tables (Rule K2).
+    case rotationSkipsTables
+    /// A destruction keeps the key of the log, which opens the keyspace's entries (Rule K3).
+    case destructionKeepsLogKey
+    /// A backup gets a key that only one node has saved (Rule K4).
+    case backupKeyOnOneNode
     /// A new program writes entries of its newest logic version at once (Rule U1).
     case newestLogicAtOnce
     /// A migration replaces the folder's identity before its copy of the directory (Rule U2).
@@ -296,6 +306,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .acknowledgedInMemory, .transferTargetNotTold, .fullLogPassesForWritten,
                 .stalledLeaderStays, .isolatedLeaderServes, .silentLeaderKept,
                 .exposedLayoutAllowed, .leadersStayAway, .gatewayHeadUnchecked, .loadIgnored,
+                .rotationSkipsTables,
                 .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts, .epochFenceOff,
                 .oldAuthorityTrusted, .deadClientAwaited, .newestLogicAtOnce, .backupSkipsPage,
                 .lastAddressForgotten, .logReaderAwaited:
@@ -315,6 +326,9 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
                 true
             case .waitingAmountsNotFlushed, .readInsidePool: true
+            case .keyUsedBeforeSaved, .keyDeletedInUse, .destructionKeepsLogKey,
+                .backupKeyOnOneNode:
+                true
             case .repeatedAppendRefused, .resetBeforeRecord, .identityMigratedFirst: true
             default: false
             }

@@ -102,6 +102,12 @@ package struct DirectoryChange {
         put(.backups, writer)
     }
 
+    mutating func put(_ plan: EncryptionPlan) {
+        var writer = ByteWriter()
+        plan.encode(to: &writer)
+        put(.encryption, writer)
+    }
+
     mutating func put(_ logic: ClusterLogic) {
         let before = state.directory.logic
         precondition(

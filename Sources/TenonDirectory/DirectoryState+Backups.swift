@@ -49,6 +49,7 @@ extension DirectoryState {
         guard let tablet = tablet(id), let drop = version(of: .keyspace(tablet.keyspace)) else {
             return false
         }
+        if directory.encryption?.isDestroyed(tablet.keyspace) == true { return false }
         return directory.backups.contains { $0.holds(at: time) && $0.heldFrom < drop }
     }
 }

@@ -59,6 +59,7 @@ extension DirectoryState {
         case .abandonTablet(let tablet):
             try abandon(tablet, losses, at: time, numbers, isAlive: isAlive, &change)
         case .recordDrill(let record): change.put(try drills(with: record, at: time))
+        case .key(let order): try changeKeys(order, by: holder, at: time, &change)
         case .raiseLogic(let version): try require(version, of: programs, &change)
         case .backup(let order): change.put(try backups(after: order, at: time))
         }

@@ -122,6 +122,10 @@ extension DirectoryState {
     private func guardedAction(of order: DirectoryOrder) -> GuardedAction? {
         switch order {
         case .dropKeyspace(let name): return GuardedAction(.drop, name)
+        case .key(.export): return GuardedAction(.exportKey)
+        case .key(.destroy(let name, let id)):
+            return directory.encryption?.isDestroyed(id) == true
+                ? nil : GuardedAction(.destroy, name)
         case .access(.trimAudit(let number)):
             return number > rules.auditStart ? GuardedAction(.trim, "\(number)") : nil
         case .access(.safeguard(.setPersons([]))): return GuardedAction(.switchOff)

@@ -42,6 +42,7 @@ package struct DirectoryState {
             case .split: splits.append(try TabletSplit(from: &reader))
             case .access: rules = try AccessRules(from: &reader)
             case .drills: directory.drills = try reader.list("drills", atMost: DrillRecord.keptMax)
+            case .encryption: directory.encryption = try EncryptionPlan(from: &reader)
             case .logic: directory.logic = try ClusterLogic(from: &reader)
             case .backups:
                 directory.backups = try reader.list("backups", atMost: BackupRecord.keptMax)

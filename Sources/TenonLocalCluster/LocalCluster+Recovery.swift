@@ -71,7 +71,8 @@ extension LocalCluster {
     /// Reads the folders of the surviving nodes, which must not run.
     package func survivorReports(lost: [String]) throws -> [SurvivorReport] {
         try survivors(of: lost).map {
-            try SurvivorReport.read(dataPath(of: $0), fileSystem: PosixFileSystem())
+            try SurvivorReport.read(
+                dataPath(of: $0), fileSystem: PosixFileSystem(), masterKey: masterKeys())
         }
     }
 
@@ -80,7 +81,7 @@ extension LocalCluster {
     package func unfinishedPlan(lost names: [String]) throws -> RecoveryPlan? {
         for node in survivors(of: names) {
             let plan = try FolderRecovery.unfinishedPlan(
-                in: dataPath(of: node), fileSystem: PosixFileSystem())
+                in: dataPath(of: node), fileSystem: PosixFileSystem(), masterKey: masterKeys())
             if let plan, Set(plan.lost.map(\.name)) == Set(names) { return plan }
         }
         return nil
@@ -107,7 +108,9 @@ extension LocalCluster {
     private func recovered(by plan: RecoveryPlan) throws -> LocalCluster {
         let survivors = survivors(of: plan.lost.map(\.name))
         for node in survivors {
-            try FolderRecovery.save(plan, in: dataPath(of: node), fileSystem: PosixFileSystem())
+            try FolderRecovery.save(
+                plan, in: dataPath(of: node), fileSystem: PosixFileSystem(), masterKey: masterKeys()
+            )
         }
         var cluster = self
         cluster.layout.founders = layout.founders ?? layout.nodes
@@ -115,7 +118,8 @@ extension LocalCluster {
         try cluster.layout.write(to: LocalCluster.layoutPath(in: directory))
         for node in survivors {
             _ = try FolderRecovery.apply(
-                plan, to: dataPath(of: node), fileSystem: PosixFileSystem())
+                plan, to: dataPath(of: node), fileSystem: PosixFileSystem(), masterKey: masterKeys()
+            )
         }
         return cluster
     }

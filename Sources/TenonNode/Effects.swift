@@ -47,6 +47,8 @@ package enum LogWork: Sendable {
     case append([LogRecord])
     /// Calls `Log.sealIfNeeded` (Rule L1).
     case seal
+    /// Gives the log these keys, and calls `Log.rekeyStep`.
+    case rekey(any Keyring)
 }
 
 /// The result of a piece of log work.
@@ -81,6 +83,8 @@ package struct BackgroundJob: Sendable {
         case urgent
         /// Long work that can wait: compactions, snapshots, scrubbing and the removal of folders.
         case bulk
+        /// Calls of a key service, which may hang without delaying other jobs.
+        case service
     }
 
     package var id: JobID
@@ -111,6 +115,8 @@ package enum JobOutcome: Sendable {
     /// The number of bytes that the scrubber has verified; 0 at the end of the table.
     case scrubbed(bytes: Int)
     case freeSpace(bytes: Int)
+    case rootKey(Result<RootKey, MasterKeyError>)
+    case surveyed(FolderSurvey)
     case done
     case storeFailure(StoreError)
     case fileFailure(FileError)

@@ -132,6 +132,8 @@ package struct NodeConfiguration: Sendable {
     /// Random bytes, which become the secret of the audit log if this node creates the log. Nil for
     /// a node without TLS, which cannot sign records and therefore records nothing.
     package var auditSecret: Secret?
+    /// The master key and the ciphers; nil for a node that cannot encrypt its files.
+    package var keyProvider: (any KeyProvider)?
     /// Bytes of events that may wait for the audit log. The node only counts further events.
     package var auditBytesMax = 64 << 20
 

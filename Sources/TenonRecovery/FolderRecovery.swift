@@ -2,6 +2,7 @@ package import TenonCore
 package import TenonLog
 import TenonNode
 import TenonRaft
+package import TenonWire
 
 /// Applies a plan to the data folder of a survivor (Rule C10), in four steps:
 ///
@@ -35,10 +36,10 @@ package enum FolderRecovery {
     ///   or the plan is in the folder and the same call continues the plan.
     package static func apply(
         _ plan: RecoveryPlan, to directory: String, fileSystem: any FileSystem,
-        log configuration: LogConfiguration? = nil
+        log configuration: LogConfiguration? = nil, masterKey: (any KeyProvider)? = nil
     ) throws(RecoveryError) -> Outcome {
-        var folder = try SurvivorFolder.lock(directory, fileSystem)
-        let file = PlanFile(directory: directory, fileSystem: fileSystem)
+        var folder = try SurvivorFolder.lock(directory, fileSystem, masterKey)
+        let file = PlanFile(directory: directory, fileSystem: fileSystem, keys: folder.keys)
         try check(folder.identity, of: directory, against: plan)
         let underWay = try file.read()
         if let underWay, underWay != plan { throw .otherPlanUnderWay(directory: directory) }
@@ -62,29 +63,39 @@ package enum FolderRecovery {
     ///
     /// - Throws: ``RecoveryError``, an error of a data folder.
     package static func save(
-        _ plan: RecoveryPlan, in directory: String, fileSystem: any FileSystem
+        _ plan: RecoveryPlan, in directory: String, fileSystem: any FileSystem,
+        masterKey: (any KeyProvider)? = nil
     ) throws(RecoveryError) {
-        let folder = try SurvivorFolder.lock(directory, fileSystem)
+        let folder = try SurvivorFolder.lock(directory, fileSystem, masterKey)
         defer { withExtendedLifetime(folder) {} }
         try check(folder.identity, of: directory, against: plan)
-        let file = PlanFile(directory: directory, fileSystem: fileSystem)
+        let file = PlanFile(directory: directory, fileSystem: fileSystem, keys: folder.keys)
         guard let underWay = try file.read() else { return try file.write(plan) }
         guard underWay == plan else { throw .otherPlanUnderWay(directory: directory) }
     }
 
     /// Checks that the folder belongs to a stopped survivor of `plan`. Blocks the thread.
     package static func rehearse(
-        _ plan: RecoveryPlan, in directory: String, fileSystem: any FileSystem
+        _ plan: RecoveryPlan, in directory: String, fileSystem: any FileSystem,
+        masterKey: (any KeyProvider)? = nil
     ) throws(RecoveryError) {
-        try check(SurvivorFolder.lock(directory, fileSystem).identity, of: directory, against: plan)
+        try check(
+            SurvivorFolder.lock(directory, fileSystem, masterKey).identity, of: directory,
+            against: plan)
     }
 
     /// Returns the plan of an unfinished recovery in a data folder; nil if there is none. Blocks
     /// the thread.
     package static func unfinishedPlan(
-        in directory: String, fileSystem: any FileSystem
+        in directory: String, fileSystem: any FileSystem, masterKey: (any KeyProvider)? = nil
     ) throws(RecoveryError) -> RecoveryPlan? {
-        try PlanFile(directory: directory, fileSystem: fileSystem).read()
+        let keys: FolderKeys?
+        do throws(FolderError) {
+            keys = try FolderKeys.read(from: directory, fileSystem, masterKey)
+        } catch {
+            throw .folder(error)
+        }
+        return try PlanFile(directory: directory, fileSystem: fileSystem, keys: keys).read()
     }
 
     private static func check(
@@ -219,6 +230,7 @@ extension RecoveryPlan.Tablet {
 private struct PlanFile {
     let directory: String
     let fileSystem: any FileSystem
+    let keys: FolderKeys?
 
     private var path: String { "\(directory)/\(NodeFolder.recoveryPlanName)" }
 
@@ -229,7 +241,9 @@ private struct PlanFile {
             let file = try fileSystem.open(path, .read)
             let bytes = try file.read(
                 at: 0, count: min(file.size(), FolderRecovery.fileBytesMax))
-            return try RecoveryPlan(decoding: bytes)
+            return try RecoveryPlan(
+                decoding: SealedBox.open(
+                    bytes, purpose: NodeFolder.recoveryPlanName, with: keys?.logKeyring))
         } catch let error as FileError {
             throw .folder(.file(error))
         } catch {
@@ -240,13 +254,9 @@ private struct PlanFile {
     /// Writes the plan, which is durable when the call returns.
     func write(_ plan: RecoveryPlan) throws(RecoveryError) {
         do throws(FileError) {
-            let temporary = path + ".new"
-            if try fileSystem.exists(temporary) { try fileSystem.remove(temporary) }
-            let file = try fileSystem.open(temporary, .create)
-            try file.write(plan.encoded(), at: 0)
-            try file.sync()
-            try fileSystem.rename(temporary, to: path)
-            try fileSystem.syncDirectory(directory)
+            let name = NodeFolder.recoveryPlanName
+            try fileSystem.replace(
+                name, in: directory, with: SealedBox.file(name, plan.encoded(), keys?.logKeyring))
         } catch {
             throw .folder(.file(error))
         }

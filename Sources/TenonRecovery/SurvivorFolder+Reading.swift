@@ -3,7 +3,7 @@ import TenonKV
 package import TenonLog
 import TenonRaft
 import TenonNode
-import TenonWire
+package import TenonWire
 
 extension SurvivorReport {
     /// Reads the data folder of a stopped node. Blocks the thread.
@@ -13,10 +13,11 @@ extension SurvivorReport {
     /// - Throws: ``RecoveryError``, an error of a data folder. A damaged replica is not an error:
     ///   the report describes the damage.
     package static func read(
-        _ directory: String, fileSystem: any FileSystem, log: LogConfiguration? = nil
+        _ directory: String, fileSystem: any FileSystem, log: LogConfiguration? = nil,
+        masterKey: (any KeyProvider)? = nil
     ) throws(RecoveryError) -> SurvivorReport {
         let survivor = try SurvivorFolder(
-            opening: directory, fileSystem: fileSystem, configuration: log)
+            opening: directory, fileSystem: fileSystem, configuration: log, masterKey: masterKey)
         return try survivor.report()
     }
 }
@@ -37,7 +38,7 @@ extension SurvivorFolder {
         let directory: Directory?
         do throws(FileError) {
             directory = try DirectoryFile.read(
-                from: folder.directory, fileSystem: fileSystem)
+                from: folder.directory, fileSystem: fileSystem, keyring: folder.keys?.logKeyring)
         } catch {
             throw .folder(.file(error))
         }

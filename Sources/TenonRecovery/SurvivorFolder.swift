@@ -1,6 +1,7 @@
 import TenonCore
 import TenonLog
 import TenonNode
+import TenonWire
 
 /// The data folder of a stopped node, opened for a recovery (Rule C10). The folder is locked while
 /// this value exists.
@@ -19,10 +20,10 @@ struct SurvivorFolder {
     /// - Throws: ``RecoveryError``, an error of a data folder.
     init(
         opening directory: String, fileSystem: any FileSystem,
-        configuration: LogConfiguration? = nil
+        configuration: LogConfiguration? = nil, masterKey: (any KeyProvider)? = nil
     ) throws(RecoveryError) {
         try self.init(
-            SurvivorFolder.lock(directory, fileSystem), fileSystem: fileSystem,
+            SurvivorFolder.lock(directory, fileSystem, masterKey), fileSystem: fileSystem,
             configuration: configuration)
     }
 
@@ -40,7 +41,8 @@ struct SurvivorFolder {
                 sizes = try .found(in: folder.logDirectory, fileSystem: fileSystem)
             }
             (log, recovery) = try Log.open(
-                fileSystem: fileSystem, directory: folder.logDirectory, configuration: sizes)
+                fileSystem: fileSystem, directory: folder.logDirectory, configuration: sizes,
+                keyring: folder.keys?.logKeyring)
         } catch {
             throw .log(directory: folder.directory, error)
         }
@@ -48,11 +50,12 @@ struct SurvivorFolder {
 
     /// Locks the folder and reads the node's identity, but does not open the log.
     static func lock(
-        _ directory: String, _ fileSystem: any FileSystem
+        _ directory: String, _ fileSystem: any FileSystem, _ masterKey: (any KeyProvider)?
     ) throws(RecoveryError) -> NodeFolder {
         let opened: NodeFolder?
         do throws(FolderError) {
-            opened = try NodeFolder.openStopped(directory, fileSystem: fileSystem)
+            opened = try NodeFolder.openStopped(
+                directory, fileSystem: fileSystem, masterKey: masterKey)
         } catch {
             throw .folder(error)
         }

@@ -68,6 +68,15 @@ package struct JoiningFolder {
         }
     }
 
+    /// Creates the folder's keys if the cluster of `directory` is encrypted.
+    package mutating func prepareKeys(for directory: Directory) throws(ServerError) {
+        do throws(FolderError) {
+            try folder.prepareKeys(for: directory, settings.nodeConfiguration.keyProvider)
+        } catch {
+            throw ServerError(error)
+        }
+    }
+
     /// Returns the node's record in `directory`; nil if the directory does not list the node.
     package func record(in directory: Directory) -> Directory.Node? {
         directory.nodes.first { $0.folder == folder.identity.folder }

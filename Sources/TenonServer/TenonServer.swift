@@ -70,6 +70,7 @@ package struct ServerError: Error, Sendable, CustomStringConvertible {
             switch error {
             // The other process may be about to end, and the disk may be about to come back.
             case .inUse, .file: false
+            case .masterKey(_, let cause): !cause.isTemporary
             case .otherNode, .otherMembers, .preparedAsFounder, .otherFormat, .otherLogic, .damaged,
                 .recoveryUnfinished, .fenced:
                 true
@@ -167,7 +168,7 @@ package struct TenonServer: Sendable {
             configuration.httpOrigin = try await monitoring.listen(settings)
             let (log, recovery) = try Log.open(
                 fileSystem: fileSystem, directory: folder.logDirectory,
-                configuration: settings.logConfiguration)
+                configuration: settings.logConfiguration, keyring: folder.keys?.logKeyring)
             let start = try NodeStart(
                 configuration: configuration, folder: folder, fileSystem: fileSystem,
                 recovery: recovery, logStatus: log.status, seed: generator.next(), now: clock.now)
@@ -215,6 +216,12 @@ package struct TenonServer: Sendable {
         let folder = try NodeFolder.open(
             fileSystem: fileSystem, directory: settings.data, configuration: configuration,
             generator: &generator)
+        if folder.keys == nil, let provider = configuration.keyProvider {
+            // So `tenon key enable` can rely on each node that reports a master key.
+            do { _ = try RootKey(generation: 0, provider) } catch {
+                throw FolderError.masterKey(directory: settings.data, error)
+            }
+        }
         guard folder.identity.node != NodeID(0) else {
             throw ServerError(
                 "\(settings.data) has not joined a cluster yet: start with --join-token FILE",

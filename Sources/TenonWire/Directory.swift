@@ -23,6 +23,8 @@ package struct Directory: Hashable, Sendable {
     /// The last result of each drill, sorted by name.
     package var drills: [DrillRecord] = []
     package var logic = ClusterLogic(.first)
+    /// The plan for encryption at rest; nil while encryption is off.
+    package var encryption: EncryptionPlan?
     /// The records of backups, sorted by name.
     package var backups: [BackupRecord] = []
     /// The dropped keyspaces that are still listed, sorted by number.
@@ -109,6 +111,8 @@ package struct Directory: Hashable, Sendable {
             $0.list(drops)
             for keyspace in keyspaces { keyspace.options.encode(to: &$0) }
             safeguards.encode(to: &$0)
+            $0.flag(encryption != nil)
+            encryption?.encode(to: &$0)
         }
     }
 
@@ -141,5 +145,7 @@ package struct Directory: Hashable, Sendable {
         }
         guard !later.isAtEnd else { return }
         safeguards = try Safeguards(from: &later)
+        guard !later.isAtEnd else { return }
+        if try later.flag("encryption") { encryption = try EncryptionPlan(from: &later) }
     }
 }

@@ -17,6 +17,8 @@ package enum DirectoryKey: Hashable, Sendable {
     case event(UInt64)
     /// The list of ``DrillRecord``; missing before the first drill.
     case drills
+    /// The ``EncryptionPlan``; missing while encryption is off.
+    case encryption
     /// The ``ClusterLogic``; missing while the cluster has the first logic version.
     case logic
     /// The list of ``BackupRecord``; missing before the first backup.
@@ -27,6 +29,7 @@ package enum DirectoryKey: Hashable, Sendable {
         case .numbers: Bytes("numbers")
         case .access: Bytes("access")
         case .drills: Bytes("drills")
+        case .encryption: Bytes("encryption")
         case .logic: Bytes("logic")
         case .backups: Bytes("backups")
         case .event(let number): Bytes("event/" + DirectoryKey.decimal(number))
@@ -61,7 +64,9 @@ package enum DirectoryKey: Hashable, Sendable {
     }
 
     /// The keys without a number.
-    private static let singles = [DirectoryKey.numbers, .access, .drills, .logic, .backups].map {
+    private static let singles = [
+        DirectoryKey.numbers, .access, .drills, .logic, .backups, .encryption,
+    ].map {
         (key: $0, bytes: $0.bytes)
     }
 

@@ -32,6 +32,8 @@ package enum DirectoryOrder: Hashable, Sendable {
     case access(AccessOrder)
     /// Replaces the last result of a drill.
     case recordDrill(DrillRecord)
+    /// Changes the plan for encryption at rest.
+    case key(KeyOrder)
     /// Requires the next logic version of all members. The order cannot be undone (Rule U1).
     case raiseLogic(to: LogicVersion)
     /// Changes the record of a backup.
@@ -86,6 +88,9 @@ package enum DirectoryOrder: Hashable, Sendable {
         case .recordDrill(let record):
             writer.uint8(60)
             record.encode(to: &writer)
+        case .key(let order):
+            writer.uint8(95)
+            order.encode(to: &writer)
         case .raiseLogic(let version):
             writer.uint8(70)
             writer.identifier(version)
@@ -130,6 +135,7 @@ package enum DirectoryOrder: Hashable, Sendable {
         case 60: self = .recordDrill(try DrillRecord(from: &reader))
         case 70: self = .raiseLogic(to: try reader.identifier(LogicVersion.self))
         case 80: self = .backup(try BackupOrder(from: &reader))
+        case 95: self = .key(try KeyOrder(from: &reader))
         default: throw .unknownKind(field: "directory order", value: UInt64(kind))
         }
     }

@@ -20,7 +20,7 @@ extension NodeStatus {
     ///     counters (count 4, 8 each) · peers (count 4) · tablets (count 4) · clock ·
     ///     warnings (count 4) · audit tablet 8 · unready reasons (count 4) · release ·
     ///     HTTP origin · logic versions 4 · client protocol 2 ·
-    ///     later fields: the space of the first tablets (count 4)
+    ///     later fields: the space of the first tablets (count 4) · (flag 1, encryption)
     func encode(to writer: inout ByteWriter) {
         writer.identifier(node)
         writer.lengthPrefixed(name)
@@ -49,7 +49,11 @@ extension NodeStatus {
         writer.identifier(folderLogic)
         writer.uint16(clientProtocol)
         let spaces = tablets.prefix { $0.space != nil }.compactMap(\.space)
-        writer.laterFields { $0.list(tablets.count <= NodeStatus.spacesMax ? spaces : []) }
+        writer.laterFields {
+            $0.list(tablets.count <= NodeStatus.spacesMax ? spaces : [])
+            $0.flag(encryption != nil)
+            encryption?.encode(to: &$0)
+        }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -85,6 +89,8 @@ extension NodeStatus {
         guard !later.isAtEnd else { return }
         let spaces: [ReplicaSpace] = try later.list("spaces", atMost: tablets.count)
         for (place, space) in spaces.enumerated() { tablets[place].space = space }
+        guard !later.isAtEnd else { return }
+        if try later.flag("encryption") { encryption = try EncryptionStatus(from: &later) }
     }
 }
 

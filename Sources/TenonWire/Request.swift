@@ -92,6 +92,8 @@ package enum RequestBody: Hashable, Sendable {
     case acceptClock
     /// Reads an ``AccessReport``. Only the leader of the directory accepts this request.
     case accessReport
+    /// Reads the keys of backups. Only the leader of the directory accepts this request.
+    case keys(KeyRequest)
     /// Reads or changes the certificates of the receiving node, or asks about the audit log.
     indirect case security(SecurityRequest)
     /// Reads the observations of the receiving node.
@@ -128,6 +130,7 @@ extension RequestBody {
     /// The logic version that must be in force for this request (Rule U1).
     package var logicVersion: LogicVersion {
         switch self {
+        case .keys, .direct(.key): .aging
         case .backup, .direct(.backup): .backups
         case .compact, .lifetime: .aging
         case .direct(.access(.safeguard)): .aging
@@ -250,6 +253,7 @@ package struct Request: Hashable, Sendable {
         case .clearFaults: writer.uint8(RequestBody.clearFaultsKind)
         case .acceptClock: writer.uint8(30)
         case .accessReport: writer.uint8(40)
+        case .keys(let request): writer.raw([45, request.rawValue] as [UInt8])
         case .security(let request):
             writer.uint8(RequestBody.securityKind)
             request.encode(to: &writer)
@@ -294,6 +298,7 @@ package struct Request: Hashable, Sendable {
         case RequestBody.clearFaultsKind: self.body = .clearFaults
         case 30: self.body = .acceptClock
         case 40: self.body = .accessReport
+        case 45: self.body = .keys(try reader.choice("key request"))
         case RequestBody.securityKind: self.body = .security(try SecurityRequest(from: &reader))
         case RequestBody.monitorKind: self.body = .monitor(try reader.choice("observation"))
         default: throw .unknownKind(field: "request", value: UInt64(kind))

@@ -39,6 +39,10 @@ struct Serve: AsyncParsableCommand {
     var joinToken: String?
     @Option(help: "The folder with node.pem, node.key and ca.pem (default: DATA/certs).")
     var nodeCerts: String?
+    @Option(help: "The master key for encryption at rest: file:PATH or command:PROGRAM.")
+    var masterKey: String?
+    @Option(help: "An earlier master key, which opens the data folder until `tenon key rewrap`.")
+    var oldMasterKey: String?
     @Option(help: "Join at these nodes, if there is no token or its addresses are old: HOST:PORT,…")
     var join: String?
     @Flag(help: "Join as a witness: its replicas vote and keep the log, but store no data.")
@@ -168,7 +172,7 @@ struct Serve: AsyncParsableCommand {
         let given = [
             ("name", name), ("data", data), ("listen", listen), ("cluster", cluster),
             ("join", join), ("join-token", joinToken), ("node-certs", nodeCerts),
-            ("advertise", advertise),
+            ("advertise", advertise), ("master-key", masterKey), ("old-master-key", oldMasterKey),
             ("locality", locality), ("tablets", tablets), ("retention", retention),
             ("scan-retention", scanRetention), ("balance-above", balanceAbove),
             ("segment-bytes", segmentBytes), ("segments", segments),

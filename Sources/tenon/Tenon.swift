@@ -90,7 +90,7 @@ struct Tenon: AsyncParsableCommand {
                 name: "Security",
                 subcommands: [
                     CertCommand.self, AccessCommand.self, AuditCommand.self, ApprovalCommand.self,
-                    ProofCommand.self,
+                    ProofCommand.self, KeyCommand.self, PurgeCommand.self,
                 ]),
             CommandGroup(
                 name: "Trial and test",

@@ -185,7 +185,7 @@ extension FakeCluster.State {
         case .transferLeadership(let node):
             leader = node
             return .done
-        case .watch, .backup, .lifetime, .contentDigest, .accessReport, .monitor, .security,
+        case .watch, .backup, .lifetime, .contentDigest, .accessReport, .keys, .monitor, .security,
             .direct,
             .compact, .injectFault,
             .clearFaults,

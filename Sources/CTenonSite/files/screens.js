@@ -62,7 +62,8 @@ function verdict(data) {
   const tone = stopped.length ? 'bad' : lost.length || leaderless || risky.length ? 'warn' : 'good';
   const facts = [
     `${data.nodes.length - silent.length} of ${plural(data.nodes.length, 'node')} up`, plural(data.tabletCount, 'tablet'),
-    risky.length ? `at risk: ${list(names(risky).slice(0, 4))}` : 'no keyspace at risk', `security: ${data.security}`];
+    risky.length ? `at risk: ${list(names(risky).slice(0, 4))}` : 'no keyspace at risk', `security: ${data.security}`,
+    `at rest: ${data.atRest}`];
   const help = stopped.length ? 'a-tablet-has-no-leader' : lost.length ? 'a-node-is-down' : risky.length ? 'a-keyspace-has-no-spare' : null;
   return h('.verdict', sign(tone), h('.title', h('h1', loss + service),
     h('p.note', facts.join(' · '), help && [' · ', runbook(help)])));

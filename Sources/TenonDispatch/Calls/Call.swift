@@ -132,6 +132,7 @@ extension Call.Work {
         case .ask(.watch): .changes
         case .ask(.describe): .directory
         case .ask(.status): .status
+        case .ask(.keys): .document
         case .ask(.accessReport), .ask(.security), .ask(.monitor), .ask(.backup), .ask(.lifetime):
             .document
         case .ask(.transferLeadership), .ask(.injectFault), .ask(.clearFaults), .ask(.acceptClock):

@@ -210,7 +210,7 @@ extension RequestBody {
         case .write, .get, .lifetime, .getMany, .scan, .watch, .backup: true
         case .describe, .status, .transferLeadership, .contentDigest, .compact, .direct,
             .injectFault,
-            .clearFaults, .acceptClock, .accessReport, .security, .monitor:
+            .clearFaults, .acceptClock, .accessReport, .keys, .security, .monitor:
             false
         }
     }

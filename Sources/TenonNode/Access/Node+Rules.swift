@@ -72,10 +72,11 @@ extension Node {
         }
         guard let rules = access.copy.beginSaving(now: now) else { return }
         let (folder, fileSystem) = (dataFolder, opening.fileSystem)
+        let keyring = opening.folderKeys?.logKeyring
         start(
             .saveRules, lane: .urgent,
             perform: BackgroundJob.changingFiles { () throws(FileError) in
-                try RulesCopy.file.write(rules, in: folder, fileSystem)
+                try RulesCopy.file.write(rules, in: folder, fileSystem, keyring: keyring)
             })
     }
 

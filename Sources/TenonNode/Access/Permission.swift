@@ -32,10 +32,12 @@ enum Permission {
             caller.rights.allows(
                 .export, from: backup.keys.lower, to: backup.keys.upper, in: keyspace)
                 ? nil : lacks(.export)
-        case .direct(.backup(.begin)), .direct(.backup(.progress)):
+        case .direct(.backup(.begin)), .direct(.backup(.progress)), .keys(.forBackup):
             caller.rights.allowsEverywhere(.export)
                 ? nil : "may not export all keyspaces: see `tenon access test`"
         case .direct(.backup(.end)) where caller.rights.allowsEverywhere(.export): nil
+        case .direct(.key), .keys(.export): needs([.security], caller)
+        case .keys(.list), .security(.receipt): needs(Duty.allCases, caller)
         case .status, .monitor, .security(.showCertificate): needs(Duty.allCases, caller)
         case .accessReport, .security(.auditHead): needs([.security, .auditor], caller)
         case .security(.digest): needs([.auditor], caller)

@@ -26,6 +26,8 @@ struct RulesCopy {
     private var saved: Timestamp?
     /// The version that a job is writing; nil without a job.
     private var saving: Timestamp?
+    /// Whether the file must be written again, because the node has a new key.
+    private var isRewriteDue = false
     private var peers: [NodeID: (version: Timestamp, saved: Timestamp)] = [:]
     private var nextSave = Instant.zero
     private var nextAnnouncement = Instant.zero
@@ -90,10 +92,14 @@ struct RulesCopy {
 
     /// Returns the rules if they must be written now. The caller then writes them.
     mutating func beginSaving(now: Instant) -> AccessRules? {
-        guard isKnown, saved != rules.version, saving == nil, now >= nextSave else { return nil }
-        saving = rules.version
+        guard isKnown, saved != rules.version || isRewriteDue, saving == nil, now >= nextSave else {
+            return nil
+        }
+        (saving, isRewriteDue) = (rules.version, false)
         return rules
     }
+
+    mutating func saveAgain() { isRewriteDue = true }
 
     mutating func endSaving(hasFailed: Bool, now: Instant) {
         guard let version = saving else {
@@ -109,11 +115,14 @@ struct RulesCopy {
 
 extension AccessRules {
     /// Returns the rules in a data folder; the founding rules if it has no whole copy. Blocks.
-    package static func saved(in folder: String, _ fileSystem: any FileSystem) throws(FileError)
+    package static func saved(
+        in folder: String, _ fileSystem: any FileSystem, masterKey: (any KeyProvider)? = nil
+    ) throws
         -> AccessRules
     {
         let content: CheckedFile.Content<AccessRules> = try RulesCopy.file.read(
-            from: folder, fileSystem)
+            from: folder, fileSystem,
+            keyring: FolderKeys.read(from: folder, fileSystem, masterKey)?.logKeyring)
         return if case .whole(let rules) = content { rules } else { .founding }
     }
 }

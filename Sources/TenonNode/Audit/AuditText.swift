@@ -11,6 +11,7 @@ extension RequestBody {
         // The server records a login with the name of the gateway's client.
         case .security(.authorize): false
         case .security(.showCertificate), .security(.auditHead): false
+        case .keys, .security(.receipt): false
         case .transferLeadership, .acceptClock, .injectFault, .clearFaults, .security, .compact:
             true
         case .write, .get, .lifetime, .getMany, .scan, .describe, .status, .contentDigest, .direct,
@@ -37,6 +38,8 @@ extension RequestBody {
         case .acceptClock: ("clock accept", "")
         case .accessReport: ("access list", "")
         case .security(.authorize): ("gateway login", "")
+        case .keys(.list), .security(.receipt): ("key status", "")
+        case .keys: ("key export", "")
         case .security(.showCertificate): ("cert show", "")
         case .security(.createKey): ("cert renew", "new key")
         case .security(.installCertificate): ("cert renew", "new certificate")
@@ -100,6 +103,11 @@ extension DirectoryOrder {
         case .access(let order): order.auditText
         case .recordDrill(let record):
             ("drill run", "\(record.name) has \(record.hasPassed ? "passed" : "failed")")
+        case .key(.enable(let cipher)): ("key enable", cipher.name)
+        case .key(.rotate(let keyspace)): ("key rotate", keyspace ?? "all keys")
+        case .key(.rewrap): ("key rewrap", "")
+        case .key(.export): ("key export", "")
+        case .key(.destroy(let name, _)): ("keyspace destroy", name)
         case .raiseLogic(let version): ("upgrade finish", "logic version \(version)")
         case .backup(.begin(let record)), .backup(.progress(let record)):
             ("backup run", "\(record.name) by \(record.agent)")

@@ -119,6 +119,9 @@ package struct ClusterView {
         return true
     }
 
+    /// Has the copy written again soon, because the node has a new key.
+    mutating func saveAgain() { (isSaved, nextSave) = (false, .zero) }
+
     /// Notes that the write of the copy has ended.
     mutating func endSaving(hasFailed: Bool) {
         isSaving = false

@@ -12,16 +12,21 @@ package enum DirectoryFile {
 
     /// Replaces the file. Blocks until the new copy is durable.
     package static func write(
-        _ content: Directory, in directory: String, fileSystem: any FileSystem
+        _ content: Directory, in directory: String, fileSystem: any FileSystem,
+        keyring: (any Keyring)? = nil
     ) throws(FileError) {
-        try file.write(content, in: directory, fileSystem)
+        try file.write(content, in: directory, fileSystem, keyring: keyring)
     }
 
     /// Returns the copy in the file; nil if the file is missing or damaged. Blocks.
-    package static func read(from directory: String, fileSystem: any FileSystem) throws(FileError)
+    package static func read(
+        from directory: String, fileSystem: any FileSystem, keyring: (any Keyring)? = nil
+    ) throws(FileError)
         -> Directory?
     {
-        switch try file.read(from: directory, fileSystem) as CheckedFile.Content<Directory> {
+        let content: CheckedFile.Content<Directory> = try file.read(
+            from: directory, fileSystem, keyring: keyring)
+        switch content {
         case .whole(let copy): return copy
         case .damaged: reached(.directoryFileDamaged)
         case .missing: break

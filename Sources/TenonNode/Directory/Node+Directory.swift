@@ -231,10 +231,11 @@ extension Node {
     private func saveDirectory(now: Instant) {
         guard cluster.beginSaving(now: now) else { return }
         let (copy, folder, fileSystem) = (cluster.directory, dataFolder, opening.fileSystem)
+        let keyring = opening.folderKeys?.logKeyring
         start(
             .saveDirectory, lane: .bulk,
             perform: BackgroundJob.changingFiles { () throws(FileError) in
-                try DirectoryFile.write(copy, in: folder, fileSystem: fileSystem)
+                try DirectoryFile.write(copy, in: folder, fileSystem: fileSystem, keyring: keyring)
             })
     }
 

@@ -3,7 +3,8 @@ import TenonWire
 
 /// A small file in the data folder that is replaced as a whole.
 ///
-/// Layout: magic 4 · version 2 · content · CRC-32C of all bytes before 4.
+/// Layout: magic 4 · version 2 · content · CRC-32C of all bytes before 4. With a keyring, these
+/// bytes are in a `SealedBox`.
 struct CheckedFile {
     /// The result of a read.
     enum Content<Value> {
@@ -18,7 +19,10 @@ struct CheckedFile {
     private static let bytesMax = 64 << 20
 
     /// Replaces the file. Blocks until the new content is durable.
-    func write(_ content: some WireValue, in folder: String, _ fileSystem: any FileSystem)
+    func write(
+        _ content: some WireValue, in folder: String, _ fileSystem: any FileSystem,
+        keyring: (any Keyring)? = nil
+    )
         throws(FileError)
     {
         var writer = ByteWriter()
@@ -26,19 +30,22 @@ struct CheckedFile {
         writer.uint16(CheckedFile.formatVersion)
         content.encode(to: &writer)
         writer.uint32(CRC32C(writer.bytes).rawValue)
-        try fileSystem.replace(name, in: folder, with: writer.take())
+        try fileSystem.replace(name, in: folder, with: SealedBox.file(name, writer.take(), keyring))
     }
 
     /// Reads and checks the file. Blocks.
-    func read<Value: WireValue>(from folder: String, _ fileSystem: any FileSystem) throws(FileError)
+    func read<Value: WireValue>(
+        from folder: String, _ fileSystem: any FileSystem, keyring: (any Keyring)? = nil
+    ) throws(FileError)
         -> Content<Value>
     {
         guard try fileSystem.exists("\(folder)/\(name)") else { return .missing }
         let file = try fileSystem.open("\(folder)/\(name)", .read)
         let bytes = try file.read(at: 0, count: min(file.size(), CheckedFile.bytesMax))
-        do throws(DecodingError) {
+        do {
             var reader = try ByteReader.checked(
-                bytes, magic: magic, version: CheckedFile.formatVersion)
+                SealedBox.open(bytes, purpose: name, with: keyring), magic: magic,
+                version: CheckedFile.formatVersion)
             return .whole(try Value(decoding: reader.rest()))
         } catch {
             return .damaged

@@ -65,9 +65,10 @@ extension NodeFolder {
     ///
     /// - Returns: the higher epoch, which the folder now forgets; nil if the folder has none.
     package static func dismissFence(
-        in directory: String, fileSystem: any FileSystem
+        in directory: String, fileSystem: any FileSystem, masterKey: (any KeyProvider)? = nil
     ) throws(FolderError) -> Epoch? {
-        guard var folder = try openStopped(directory, fileSystem: fileSystem) else {
+        guard var folder = try openStopped(directory, fileSystem: fileSystem, masterKey: masterKey)
+        else {
             throw .damaged(path: directory + "/node", reason: "the file does not exist")
         }
         var identity = folder.identity

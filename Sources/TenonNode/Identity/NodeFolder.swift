@@ -117,6 +117,8 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
     case recoveryUnfinished(directory: String)
     /// A recovery has continued without the folder's node (Rule C10).
     case fenced(directory: String, name: String, Epoch, by: Epoch)
+    /// The folder or its cluster is encrypted, and the master key is missing or wrong.
+    case masterKey(directory: String, MasterKeyError)
     case file(FileError)
 
     package var description: String {
@@ -154,6 +156,7 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
                 + "apply` with "
                 + "that recovery's plan. If no recovery took place, the other node was a copy: "
                 + "disconnect the copy and run `tenon recover dismiss`"
+        case .masterKey(let directory, let error): "\(directory): \(error)"
         case .file(let error): "\(error)"
         }
     }
@@ -163,6 +166,8 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
 package struct NodeFolder: Sendable {
     package let directory: String
     package private(set) var identity: FolderIdentity
+    /// The keys that the folder had when it was opened; nil if it is not encrypted.
+    package private(set) var keys: FolderKeys?
     /// Whether this start has migrated the folder from an older format.
     let isMigrated: Bool
     /// The lock on the folder, which lasts as long as this value or a copy of this value.
@@ -172,7 +177,8 @@ package struct NodeFolder: Sendable {
     package var logDirectory: String { NodeFolder.logDirectory(in: directory) }
     /// Returns the folder of the log within the data folder `directory`.
     package static func logDirectory(in directory: String) -> String { directory + "/cell-0/log" }
-    package var tabletsDirectory: String { directory + "/cell-0/tablets" }
+    package var tabletsDirectory: String { NodeFolder.tablets(in: directory) }
+    static func tablets(in directory: String) -> String { directory + "/cell-0/tablets" }
     /// The folder for the checkpoints that this node sends to peers. Each start of the node deletes
     /// them.
     package var snapshotsDirectory: String { NodeFolder.snapshots(in: directory) }
@@ -211,9 +217,11 @@ package struct NodeFolder: Sendable {
         }
         var identity: FolderIdentity
         let (found, migration) = try readAnyFormat(in: directory, fileSystem)
+        let keys = try FolderKeys.read(from: directory, fileSystem, configuration.keyProvider)
+        if keys == nil { try requireMasterKey(configuration.keyProvider, directory, fileSystem) }
         if let found {
             identity = found
-            try check(identity, belongsTo: configuration, directory: directory, fileSystem)
+            try check(identity, belongsTo: configuration, directory: directory, fileSystem, keys)
             try require(configuration.logicVersions, identity, directory)
             try requireNoRecovery(identity, directory, fileSystem)
             try migration?.run()
@@ -231,7 +239,8 @@ package struct NodeFolder: Sendable {
             identity.logicVersion = configuration.logicVersions.upperBound
         }
         var folder = NodeFolder(
-            directory: directory, identity: identity, isMigrated: migration != nil, lock: lock,
+            directory: directory, identity: identity, keys: keys, isMigrated: migration != nil,
+            lock: lock,
             fileSystem: fileSystem)
         try fileSystem.createDirectory(folder.logDirectory)
         try fileSystem.createDirectory(folder.tabletsDirectory)
@@ -241,6 +250,18 @@ package struct NodeFolder: Sendable {
         // as a wiped node.
         try fileSystem.syncDirectory(parent(of: directory))
         return folder
+    }
+
+    /// Refuses a folder without keys if its cluster is encrypted, and the node cannot follow.
+    private static func requireMasterKey(
+        _ provider: (any KeyProvider)?, _ directory: String, _ fileSystem: any FileSystem
+    ) throws {
+        do {
+            try DirectoryFile.read(from: directory, fileSystem: fileSystem)?.encryption?
+                .require(provider)
+        } catch let error as MasterKeyError {
+            throw FolderError.masterKey(directory: directory, error)
+        }
     }
 
     /// Returns the identity in a folder, and the migration that the folder needs, if any.
@@ -303,7 +324,7 @@ package struct NodeFolder: Sendable {
     ///
     /// - Returns: nil if the folder does not belong to a node.
     package static func openStopped(
-        _ directory: String, fileSystem: any FileSystem
+        _ directory: String, fileSystem: any FileSystem, masterKey: (any KeyProvider)? = nil
     ) throws(FolderError) -> NodeFolder? {
         do {
             guard try fileSystem.exists(directory + "/node") else { return nil }
@@ -312,8 +333,11 @@ package struct NodeFolder: Sendable {
             }
             guard let identity = try readIdentity(in: directory, fileSystem) else { return nil }
             try require(LogicVersion.first...LogicVersion.newest, identity, directory)
+            let keys = try FolderKeys.read(from: directory, fileSystem, masterKey)
+            // The node may have died before its last keys were durable (Rule K1).
+            if keys != nil { try fileSystem.syncDirectory(directory) }
             return NodeFolder(
-                directory: directory, identity: identity, isMigrated: false, lock: lock,
+                directory: directory, identity: identity, keys: keys, isMigrated: false, lock: lock,
                 fileSystem: fileSystem)
         } catch let error as FolderError {
             throw error
@@ -334,7 +358,7 @@ package struct NodeFolder: Sendable {
 
     private static func check(
         _ identity: FolderIdentity, belongsTo configuration: NodeConfiguration, directory: String,
-        _ fileSystem: any FileSystem
+        _ fileSystem: any FileSystem, _ keys: FolderKeys?
     ) throws {
         guard identity.name == configuration.name else {
             throw FolderError.otherNode(
@@ -356,7 +380,8 @@ package struct NodeFolder: Sendable {
         }
         // Only a formed cluster has a directory, so a changed list never takes part in a formation.
         guard !isSameList, identity.cluster != .none, identity.logicVersion >= .aging,
-            let saved = try DirectoryFile.read(from: directory, fileSystem: fileSystem),
+            let saved = try DirectoryFile.read(
+                from: directory, fileSystem: fileSystem, keyring: keys?.logKeyring),
             namesFounders(configuration.members, of: saved, identity)
         else { throw FolderError.otherMembers(directory: directory) }
         // The folder remembers the list, so the node still starts after a listed member has left.
@@ -387,6 +412,19 @@ package struct NodeFolder: Sendable {
         self.identity = identity
     }
 
+    /// Gives the folder keys before it joins an encrypted cluster, so that it never has plain data.
+    package mutating func prepareKeys(for cluster: Directory, _ provider: (any KeyProvider)?)
+        throws(FolderError)
+    {
+        guard keys == nil, let plan = cluster.encryption else { return }
+        let made: FolderKeys
+        do { made = try FolderKeys.make(for: plan, provider) } catch {
+            throw .masterKey(directory: directory, error)
+        }
+        do { try made.write(in: directory, fileSystem) } catch { throw .file(error) }
+        keys = made
+    }
+
     /// Records that this node has joined a cluster as node `node`. `content` is the cluster's
     /// directory. The record is durable when this method returns. If the process crashes before the
     /// new identity is in place, the folder has not joined.
@@ -394,7 +432,8 @@ package struct NodeFolder: Sendable {
         as node: NodeID, _ content: Directory
     ) throws(FileError) {
         precondition(identity.cluster == .none, "\(directory) is of \(identity.cluster)")
-        try DirectoryFile.write(content, in: directory, fileSystem: fileSystem)
+        try DirectoryFile.write(
+            content, in: directory, fileSystem: fileSystem, keyring: keys?.logKeyring)
         var joined = identity
         joined.node = node
         joined.cluster = content.cluster

@@ -54,6 +54,7 @@ struct LogQueue {
     private(set) var hasRecords: Bool
     /// Tablets in whose logs this process found damage on the disk.
     private var damagedTablets: Set<TabletID> = []
+    var rekeying = LogRekeying()
 
     init(status: LogStatus, hasRecords: Bool) {
         self.status = status
@@ -70,7 +71,8 @@ struct LogQueue {
     /// if there is none.
     var nextDeadline: Instant {
         guard writing == nil else { return .distantFuture }
-        return min(sealAt ?? .distantFuture, waiting.isEmpty ? .distantFuture : retryAt)
+        return min(
+            sealAt ?? .distantFuture, waiting.isEmpty ? .distantFuture : retryAt, rekeying.dueAt)
     }
 
     /// Appends records. The events of `completions` happen when the records are durable (Rule L4).
@@ -86,6 +88,10 @@ struct LogQueue {
     /// Returns the next work for the log thread; nil while the thread is busy or has nothing to do.
     mutating func takeWork(now: Instant) -> LogWork? {
         guard writing == nil else { return nil }
+        if let keyring = rekeying.beginStep(now: now) {
+            (writing, writingSince) = (RecordBatch(), now)
+            return .rekey(keyring)
+        }
         if !waiting.isEmpty, now >= retryAt {
             let batch = waiting.takeFirst(bytesMax: batchBytesMax)
             if !batch.completions.isEmpty { hasRecords = true }
@@ -127,6 +133,7 @@ struct LogQueue {
             "the log's position fell from \(status.lastBatch) to \(result.status.lastBatch)")
         writing = nil
         status = result.status
+        rekeying.finished(result.status.keyUsage, hasFailed: result.failure != nil, now: now)
         switch result.failure {
         case nil: break
         case .full where isPlanted(.fullLogPassesForWritten): break
@@ -138,7 +145,7 @@ struct LogQueue {
         precondition(
             !isFull || !waiting.isEmpty,
             "the log with \(status.freeBytes) B of free space counts as full, but no record waits")
-        sealAt = result.needsSeal ? now + LogQueue.sealDelay : nil
+        sealAt = result.needsSeal ? sealAt ?? now + LogQueue.sealDelay : nil
         return .written(written.completions, hasSpaceAgain: hadNoSpace && !isFull)
     }
 

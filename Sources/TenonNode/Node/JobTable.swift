@@ -28,6 +28,16 @@ struct JobTable {
         purposes.values.contains { if case .saveIdentity = $0 { true } else { false } }
     }
 
+    /// Whether a job outside of the open stores may write with an earlier keyring.
+    var holdsKeyring: Bool {
+        purposes.values.contains { purpose in
+            switch purpose {
+            case .openReplica, .saveDirectory, .saveRules: true
+            default: false
+            }
+        }
+    }
+
     /// Removes a job that has ended, and returns its purpose.
     mutating func finish(_ job: JobID) -> JobPurpose {
         guard let purpose = purposes.removeValue(forKey: job) else {
@@ -47,6 +57,7 @@ enum JobPurpose {
     case saveDirectory
     /// Writes the node's copy of the access rules.
     case saveRules
+    case keys(KeyJob)
     /// Writes the folder's identity with a new cluster ID or a new logic version.
     case saveIdentity(FolderIdentity)
     case snapshotSend(SnapshotKey)

@@ -115,7 +115,7 @@ extension Node {
     /// Answers a request that has passed the access rules, or passes it to its tablet.
     func dispatch(_ request: Request, _ waiter: RequestWaiter, now: Instant) {
         switch request.body {
-        case .describe, .status, .accessReport:
+        case .describe, .status, .accessReport, .keys:
             guard waiter.connection.takesAnswers else {
                 return answer(waiter, .refusal(Node.answersUnread))
             }
@@ -213,6 +213,9 @@ extension Node {
             tablet.answer(
                 waiter, refusal.map(Answer.refusal) ?? .document(accessReport().encoded()),
                 into: &output)
+        case .keys(let asked):
+            let result = answer(asked, of: waiter.connection.caller, on: tablet, now: now)
+            tablet.answer(waiter, result, into: &output)
         case .direct(let order): direct(order, on: tablet, waiter, into: &output)
         case .write(let command):
             write(command, on: tablet, waiter, now: now, timeout: timeout, into: &output)

@@ -92,6 +92,7 @@ extension Node {
             guard prepareController() else { return }
             controller.note(removed: replica, of: tablet, on: node)
         case .access(let message): handle(message, from: node, now: now)
+        case .backupKeys(let message): handle(message, from: node, now: now)
         case .askMembership(let tablet, let replica, let newest):
             answerMembership(of: replica, in: tablet, newest: newest, on: node, now: now)
         }

@@ -25,7 +25,7 @@ extension Node {
         case .openReplica(let record, _): [.tablet(record.tablet)]
         case .snapshotSend(let key), .snapshotReceive(let key): [.tablet(key.tablet)]
         case .slicesEnded(_, let id), .deleteFolder(_, let id), .cleanUp(let id): [.tablet(id)]
-        case .saveDirectory, .saveRules, .saveIdentity, .measureDisk: [.node]
+        case .saveDirectory, .saveRules, .saveIdentity, .measureDisk, .keys: [.node]
         }
     }
 
@@ -37,6 +37,7 @@ extension Node {
             guard let tablet = scheduleTablet(id), tablet.replica == replica else { return }
             with(tablet) { finished(tabletJob, outcome, of: tablet, now: now, into: &$0) }
         case .measureDisk: diskMeasured(outcome)
+        case .keys(let keyJob): finished(keyJob, outcome, now: now)
         case .saveDirectory: directorySaved(outcome)
         case .saveRules: rulesSaved(outcome, now: now)
         case .openReplica(let record, let isRecorded):

@@ -62,7 +62,7 @@ extension Node {
         else { return }
         // The checks above come first: after a split, the voter may be on its way, not forgotten.
         replicas.closeIfForgotten(record)
-        guard replicas.mayCreate(record) else { return }
+        guard replicas.mayCreate(record), prepareKey(of: record.keyspace) else { return }
         open(record)
     }
 
@@ -98,6 +98,7 @@ extension Node {
                 "tablet \(record.tablet): its new replica is damaged and begins anew: \(loss)")
         }
         opened.store.use(opening.cache)
+        updateKeys(of: opened.store, in: record.keyspace)
         if isPlanted(.splitForgetsSessions), record.birth > .zero { opened.machine.loseSessions() }
         do throws(RestoreError) {
             let tablet = try opening.tablet(

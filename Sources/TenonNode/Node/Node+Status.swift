@@ -32,6 +32,8 @@ extension Node {
         status.counters.operations = monitor.requests.operations
         status.counters.predictedFailure = isAiling(id) ? 1 : 0
         status.warnings = [forecastWarning, diskWarning, memoryWarning].compactMap { $0 }
+        status.warnings += keyWarnings
+        status.encryption = encryptionStatus
         status.counters.diskReserveBytes = UInt64(disk.reserve.bytes)
         status.counters.diskShort = disk.reserve.isShort ? 1 : 0
         status.counters.replicaMemoryBytes = UInt64(monitor.census.replicaMemoryBytes)

@@ -154,6 +154,7 @@ extension Node {
         wantFlushesForLogSpace(now: now)
         wantFlushesForMemory()
         runDiskUpkeep(now: now)
+        runKeyRound(now: now)
         runMonitorRound(now: now)
     }
 

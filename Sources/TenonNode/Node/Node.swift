@@ -20,7 +20,7 @@ import TenonWire
 package final class Node {
     package let configuration: NodeConfiguration
     /// Opens replicas in the data folder.
-    let opening: ReplicaOpening
+    var opening: ReplicaOpening
     package internal(set) var identity: FolderIdentity
     var generator: SeededGenerator
 
@@ -82,8 +82,9 @@ package final class Node {
         opening = start.opening
         replicas = start.replicas
         log = LogQueue(status: start.logStatus, hasRecords: start.hasEntries)
+        log.rekeying = LogRekeying(start.opening.folderKeys?.logKeyring)
         allowance = LogAllowance(memoryBytesMax: start.configuration.writeMemoryBytesMax)
-        disk = DiskSpace(of: start.dataFolder, start.configuration, now: now)
+        disk = DiskSpace(start, now: now)
         clients = ClientTable(start.configuration)
         access = NodeAccess(
             copy: RulesCopy(start.rules),

@@ -97,7 +97,7 @@ package struct NodeStart {
             configuration: configuration, fileSystem: fileSystem,
             tabletsDirectory: folder.tabletsDirectory,
             cache: BlockCache(bytesMax: configuration.blockCacheBytes),
-            epoch: folder.identity.epoch)
+            epoch: folder.identity.epoch, folderKeys: folder.keys)
         isLogSuspect = recovery.report.isNodeSuspect
         isLossNoteLost = recovery.report.damagedMetadata.contains(LossNote.key)
         for (tablet, lowest) in recovery.tombstones { tombstones[tablet] = lowest }
@@ -115,7 +115,8 @@ package struct NodeStart {
         try removeOldSnapshots(folder)
         try removeOldReplicas(folder)
         do throws(FileError) {
-            savedDirectory = try DirectoryFile.read(from: dataFolder, fileSystem: fileSystem)
+            savedDirectory = try DirectoryFile.read(
+                from: dataFolder, fileSystem: fileSystem, keyring: folder.keys?.logKeyring)
             try readRules()
             try readAbandonedTablets()
         } catch {
@@ -142,7 +143,7 @@ package struct NodeStart {
 
     private mutating func readRules() throws(FileError) {
         let content: CheckedFile.Content<AccessRules> = try RulesCopy.file.read(
-            from: dataFolder, opening.fileSystem)
+            from: dataFolder, opening.fileSystem, keyring: opening.folderKeys?.logKeyring)
         switch content {
         case .whole(let saved): rules = saved
         case .missing: rules = configuration.isStartedWithJoin ? nil : .founding
@@ -241,6 +242,18 @@ package struct NodeStart {
                     .warning, .logTornTail,
                     "the log had a torn tail in \(tail.segment) at \(tail.offset): "
                         + "\(tail.bytes) bytes that were never acknowledged are cut"))
+        }
+        if opening.folderKeys?.needsRepair == true {
+            notices.append(
+                Notice(.error, .fileDamaged, "one copy of the keys is damaged: the node repairs it")
+            )
+        }
+        if report.tamperedBatches > 0 {
+            notices.append(
+                Notice(
+                    .error, .logDamaged,
+                    "\(report.tamperedBatches) batches of the log have valid checksums, but fail "
+                        + "their authentication: find out who has changed this disk"))
         }
         if report.damagedBatches > 0 {
             notices.append(

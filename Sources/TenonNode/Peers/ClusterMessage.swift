@@ -59,6 +59,7 @@ package enum ClusterMessage: Sendable {
     /// large.
     case requestSplit(SplitRequest)
     case access(AccessMessage)
+    case backupKeys(BackupKeyMessage)
     /// To the directory's leader: the sender's data folder names this logic version (Rule U1).
     case logicSaved(LogicVersion)
 
@@ -134,6 +135,9 @@ extension ClusterMessage {
             writer.lengthPrefixed(request.at)
             writer.uint64(request.bytesBelow)
             writer.uint64(request.bytesFrom)
+        case .backupKeys(let message):
+            writer.uint8(95)
+            message.encode(to: &writer)
         case .access(let message):
             writer.uint8(50)
             message.encode(to: &writer)
@@ -213,6 +217,7 @@ extension ClusterMessage {
         case 11: self = .haveDirectory(try reader.identifier(Timestamp.self))
         case 50: self = .access(try AccessMessage(from: &reader))
         case 60: self = .logicSaved(try reader.identifier(LogicVersion.self))
+        case 95: self = .backupKeys(try BackupKeyMessage(from: &reader))
         default: throw .unknownKind(field: "cluster message", value: UInt64(kind))
         }
     }

@@ -26,6 +26,8 @@ struct ReplicaOpening: @unchecked Sendable {
     let tabletsDirectory: String
     let cache: BlockCache
     let epoch: Epoch
+    /// The keys that the node uses now; nil while it does not encrypt.
+    var folderKeys: FolderKeys?
 
     /// Opens a replica that this node has never served. Blocks the thread.
     ///
@@ -98,7 +100,8 @@ struct ReplicaOpening: @unchecked Sendable {
     ) throws -> OpenedReplica {
         let store = try Store.open(
             fileSystem: fileSystem, directory: "\(tabletsDirectory)/\(record.folderName)",
-            configuration: configuration.store, cache: ownCache ?? cache)
+            configuration: configuration.store, cache: ownCache ?? cache,
+            keyring: folderKeys?.keyring(of: record.keyspace))
         let machine = try StateMachine(
             store: store, tablet: record.tablet,
             bounds: KeyInterval(lower: record.lower, upper: record.upper),

@@ -42,7 +42,8 @@ package struct StoppedReplica {
         let opening = ReplicaOpening(
             configuration: configuration, fileSystem: fileSystem,
             tabletsDirectory: folder.tabletsDirectory,
-            cache: BlockCache(bytesMax: StoppedReplica.cacheBytes), epoch: folder.identity.epoch)
+            cache: BlockCache(bytesMax: StoppedReplica.cacheBytes), epoch: folder.identity.epoch,
+            folderKeys: folder.keys)
         var note: RepairNote?
         for (key, value) in metadata
         where RepairNote.tablet(ofKey: key) == record.tablet && !value.isEmpty {

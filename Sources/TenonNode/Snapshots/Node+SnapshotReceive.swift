@@ -10,12 +10,14 @@ extension Node {
         let (tablet, transfer, message) = try SnapshotMessage.decode(from: body)
         let key = SnapshotKey(tablet: tablet, peer: node, transfer: transfer)
         switch message {
-        case .begin(let manifest): beginReceiving(manifest, key, now: now)
+        case .begin(let manifest, let records): beginReceiving(manifest, records, key, now: now)
         case .chunk(_, let chunk): take(chunk, key, now: now)
         }
     }
 
-    private func beginReceiving(_ manifest: SnapshotManifest, _ key: SnapshotKey, now: Instant) {
+    private func beginReceiving(
+        _ manifest: SnapshotManifest, _ records: [KeyRecord], _ key: SnapshotKey, now: Instant
+    ) {
         guard let tablet = scheduleTablet(key.tablet),
             tablet.problem == nil || tablet.health.isRebuilding
         else {
@@ -43,6 +45,7 @@ extension Node {
         guard isNewer || isPlanted(.snapshotOverNewerEntries) else {
             return tell(key, .installed, chunk: 0)
         }
+        guard borrow(records, for: tablet) else { return tell(key, .failed, chunk: 0) }
         snapshots.incoming.append(
             IncomingSnapshot(key: key, manifest: manifest, lastProgress: now))
         notice(
@@ -143,6 +146,8 @@ extension Node {
         guard !applySplitFirst(tablet, receiver.manifest.flush, from: key.peer, now: now) else {
             return
         }
+        // The keys of the snapshot must be durable first (Rule K1).
+        guard opening.folderKeys == nil || disk.vault?.isSaved == true else { return }
         guard let job = tablet.store.installSnapshotJob(receiver) else {
             return reserveStore(of: tablet)
         }

@@ -229,7 +229,9 @@ extension Node {
             fileSystem: opening.fileSystem, directory: snapshots.outgoing[place].directory,
             manifest: manifest)
         snapshots.outgoing[place].begin(reader, now: now)
-        sendBulk(.begin(manifest), key)
+        let keyspace = manifest.files.isEmpty ? nil : tablets.peek(key.tablet)?.record.keyspace
+        let records = keyspace.flatMap { opening.folderKeys?.records(of: $0) }
+        sendBulk(.begin(manifest, keys: records ?? []), key)
         loadNext(key, now: now)
     }
 

@@ -1,22 +1,28 @@
 import TenonCore
 import TenonStore
+import TenonWire
 
 /// A message on the bulk stream between two nodes.
 ///
-/// Layout: kind 1 · tablet 8 · transfer 8 · (manifest | chunk number 8, chunk).
+/// Layout: kind 1 · tablet 8 · transfer 8 · (manifest | chunk number 8, chunk | keys, manifest).
 enum SnapshotMessage {
-    case begin(SnapshotManifest)
+    /// The list of files, and the keys with which the sender has encrypted them.
+    case begin(SnapshotManifest, keys: [KeyRecord] = [])
     case chunk(number: UInt64, SnapshotChunk)
+
+    private static let keysMax = 4_096
 
     func encode(tablet: TabletID, transfer: UInt64, to writer: inout ByteWriter) {
         switch self {
-        case .begin: writer.uint8(1)
+        case .begin(_, let keys): writer.uint8(keys.isEmpty ? 1 : 3)
         case .chunk: writer.uint8(2)
         }
         writer.identifier(tablet)
         writer.uint64(transfer)
         switch self {
-        case .begin(let manifest): manifest.encode(to: &writer)
+        case .begin(let manifest, let keys):
+            if !keys.isEmpty { writer.list(keys) }
+            manifest.encode(to: &writer)
         case .chunk(let number, let chunk):
             writer.uint64(number)
             chunk.encode(to: &writer)
@@ -36,6 +42,9 @@ enum SnapshotMessage {
         case 2:
             let number = try reader.uint64()
             message = .chunk(number: number, try SnapshotChunk(from: &reader))
+        case 3:
+            let keys: [KeyRecord] = try reader.list("keys", atMost: SnapshotMessage.keysMax)
+            message = .begin(try SnapshotManifest(from: &reader), keys: keys)
         default: throw .unknownKind(field: "snapshot message", value: UInt64(kind))
         }
         try reader.finish()

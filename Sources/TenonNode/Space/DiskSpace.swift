@@ -4,15 +4,21 @@ import TenonRaft
 import TenonStore
 import TenonWire
 
-/// The components that keep a node's disk from filling up.
+/// The components that keep a node's disk from filling up, and its files encrypted.
 struct DiskSpace {
     /// The path of the data folder.
     let folder: String
     var reserve: DiskReserve
     var reclaiming: ReclaimQueue
+    /// Nil if the node has no master key.
+    var vault: KeyVault?
+    var backupKeys: BackupKeyCopies
 
-    init(of folder: String, _ configuration: NodeConfiguration, now: Instant) {
-        self.folder = folder
+    init(_ start: NodeStart, now: Instant) {
+        let (configuration, found) = (start.configuration, start.opening.folderKeys)
+        folder = start.dataFolder
+        vault = configuration.keyProvider.map { KeyVault($0, found: found) }
+        backupKeys = BackupKeyCopies(found?.ledger.backupKeys ?? [])
         reserve = DiskReserve(configuration.store)
         reclaiming = ReclaimQueue(configuration, now: now)
     }

@@ -23,6 +23,7 @@ package struct LaneWidths: Hashable, Sendable {
         case .read: read
         case .urgent: urgent
         case .bulk: bulk
+        case .service: 1
         }
     }
 }

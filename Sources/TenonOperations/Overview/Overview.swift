@@ -17,6 +17,7 @@ struct Overview: Sendable {
         let byKeyspace = Dictionary(grouping: rows, by: \.tablet.keyspace)
         let keyspaces = survey.check.keyspaces
         let ordered = keyspaces.filter { !$0.id.isSystem } + keyspaces.filter(\.id.isSystem)
+        let encryption = EncryptionReport(survey.directory.encryption, survey.status.nodes)
         tablets = TabletRow.mostNotable(of: rows)
         members = [
             .init("timeMs", .integer(survey.time.milliseconds)),
@@ -24,6 +25,7 @@ struct Overview: Sendable {
             .init("unreadyReasons", .strings(survey.own.unreadyReasons)),
             .init("cluster", .string("\(survey.own.cluster)")),
             .init("security", .string(survey.own.security)),
+            .init("atRest", .string(encryption.summary)),
             .init("mode", .string(ClusterMode(survey.check).rawValue)),
             .init("tabletCount", .integer(rows.count)),
             .init("keyspaceCount", .integer(keyspaces.count)),

@@ -11,6 +11,7 @@ extension StatusReport {
             "cluster": nodes.lazy.compactMap { $0.status?.cluster }.first
                 .map { .string($0.description) } ?? .null,
             "nodes": .array(nodes.map(json)),
+            "atRest": encryption.plan == nil ? .null : encryption.json,
         ]
     }
 

@@ -10,11 +10,16 @@ extension StatusReport {
         let holders = nodes.flatMap { $0.status?.tablets ?? [] }.holderLines
         let parts: [[String]] =
             [
-                ["security: \(security)"], modeLine, warnings, faultInjection, ["", nodeTable],
+                ["security: \(security)"], encryptionLine, modeLine, warnings, faultInjection,
+                ["", nodeTable],
                 problems,
                 linkProblems, clockProblems, ["", spaceTable], holders, ["", tabletTable],
             ]
         return parts.joined().joined(separator: "\n")
+    }
+
+    private var encryptionLine: [String] {
+        encryption.plan == nil ? [] : ["at rest: \(encryption.summary)"]
     }
 
     /// The mode of the cluster, unless it is normal.

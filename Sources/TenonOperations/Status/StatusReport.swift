@@ -22,6 +22,7 @@ package struct StatusReport: Sendable {
     }
 
     package let nodes: [Node]
+    package let encryption: EncryptionReport
     /// The mode of the cluster, if the nodes that do not answer are lost; nil if unknown.
     let mode: ClusterMode?
     /// The highest applied index of each tablet. The lag of a replica is the distance to this
@@ -46,6 +47,7 @@ package struct StatusReport: Sendable {
 
     package init(_ nodes: [Node], in directory: Directory? = nil) {
         self.nodes = nodes
+        encryption = EncryptionReport(directory?.encryption, nodes)
         let down = Set(nodes.filter { $0.status == nil }.map(\.node.id))
         mode = directory.map { down.isEmpty ? .normal : ClusterMode(TopologyCheck($0, down: down)) }
         var appliedMax: [TabletID: UInt64] = [:]

@@ -37,6 +37,7 @@ struct JobThreads: Sendable {
         case .read: readers.add(reporting)
         case .urgent: urgent.add(reporting)
         case .bulk: bulk.add(reporting)
+        case .service: NIOThreadPool.singleton.submit { _ in done(job.perform()) }
         }
     }
 

@@ -35,6 +35,9 @@ final class LogThread: @unchecked Sendable {
             switch work {
             case .append(let records): try log.append(records)
             case .seal: try log.sealIfNeeded()
+            case .rekey(let keyring):
+                log.use(keyring)
+                _ = try log.rekeyStep()
             }
             return LogResult(failure: nil, status: log.status, needsSeal: log.needsSeal)
         } catch {

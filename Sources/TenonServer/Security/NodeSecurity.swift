@@ -1,5 +1,6 @@
 internal import Logging
 internal import NIOCore
+import TenonAudit
 import TenonCore
 import TenonHTTP
 import TenonNode
@@ -256,6 +257,7 @@ final class NodeSecurity: @unchecked Sendable {
         case .showCertificate: reply(.document(certificateReport().encoded()))
         case .auditHead: reply(.document(recorder.head.encoded()))
         case .digest(let key): reply(digest(of: key))
+        case .receipt(let keyspace): reply(receipt(ofDestroyed: keyspace))
         case .createKey: perform(NodeCertificates.Change.createKey, reply)
         case .installCertificate(let pem): perform(.certificate(pem: pem), reply)
         case .installAuthorities(let pem): perform(.authorities(pem: pem), reply)
@@ -302,6 +304,16 @@ final class NodeSecurity: @unchecked Sendable {
         do {
             return .document(
                 try KeyedDigest(secret: secret).digest(of: key, count: AuditEvent.keyDigestBytes))
+        } catch {
+            return .refusal(Refusal(.invalid, "\(error)"))
+        }
+    }
+
+    private func receipt(ofDestroyed keyspace: KeyspaceID) -> Answer {
+        guard let receipt = node.receipt(ofDestroyed: keyspace) else { return .document(Bytes()) }
+        do {
+            return .document(
+                try receipt.signed(in: "\(node.identity.cluster)", as: certificates.current))
         } catch {
             return .refusal(Refusal(.invalid, "\(error)"))
         }

@@ -37,6 +37,8 @@ package struct ServeSettings: Sendable {
     /// The token with which the node joins, or the path of its file; nil for none.
     private var joinToken: Secret?
     var allowsCoreDumps = false
+    /// The master keys for encryption at rest; nil for none.
+    private var masterKeys: MasterKeys?
     package var allowsVolatile = false
     package var segmentBytes = 64 << 20
     package var segments = 8
@@ -87,6 +89,7 @@ package struct ServeSettings: Sendable {
         ("join-token", .text), ("allow-core-dumps", .flag), ("http", .text), ("http-host", .text),
         ("http-token-alone", .flag), ("log-format", .text), ("slow", .text),
         ("queue-wait", .text),
+        ("master-key", .text), ("old-master-key", .text),
         ("cores", .integer), ("io-threads", .integer), ("worker-threads", .integer),
         ("read-threads", .integer), ("flush-threads", .integer), ("compaction-threads", .integer),
         ("worker-threshold", .integer), ("timer-factor", .integer),
@@ -146,6 +149,7 @@ package struct ServeSettings: Sendable {
         }
         settings.threads = try await ThreadPlan(reader)
         try await settings.takeMonitoring(reader)
+        try await settings.takeMasterKeys(reader)
         try await settings.takeUp(\.takesFaults, reader.flag("enable-fault-injection"))
         settings.distances = try distances(await reader.text("distances") ?? "")
         try await settings.takeUp(\.timerFactor, reader.integer("timer-factor"))
@@ -192,6 +196,16 @@ package struct ServeSettings: Sendable {
                 problem: "\(rate) is negative: give requests per second, or 0 for never")
         }
         balanceAboveRate = rate
+    }
+
+    private mutating func takeMasterKeys(_ reader: SettingReader) async throws(SettingError) {
+        let present = try await reader.text("master-key")
+        let old = try await reader.text("old-master-key")
+        do throws(MasterKeyError) {
+            masterKeys = try MasterKeys(present, old: old)
+        } catch {
+            throw SettingError(setting: "master-key", problem: "\(error)")
+        }
     }
 
     /// Reads the settings of the log and of the HTTP address.
@@ -346,6 +360,7 @@ package struct ServeSettings: Sendable {
         var configuration = NodeConfiguration(
             name: name, members: ClusterMember.ranked(members.map { ($0.name, "\($0.address)") }))
         configuration.isStartedWithJoin = isJoining
+        configuration.keyProvider = masterKeys
         if !isInsecure {
             configuration.auditSecret = Secret(.random(count: AccessRules.digestBytes))
         }

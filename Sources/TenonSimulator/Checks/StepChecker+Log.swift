@@ -192,8 +192,10 @@ extension StepChecker {
         copy.cutPower(keeping: .nothing)
         do {
             let directory = SimulatedHost.directory + "/cell-0/log"
+            let saved = try FolderKeys.read(from: SimulatedHost.directory, copy, cluster.keyService)
             let again = try Log.open(
-                fileSystem: copy, directory: directory, configuration: cluster.options.log
+                fileSystem: copy, directory: directory, configuration: cluster.options.log,
+                keyring: saved?.logKeyring
             ).recovery
             for (found, expected) in zip(again.tablets, recovery.tablets)
             where found.hardState != expected.hardState || found.verdict != expected.verdict

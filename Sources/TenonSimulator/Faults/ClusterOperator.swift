@@ -246,6 +246,7 @@ final class ClusterOperator {
                 fileSystem: host.disk, directory: SimulatedHost.directory,
                 configuration: cluster.configuration(of: host), generator: &cluster.generator)
             guard opened.identity.folder == folder else { return }
+            try opened.prepareKeys(for: directory, cluster.keyService)
             try opened.join(as: record.id, directory)
         } catch {
             // This has the effect of a crash. The next order to join continues with the folder.

@@ -57,6 +57,7 @@ extension SimulatedCluster {
                 guard isThere, let joined, let own = joined.node(named: nodeName(of: host)) else {
                     return "the directory does not show \(host.name)"
                 }
+                try folder.prepareKeys(for: joined, configuration(of: host).keyProvider)
                 try folder.join(as: own.id, joined)
             }
             host.nodeID = folder.identity.node

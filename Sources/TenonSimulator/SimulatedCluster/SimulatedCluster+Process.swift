@@ -45,7 +45,8 @@ extension SimulatedCluster {
             fileSystem: host.disk, directory: SimulatedHost.directory,
             configuration: configuration, generator: &generator)
         let (log, recovery) = try Log.open(
-            fileSystem: host.disk, directory: folder.logDirectory, configuration: options.log)
+            fileSystem: host.disk, directory: folder.logDirectory, configuration: options.log,
+            keyring: folder.keys?.logKeyring)
         observer?.opened(host, recovery)
         // The server fills the reserve with zeros in small steps. Here, the whole reserve exists
         // from the start.
@@ -173,6 +174,9 @@ extension SimulatedCluster {
             switch work {
             case .append(let records): try log.append(records)
             case .seal: try log.sealIfNeeded()
+            case .rekey(let keyring):
+                log.use(keyring)
+                _ = try log.rekeyStep()
             }
             return LogResult(failure: nil, status: log.status, needsSeal: log.needsSeal)
         } catch {

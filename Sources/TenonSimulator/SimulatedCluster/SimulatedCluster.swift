@@ -29,6 +29,8 @@ package final class SimulatedCluster {
     /// The machines, by rank: node 1 has rank 0.
     package let hosts: [SimulatedHost]
     var queue = EventQueue()
+    /// The master keys of all nodes, with ``ClusterOptions/hasMasterKeys``.
+    package let keyService = SimulatedKeyService()
     var generator: SeededGenerator
     /// The links between nodes. Each ordered pair of nodes has two links, for consensus and for
     /// bulk data.
@@ -145,6 +147,7 @@ package final class SimulatedCluster {
         configuration.laneWidths = LaneWidths(read: threads, urgent: threads, bulk: threads)
         // Simulated turns are small. Every third node still finds some of them too small.
         configuration.workerThreshold = host.id.rawValue % 3 == 0 ? 1 : 0
+        if options.hasMasterKeys { configuration.keyProvider = keyService }
         host.adjust?(&configuration)
         return configuration
     }
@@ -236,6 +239,8 @@ package struct ClusterOptions: Sendable {
     package var sessions = StateMachine.Configuration()
     /// Whether a node has the whole reserve of its log on disk when it starts (Rule L6).
     package var isLogReserved = false
+    /// Whether the nodes have a master key, so that encryption can be turned on.
+    package var hasMasterKeys = false
     /// The delay of a frame in one direction.
     package var networkDelay = TimeSpan.microseconds(100)...TimeSpan.microseconds(900)
     /// The duration of a log write, including its sync.

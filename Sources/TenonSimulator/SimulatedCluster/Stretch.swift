@@ -117,7 +117,7 @@ extension Stretch {
             .getMany(keys: keys.map { key($0) }, at: at, staleness: staleness)
         case .scan(let scan): .scan(self.scan(scan))
         case .watch(let watch): .watch(self.watch(watch))
-        case .write, .describe, .status, .accessReport, .security, .transferLeadership,
+        case .write, .describe, .status, .accessReport, .keys, .security, .transferLeadership,
             .contentDigest, .direct, .monitor, .backup,
             .injectFault, .clearFaults, .acceptClock, .compact:
             short

@@ -23,7 +23,8 @@ extension ScenarioCatalogue {
     /// take turns.
     package static func run(seed: UInt64, named name: String? = nil) -> ReplayFile? {
         guard let name else {
-            return seed % 3 == 2 ? wideRun(seed: seed) : run(turn(of: seed), seed)
+            return (seed % 3 == 2 ? wideRun(seed: seed) : run(turn(of: seed), seed))
+                .perhapsEncrypted
         }
         switch name {
         case wide: return wideRun(seed: seed)
@@ -57,6 +58,19 @@ extension ScenarioCatalogue {
 }
 
 extension ReplayFile {
+    /// For a quarter of the seeds, the same run with encryption and changing keys.
+    fileprivate var perhapsEncrypted: ReplayFile {
+        var draws = SeededGenerator(seed: seed ^ 0x5EA1_ED00)
+        return draws.below(4) == 0 ? encrypted : self
+    }
+
+    /// The same run with encryption and changing keys.
+    package var encrypted: ReplayFile {
+        var file = self
+        file.setting[.keyMilliseconds] = [1_000, 3_000, 6_000][Int(seed / 3 % 3)]
+        return file
+    }
+
     /// The same run on nodes with workers, and with two to four threads in each lane.
     package var withAllThreads: ReplayFile {
         var file = self

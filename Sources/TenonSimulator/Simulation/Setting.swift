@@ -37,6 +37,8 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     /// The rest after the load, in seconds. Then each node restarts, and immediately receives a
     /// write. Sessions expire after two thirds of this time.
     case restSeconds = "rest-s"
+    /// The longest pause between two orders that turn on encryption or change keys, in ms.
+    case keyMilliseconds = "key-ms"
     /// Operations per second of all clients together.
     case operations
     /// The requests per second from which load splits and moves tablets.
@@ -117,6 +119,7 @@ extension Setting {
             // Longer turns have work for several tablets.
             (options.threads, options.turnDelay) = (threads, .microseconds(300))
         }
+        options.hasMasterKeys = self[.keyMilliseconds] != nil
         options.clients.singleAttempts = self[.singleAttempts] ?? 0
         options.clients.oldRoutes = self[.oldRoutes] ?? 0
         options.clients.takesWelcomedTime = self[.welcomedTime] == 1

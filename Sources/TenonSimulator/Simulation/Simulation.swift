@@ -146,6 +146,7 @@ package final class Simulation {
         revoker?.begin()
         if scenario.hasSafeguards { custodian = Custodian(cluster) }
         custodian?.begin()
+        let keyCustodian = KeyCustodian(cluster, scenario, seed: report.seed)
         // Every fault ends with the load at the latest.
         cluster.faultsEnd = cluster.now + scenario.span
         injector.begin()
@@ -168,6 +169,7 @@ package final class Simulation {
         }
         if !isClosed { fail(.liveness, "clients did not end within \(Simulation.closingBound)") }
         checkConvergence()
+        keyCustodian?.checkEnd(of: self, sparing: checker.damaged.contains)
         if injector.hasImported { checkImports() }
         if let seconds = scenario.setting[.restSeconds] { checkRest(of: .seconds(seconds)) }
         guard report.failure == nil else { return }

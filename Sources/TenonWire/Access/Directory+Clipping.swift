@@ -11,6 +11,7 @@ extension Directory {
         if rights.duties.isEmpty { copy.drills = [] }
         if rights.duties.isEmpty, !rights.allowsEverywhere(.export) {
             (copy.backups, copy.drops) = ([], [])
+            copy.encryption = nil
         }
         copy.tablets = tablets.filter { $0.id == .directory }
         let byKeyspace = Dictionary(grouping: tablets, by: \.keyspace)

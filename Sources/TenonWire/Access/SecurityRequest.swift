@@ -7,6 +7,8 @@ package enum SecurityRequest: Hashable, Sendable {
     case showCertificate
     /// Returns the ``Clearance`` of a gateway's client. It needs logic version 4.
     indirect case authorize(ClearanceRequest)
+    /// Returns the node's signed ``DestructionReceipt``; empty while the node has not finished.
+    case receipt(ofDestroyed: KeyspaceID)
     /// Creates the node's next private key, and returns the public key in PEM.
     case createKey
     /// Installs a chain of certificates in PEM for the next private key.
@@ -29,6 +31,7 @@ extension SecurityRequest: WireValue {
             switch self {
             case .showCertificate: (1, nil)
             case .authorize(let request): (20, request.encoded())
+            case .receipt: (25, nil)
             case .createKey: (2, nil)
             case .installCertificate(let pem): (3, pem)
             case .installAuthorities(let pem): (4, pem)
@@ -36,6 +39,7 @@ extension SecurityRequest: WireValue {
             case .digest(let key): (6, key)
             }
         writer.uint8(kind)
+        if case .receipt(let keyspace) = self { writer.identifier(keyspace) }
         if let bytes { writer.lengthPrefixed(bytes) }
     }
 
@@ -52,6 +56,7 @@ extension SecurityRequest: WireValue {
             self = kind == 3 ? .installCertificate(pem) : .installAuthorities(pem)
         case 5: self = .auditHead
         case 6: self = .digest(key: try reader.key())
+        case 25: self = .receipt(ofDestroyed: try reader.identifier(KeyspaceID.self))
         default: throw .unknownKind(field: "security request", value: UInt64(kind))
         }
     }

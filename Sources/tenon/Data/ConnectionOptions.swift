@@ -49,6 +49,15 @@ struct ConnectionOptions: ParsableArguments {
         return folder
     }
 
+    /// Returns the authorities in the file `path`, or else the client's present and former ones.
+    func trustedAuthorities(or path: String?) throws -> [Certificate] {
+        if let path { return try PrivateFile(path: path).certificates() }
+        let folder = try certificateFolder()
+        let former = folder.formerAuthoritiesFile
+        return try folder.authoritiesFile.certificates()
+            + (former.exists ? former.certificates() : [])
+    }
+
     /// Whether a cluster is named, or runs in the current folder.
     var hasEndpoints: Bool {
         endpointText.map { !$0.isEmpty } ?? ((try? Self.localEndpoints()) != nil)

@@ -22,6 +22,7 @@ struct KeyspaceCommand: AsyncParsableCommand {
             """,
         subcommands: [
             Create.self, Alter.self, List.self, Describe.self, Compact.self, Drop.self,
+            Destroy.self,
             Lifetime.self, Hold.self, Release.self, Signatures.self, ListSafeguards.self,
         ])
 }

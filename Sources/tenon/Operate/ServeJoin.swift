@@ -45,7 +45,9 @@ extension Serve {
         _ folder: inout JoiningFolder, _ client: TenonClient, _ logger: Logger
     ) async throws -> Bool {
         do {
-            try folder.requireLogic(of: await client.describe(timeout: Serve.tryTimeout))
+            let before = try await client.describe(timeout: Serve.tryTimeout)
+            try folder.requireLogic(of: before)
+            try folder.prepareKeys(for: before)
             try await client.direct(folder.order, timeout: Serve.tryTimeout)
             let directory = try await client.describe(timeout: Serve.tryTimeout)
             guard let node = folder.record(in: directory) else { return false }

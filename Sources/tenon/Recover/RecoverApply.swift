@@ -26,6 +26,7 @@ struct RecoverApply: AsyncParsableCommand {
         parsing: .singleValue, help: "The data folder of a survivor. The option may be repeated.")
     var data: [String]
 
+    @OptionGroup var master: MasterKeyOption
     @OptionGroup var confirmation: ConfirmationOptions
     @OptionGroup var consent: ConsentOptions
 
@@ -44,10 +45,12 @@ struct RecoverApply: AsyncParsableCommand {
 
     func run() async throws {
         try await reportingRecoveryErrors {
-            let plan = try RecoveryFile.plan(at: plan)
+            let plan = try RecoveryFile.plan(at: plan, masterKey: master.provider())
             if !consent.dryRun { try confirmation.require(plan) }
             try await plan.requireSilence()
-            try consent.require(plan, on: data.map { ($0, nodeCerts ?? $0 + "/certs") })
+            try consent.require(
+                plan, on: data.map { ($0, nodeCerts ?? $0 + "/certs") },
+                masterKey: master.provider())
             guard !consent.dryRun else { return try rehearse(plan) }
             var lines: [JSON] = []
             var hasBegun = false
@@ -65,7 +68,8 @@ struct RecoverApply: AsyncParsableCommand {
     private func rehearse(_ plan: RecoveryPlan) throws {
         for folder in data {
             try FolderRecovery.rehearse(
-                plan, in: LocalFile.absolute(folder), fileSystem: PosixFileSystem())
+                plan, in: LocalFile.absolute(folder), fileSystem: PosixFileSystem(),
+                masterKey: master.provider())
         }
         print(json ? plan.json.text : plan.text + "\n\nthis was a dry run: nothing was changed")
     }
@@ -77,12 +81,14 @@ struct RecoverApply: AsyncParsableCommand {
     private func apply(
         _ plan: RecoveryPlan, to folder: String, hasBegun: Bool
     ) throws -> FolderRecovery.Outcome {
-        let fileSystem = PosixFileSystem()
+        let (fileSystem, masterKey) = (PosixFileSystem(), try master.provider())
         do throws(RecoveryError) {
-            return try FolderRecovery.apply(plan, to: folder, fileSystem: fileSystem)
+            return try FolderRecovery.apply(
+                plan, to: folder, fileSystem: fileSystem, masterKey: masterKey)
         } catch {
             // The first change of a folder is to store the plan.
-            let stored = try? FolderRecovery.unfinishedPlan(in: folder, fileSystem: fileSystem)
+            let stored = try? FolderRecovery.unfinishedPlan(
+                in: folder, fileSystem: fileSystem, masterKey: masterKey)
             guard hasBegun || stored == plan else { throw error }
             throw BegunRecoveryError(cause: error)
         }

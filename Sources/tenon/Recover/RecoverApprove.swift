@@ -46,8 +46,10 @@ struct ConsentOptions: ParsableArguments {
     @Flag(help: "Check the plan and the approvals, and change nothing.") var dryRun = false
 
     /// Checks the approvals by the rules of each survivor, and leaves them for the nodes.
-    func require(_ plan: RecoveryPlan, on survivors: [(data: String, certificates: String)]) throws
-    {
+    func require(
+        _ plan: RecoveryPlan, on survivors: [(data: String, certificates: String)],
+        masterKey: MasterKeys?
+    ) throws {
         var consent = RecoveryConsent(to: plan)
         var guarded: [String] = []
         do {
@@ -56,7 +58,7 @@ struct ConsentOptions: ParsableArguments {
                 do { try consent.add(bytes) } catch { throw SecurityError("\(path): \(error)") }
             }
             for (data, certificates) in survivors {
-                let rules = try AccessRules.saved(in: data, PosixFileSystem())
+                let rules = try AccessRules.saved(in: data, PosixFileSystem(), masterKey: masterKey)
                 let persons = try consent.persons(by: rules) {
                     try CertificateFolder(certificates, of: .node).load()
                 }

@@ -27,6 +27,8 @@ struct RecoverDismiss: AsyncParsableCommand {
     @Option(help: "The data folder of the stopped node.")
     var data: String
 
+    @OptionGroup var master: MasterKeyOption
+
     @Option(help: "The text 'no recovery took place', as your statement.")
     var confirm: String
 
@@ -47,8 +49,10 @@ struct RecoverDismiss: AsyncParsableCommand {
     }
 
     private func dismissFence(in folder: String) throws -> Epoch? {
+        let masterKey = try master.provider()
         do throws(FolderError) {
-            return try NodeFolder.dismissFence(in: folder, fileSystem: PosixFileSystem())
+            return try NodeFolder.dismissFence(
+                in: folder, fileSystem: PosixFileSystem(), masterKey: masterKey)
         } catch {
             Console.error("\(error)")
             throw Exit.notApplied

@@ -23,6 +23,8 @@ struct RecoverInspect: AsyncParsableCommand {
         parsing: .singleValue, help: "The data folder of a survivor. The option may be repeated.")
     var data: [String]
 
+    @OptionGroup var master: MasterKeyOption
+
     @Option(help: "Write the reports to this file, for `tenon recover plan`.")
     var out: String?
 
@@ -39,7 +41,8 @@ struct RecoverInspect: AsyncParsableCommand {
             for folder in data {
                 reports.append(
                     try SurvivorReport.read(
-                        LocalFile.absolute(folder), fileSystem: PosixFileSystem()))
+                        LocalFile.absolute(folder), fileSystem: PosixFileSystem(),
+                        masterKey: master.provider()))
             }
             if let out { try RecoveryFile.write(reports, to: out) }
             print(json ? RecoveryFile.json(of: reports).text : reports.text)

@@ -74,7 +74,8 @@ struct RecoverLocal: AsyncParsableCommand {
     private func requireConsent(to plan: RecoveryPlan, in cluster: LocalCluster) throws {
         let survivors = cluster.layout.nodes.filter { !loss.names.contains($0.name) }
         try consent.require(
-            plan, on: survivors.map { (cluster.dataPath(of: $0), cluster.certificates(of: $0)) })
+            plan, on: survivors.map { (cluster.dataPath(of: $0), cluster.certificates(of: $0)) },
+            masterKey: cluster.masterKeys())
     }
 
     /// Returns the plan of an interrupted recovery. If there is none, returns a plan for `reports`.

@@ -3,7 +3,9 @@ import TenonCore
 import TenonLocalCluster
 import TenonNode
 import TenonRecovery
+import TenonServer
 import TenonText
+import TenonWire
 
 /// The JSON files that the steps of a recovery exchange: reports and plans.
 ///
@@ -42,8 +44,11 @@ enum RecoveryFile {
 
     /// Returns the plan in a file. The file is the JSON of `tenon recover plan`, or the file
     /// `recovery` in the data folder of an unfinished recovery.
-    static func plan(at path: String) throws(InputError) -> RecoveryPlan {
+    static func plan(at path: String, masterKey: (any KeyProvider)? = nil) throws(InputError)
+        -> RecoveryPlan
+    {
         let bytes = try bytes(of: path)
+        if SealedBox.key(of: bytes) != .plain { return try sealedPlan(at: path, masterKey) }
         let isText = bytes.first == UInt8(ascii: "{")
         let record = isText ? try record(in: try parse(bytes, path), path) : bytes
         do throws(DecodingError) {
@@ -51,6 +56,20 @@ enum RecoveryFile {
         } catch {
             throw InputError("\(path) is no plan, or damaged (\(error)): plan again")
         }
+    }
+
+    private static func sealedPlan(at path: String, _ masterKey: (any KeyProvider)?)
+        throws(InputError) -> RecoveryPlan
+    {
+        let folder = URL(fileURLWithPath: path).deletingLastPathComponent().path
+        do throws(RecoveryError) {
+            let plan = try FolderRecovery.unfinishedPlan(
+                in: folder, fileSystem: PosixFileSystem(), masterKey: masterKey)
+            if let plan { return plan }
+        } catch {
+            throw InputError("\(error)")
+        }
+        throw InputError("\(path) is encrypted, and opens only in its data folder")
     }
 
     private static func bytes(of path: String) throws(InputError) -> [UInt8] {

@@ -152,17 +152,9 @@ extension AuditCommand {
 
         private func newVerifier(nodeHeads: [AuditHead] = []) throws -> ChainVerifier {
             ChainVerifier(
-                trusting: try trusted(),
+                trusting: try connection.trustedAuthorities(or: authorities),
                 in: authorities == nil ? try connection.certificateFolder().load().domain : nil,
                 expecting: head, unlessTrimmed: nodeHeads)
-        }
-
-        private func trusted() throws -> [Certificate] {
-            if let authorities { return try PrivateFile(path: authorities).certificates() }
-            let folder = try connection.certificateFolder()
-            let former = folder.formerAuthoritiesFile
-            return try folder.authoritiesFile.certificates()
-                + (former.exists ? former.certificates() : [])
         }
 
         private func present(_ chain: ChainVerifier, exporter: Holder?) {

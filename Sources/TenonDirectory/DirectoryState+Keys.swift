@@ -1,0 +1,56 @@
+import TenonCore
+import TenonWire
+
+/// Orders about encryption at rest, as changes of the ``EncryptionPlan``.
+extension DirectoryState {
+    func changeKeys(
+        _ order: KeyOrder, by holder: Holder, at time: WallTime, _ change: inout DirectoryChange
+    ) throws(Refusal) {
+        var plan = try plan(before: order)
+        plan.revision = max(plan.revision + 1, time.milliseconds)
+        switch order {
+        case .enable(let cipher):
+            guard directory.encryption?.cipher != cipher else { return }
+            (plan.cipher, plan.generation, plan.rotations) = (cipher, plan.revision, [])
+        case .rotate(nil): (plan.generation, plan.rotations) = (plan.revision, [])
+        case .rotate(let name?):
+            let id = try keyspace(named: name).id
+            let others = Set(directory.keyspaces.map(\.id)).subtracting([id])
+            plan.rotations.removeAll { !others.contains($0.keyspace) }
+            plan.rotations.append(.init(id, name: "", generation: plan.revision))
+        case .rewrap: plan.masterGeneration = plan.revision
+        case .export:
+            plan.exports.remember(.init(.directory, name: "\(holder)", generation: plan.revision))
+        case .destroy(let name, let id):
+            guard !plan.isDestroyed(id) else { return }
+            try dropIfListed(name, id, &change)
+            plan.destructions.remember(.init(id, name: name, generation: plan.revision))
+        }
+        change.put(plan)
+    }
+
+    private func plan(before order: KeyOrder) throws(Refusal) -> EncryptionPlan {
+        if let plan = directory.encryption { return plan }
+        guard case .enable(let cipher) = order else {
+            throw invalid("the cluster is not encrypted, and has no keys: see `tenon key enable`")
+        }
+        return EncryptionPlan(cipher: cipher)
+    }
+
+    /// A keyspace that was dropped earlier still has keys, which open its backups.
+    private func dropIfListed(_ name: String, _ id: KeyspaceID, _ change: inout DirectoryChange)
+        throws(Refusal)
+    {
+        let listed = directory.keyspace(id)
+        guard let numbers, id < numbers.keyspace, !id.isSystem, listed?.name ?? name == name else {
+            throw invalid("\(name) is not keyspace \(id) of users: see `tenon keyspace list`")
+        }
+        if listed != nil { try dropKeyspace(name, &change) }
+    }
+}
+
+extension [EncryptionPlan.Deed] {
+    fileprivate mutating func remember(_ deed: EncryptionPlan.Deed) {
+        self = suffix(EncryptionPlan.deedsMax - 1) + [deed]
+    }
+}

@@ -1,0 +1,64 @@
+package import TenonCore
+package import TenonWire
+
+/// Follows which nodes have the same keys of backups on disk as this node (Rule K4).
+///
+///     node 1 ── have(digest) ─▶ node 2
+///     node 1 ◀────────── keys ── node 2, if its own digest differs
+struct BackupKeyCopies {
+    private static let repeatInterval = TimeSpan.seconds(1)
+
+    /// The digest of the keys on this node's disk. It does not depend on their material.
+    private(set) var digest: UInt64 = 0
+    private(set) var hasUnexported = false
+    private var peers: [NodeID: UInt64] = [:]
+    private var nextAnnouncement = Instant.zero
+
+    init(_ found: [KeyRecord]) { saved(found) }
+
+    mutating func saved(_ records: [KeyRecord]) {
+        var sum = Digest()
+        for key in records {
+            sum.combine(UInt64(key.id.rawValue))
+            sum.combine(UInt64((key.isExported ? 1 : 0) + (key.hasMaterial ? 2 : 0)))
+        }
+        if exchange(&digest, with: sum.value) != sum.value { nextAnnouncement = .zero }
+        hasUnexported = records.contains { $0.hasMaterial && !$0.isExported }
+    }
+
+    mutating func note(_ digest: UInt64, of node: NodeID) { peers[node] = digest }
+
+    func isEqual(on node: NodeID) -> Bool { peers[node] == digest }
+
+    /// Whether the node should send its digest. Returning true starts the interval anew.
+    mutating func beginAnnouncement(now: Instant) -> Bool {
+        guard now >= nextAnnouncement else { return false }
+        nextAnnouncement = now + Self.repeatInterval
+        return true
+    }
+}
+
+/// A message between nodes about the keys of backups. Any message can be lost.
+package enum BackupKeyMessage: Sendable, WireValue {
+    case have(digest: UInt64)
+    case keys([KeyRecord])
+
+    /// Layout: has keys 1 · digest 8, or keys.
+    package func encode(to writer: inout ByteWriter) {
+        switch self {
+        case .have(let digest):
+            writer.flag(false)
+            writer.uint64(digest)
+        case .keys(let records):
+            writer.flag(true)
+            writer.list(records)
+        }
+    }
+
+    package init(from reader: inout ByteReader) throws(DecodingError) {
+        self =
+            try reader.flag("keys")
+            ? .keys(reader.list("keys", atMost: KeyRecord.listMax))
+            : .have(digest: reader.uint64())
+    }
+}

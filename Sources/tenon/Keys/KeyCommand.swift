@@ -1,0 +1,202 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonOperations
+import TenonSecurity
+import TenonText
+import TenonWire
+
+/// `tenon key`: encryption at rest.
+struct KeyCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "key", abstract: "Encrypt the disks and backups, and manage their keys.",
+        discussion: """
+            Each node needs `tenon serve --master-key`. Changes need the role security.
+
+            EXAMPLE
+              tenon key enable
+              tenon key export --out backup.keys
+              tenon key rotate
+            """,
+        subcommands: [Enable.self, Rotate.self, Rewrap.self, Export.self, Status.self])
+
+    struct Enable: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Encrypt all files of all nodes, while the cluster serves.",
+            discussion: """
+                Encryption cannot be turned off. If the master key is lost, the data is lost. \
+                With another --cipher, an encrypted cluster rewrites its files.
+
+                \(KeyChangeOptions.exitCodes)
+
+                EXAMPLES
+                  tenon key enable --dry-run
+                  tenon key enable --cipher sm4-gcm
+                """)
+
+        @OptionGroup var change: KeyChangeOptions
+        @Option(help: "aes-256-gcm or sm4-gcm (default: the present cipher, or aes-256-gcm).")
+        var cipher: String?
+        @Flag(help: "Go on although nodes are down. They need --master-key when they return.")
+        var allowDown = false
+
+        private var chosen: Cipher? { Cipher.allCases.first { $0.name == cipher?.lowercased() } }
+
+        func validate() throws {
+            guard cipher == nil || chosen != nil else {
+                let names = Cipher.allCases.map(\.name).joined(separator: " or ")
+                throw ValidationError("--cipher: write \(names).")
+            }
+        }
+
+        func run() async throws {
+            try await change.connection.withClient { client in
+                guard try await client.describe().logic.inForce >= .aging else {
+                    throw InputError(
+                        "the cluster cannot encrypt yet: upgrade all nodes, and run "
+                            + "`tenon upgrade finish`")
+                }
+                let report = try await StatusReport(asking: client).encryption
+                let cipher = chosen ?? report.plan?.cipher ?? .aes256GCM
+                let down = report.nodes.filter { $0.status == nil && !allowDown }.map {
+                    "\($0.node.name) does not answer: start it, or add --allow-down"
+                }
+                let obstacles = report.obstacles(to: cipher) + down
+                guard obstacles.isEmpty else {
+                    throw InputError("nothing was changed: " + obstacles.joined(separator: "; "))
+                }
+                guard !change.dryRun else {
+                    return change.showIntention(
+                        "encrypt the files of \(report.nodes.count) nodes with \(cipher.name)")
+                }
+                try change.conclude(with: await change.follow(.enable(cipher), client))
+            }
+        }
+    }
+
+    struct Rotate: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Replace the data keys, and rewrite the files that use the old keys.",
+            discussion: """
+                Each node deletes an old key as soon as none of its files needs the key. Backups \
+                get new keys, too: run `tenon key export` afterwards.
+
+                \(KeyChangeOptions.exitCodes)
+
+                EXAMPLES
+                  tenon key rotate
+                  tenon key rotate accounts --wait 8h
+                """)
+
+        @OptionGroup var change: KeyChangeOptions
+        @Argument(help: "Replace only the keys of this keyspace, and not those of the logs.")
+        var keyspace: String?
+
+        func run() async throws {
+            try await change.connection.withClient { client in
+                let directory = try await client.encryptedDirectory()
+                if let keyspace { _ = try directory.requireKeyspace(named: keyspace) }
+                guard !change.dryRun else {
+                    return change.showIntention(
+                        "rewrite \(keyspace.map { "the tables of \($0)" } ?? "all files") with "
+                            + "new keys on \(directory.nodes.count) nodes")
+                }
+                try change.conclude(with: await change.follow(.rotate(keyspace: keyspace), client))
+            }
+        }
+    }
+
+    struct Rewrap: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Protect the data keys with the present master key. No data is rewritten.",
+            discussion: """
+                First add the new master key as the first line of each node's key file, or rotate \
+                it in the key service. Destroy the old master key only after all nodes have finished.
+
+                \(KeyChangeOptions.exitCodes) The exit code is also 1 if a node's key file still \
+                begins with the same key.
+
+                EXAMPLE
+                  tenon key rewrap
+                """)
+
+        @OptionGroup var change: KeyChangeOptions
+
+        func run() async throws {
+            try await change.connection.withClient { client in
+                let count = try await client.encryptedDirectory().nodes.count
+                guard !change.dryRun else {
+                    return change.showIntention("let \(count) nodes ask for their master key again")
+                }
+                let before = try await StatusReport(asking: client).nodes.compactMap(\.status)
+                let report = try await change.follow(.rewrap, client)
+                try change.conclude(with: report)
+                let same = report.nodes.compactMap(\.status).filter { status in
+                    let old = before.first { $0.node == status.node }?.encryption?.masterKey
+                    return old == status.encryption?.masterKey
+                        && old?.hasPrefix(MasterKeys.fileKeyPrefix) == true
+                }
+                guard !same.isEmpty else { return }
+                Console.error(
+                    "the master key of \(same.map(\.name).joined(separator: ", ")) is the same as "
+                        + "before: keep each key that the table names")
+                throw Exit.negative
+            }
+        }
+    }
+
+    struct Export: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Write the keys that open the backups to a file.",
+            discussion: """
+                The file opens backups without the cluster and without the master key. It opens no \
+                disk of a node. Keep it secret, and apart from the backups. Export again after \
+                each rotation and each new keyspace.
+
+                EXAMPLE
+                  tenon key export --out backup.keys
+                """)
+
+        @OptionGroup var connection: ConnectionOptions
+        @Option(help: ArgumentHelp("The new file.", valueName: "file")) var out: String
+        @Flag(help: "Show what the command would do, and change nothing.") var dryRun = false
+
+        func run() async throws {
+            try await connection.withClient { client in
+                let file = try PrivateFile(new: out)
+                let directory = try await client.encryptedDirectory()
+                guard !dryRun else {
+                    print("would write the keys of all backups to \(out)")
+                    return try await connection.rehearse(GuardedAction(.exportKey), client)
+                }
+                try await client.direct(.key(.export))
+                let keys = try await client.keys(.export)
+                try file.write(KeyExport.text(of: keys, cluster: directory.cluster).revealed)
+                print(
+                    "\(keys.count) keys are in \(out): keep it secret, and apart from the backups")
+            }
+        }
+    }
+
+    struct Status: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Show how far each node has encrypted its files.",
+            discussion: """
+                The exit code is 1 if the cluster is not encrypted, or if a node has not finished.
+
+                EXAMPLE
+                  tenon key status --json
+                """)
+
+        @OptionGroup var connection: ConnectionOptions
+        @Flag(help: "Print JSON.") var json = false
+
+        func run() async throws {
+            try await connection.withClient(isOrder: false) { client in
+                let report = try await StatusReport(asking: client).encryption
+                print(json ? report.json.text : report.text)
+                guard report.plan != nil, report.unfinished.isEmpty else { throw Exit.negative }
+            }
+        }
+    }
+}

@@ -1,0 +1,90 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonOperations
+import TenonSecurity
+import TenonText
+import TenonWire
+
+extension KeyspaceCommand {
+    /// `tenon keyspace destroy`: drops a keyspace, destroys its keys, and writes a certificate.
+    struct Destroy: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Delete a keyspace, destroy its keys, and write a signed certificate.",
+            discussion: """
+                Afterwards, no key of the cluster opens the keyspace's files or backups. The \
+                command needs an encrypted cluster, and the role security. It also destroys the \
+                keys of a keyspace that was dropped earlier.
+
+                The exit code is 1 if a node has not finished. That node continues by itself, and \
+                `tenon purge certify` then writes a complete certificate.
+
+                EXAMPLES
+                  tenon keyspace destroy accounts --dry-run
+                  tenon keyspace destroy accounts --yes --out accounts.destroyed.json
+                """)
+
+        @OptionGroup var change: KeyChangeOptions
+        @Flag(help: "Confirm that the keyspace and its backups become unreadable.") var yes = false
+        @Option(
+            help: ArgumentHelp(
+                "The new file for the certificate (default: NAME.destroyed.json).",
+                valueName: "file"))
+        var out: String?
+        @Option(help: "The number of the keyspace, if dropped keyspaces had the same name.")
+        var number: UInt32?
+        @Argument(help: "The name of the keyspace.") var name: String
+
+        func validate() throws {
+            guard yes || change.dryRun else {
+                throw ValidationError(
+                    "This destroys all data of \(name), also in backups. Add --yes to confirm.")
+            }
+        }
+
+        func run() async throws {
+            try await change.connection.withClient { client in
+                let id = try await find(in: client.encryptedDirectory(), client)
+                let file = try PrivateFile(new: out ?? "\(name).destroyed.json")
+                guard !change.dryRun else {
+                    change.showIntention(
+                        "delete keyspace \(name) (number \(id)), and destroy the keys of its files "
+                            + "and backups")
+                    return try await change.connection.rehearse(
+                        GuardedAction(.destroy, name), client)
+                }
+                let report = try await change.follow(.destroy(keyspace: name, id), client)
+                do {
+                    try await Certifier(change.connection, client, report)
+                        .issue(for: name, id, to: file, asJSON: change.json)
+                } catch let error where !(error is ExitCode) {
+                    Console.error(
+                        "\(name) is being destroyed, but has no certificate (\(error)): run "
+                            + "`tenon purge certify \(name)`")
+                    throw Exit.negative
+                }
+            }
+        }
+
+        private func find(in directory: Directory, _ client: TenonClient) async throws -> KeyspaceID
+        {
+            let plan = try directory.requireEncryption()
+            let former = try await client.keys(.list).filter { $0.name == name }.map(\.keyspace)
+            let found = Set(former + directory.keyspaces.filter { $0.name == name }.map(\.id))
+                .filter { !$0.isSystem && !plan.isDestroyed($0) }
+                .filter { $0.rawValue == number ?? $0.rawValue }.sorted()
+            guard let id = found.first else {
+                throw InputError(
+                    plan.destructions.contains { $0.name == name }
+                        ? "\(name) is destroyed already: see `tenon purge certify \(name)`"
+                        : "there is no such keyspace of users: see `tenon keyspace list`")
+            }
+            guard found.count == 1 else {
+                throw InputError(
+                    "the keyspaces \(found) have had the name \(name), the newest one last: "
+                        + "choose one with --number")
+            }
+            return id
+        }
+    }
+}
