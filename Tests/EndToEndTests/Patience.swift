@@ -18,7 +18,8 @@ enum Patience {
     private static let commands = [
         "access", "add", "audit", "cert renew", "cert revoke", "console", "debug", "delete",
         "drill clear", "drill inject", "explain", "export", "get", "import", "keyspace", "node",
-        "put", "scan", "slow", "status", "tablet", "topology", "verify",
+        "approval", "proof default", "put", "scan", "slow", "status", "tablet", "topology",
+        "verify",
     ].map { $0.split(separator: " ").map(String.init) }
 
     /// Returns the arguments of a command with this patience, unless they have a timeout.

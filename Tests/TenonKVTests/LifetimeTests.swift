@@ -59,6 +59,49 @@ import Testing
         try tablet.restart()
     }
 
+    @discardableResult
+    private func run(_ operation: Operation, under terms: LifeCycleTerms) throws -> Outcome {
+        var command = Command(operation: operation)
+        command.impose(terms)
+        return try tablet.apply([command])[0]
+    }
+
+    @Test func `each write without a lifetime gets the default, and leaves no old expiry`() throws {
+        let steps: [Operation] = [
+            add(keeps: false, seconds: nil), .put("b", "1"), put("c", seconds: 3),
+        ]
+        for seconds in [7, 9] {
+            let terms = LifeCycleTerms(defaultLifetime: .seconds(seconds))
+            try run(.transaction(Transaction(conditions: [], then: steps)), under: terms)
+            try run(.put("d", "1"), under: terms)
+            try run(.put("e", "1", if: .absent), under: terms)
+            try reopen()
+        }
+        #expect(try ["a", "b", "c", "d", "e"].map(secondsLeft) == [9, 9, 3, 9, 7])
+        #expect(try rowCount() == 10)
+    }
+
+    @Test func `under a hold no value is due`() throws {
+        try run(put("a", seconds: 1))
+        tablet.wallMilliseconds += 1_000
+        try run(.get(key: "a"))
+        let (due, held) = (tablet.state.metExpiries, LifeCycleTerms(isHeld: true))
+        try run(.expire(due), under: held)
+        let value = try #require(try tablet.get("a").get().value)
+        #expect(
+            try run(.put("a", "2", if: .absent), under: held) == .conditionFailed(current: value))
+        try tablet.apply(.expire(due))
+        #expect(try tablet.value("a") == nil)
+    }
+
+    @Test func `a client cannot choose the terms of its command`() {
+        var command = Command(operation: .put("a", "1"), session: .of(1, firstIssue: .zero))
+        command.impose(LifeCycleTerms(isHeld: true))
+        #expect(throws: CommandRefusal.self) {
+            try StateMachine.validate(Bytes(command.encoded()), bounds: .everything)
+        }
+    }
+
     @Test func `no command reads or locks a due value`() throws {
         try run(put("a", seconds: 1))
         try reopen()
