@@ -20,6 +20,8 @@ package enum CommandKind: UInt8, Sendable {
     case abort = 18
     case refuse = 19
     case forget = 20
+    /// A step of a merge of tablets, which is no ``Operation``.
+    case merge = 31
     case adjust = 21
     case adjustExpiring = 22
 }
@@ -195,6 +197,7 @@ extension Operation {
             self = .expire(expiries)
         case .prepare, .commit, .abort, .refuse, .forget:
             self = .step(try CommitStep(kind: kind, from: &reader))
+        case .merge: throw .unknownKind(field: "command", value: UInt64(kind.rawValue))
         }
     }
 }
@@ -262,7 +265,7 @@ extension Transaction {
             case .put, .delete, .deleteRange, .get, .putExpiring, .add, .addExpiring, .adjust,
                 .adjustExpiring:
                 operations.append(try Operation(kind: kind, from: &reader))
-            case .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
+            case .merge, .transaction, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
                 .contentDigest, .expire,
                 .prepare, .commit, .abort, .refuse, .forget:
                 throw .unknownKind(field: "operation", value: UInt64(kind.rawValue))

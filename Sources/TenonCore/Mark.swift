@@ -135,6 +135,8 @@ package enum Mark: Int, CaseIterable, Sendable {
     case splitBeforeSnapshot
     case splitPlannedAnew
     case splitBySize
+    case tabletMerged
+    case mergeCancelled
     case splitByLoad
     case movedByLoad
     case earlyPreVoteAnswered

@@ -244,6 +244,24 @@ package enum PlantedFault: Sendable {
     case unsignedWritePasses
     /// A node leaves garbage to the compactions that new writes cause (Rule S13).
     case garbageIgnored
+    /// A receiver keeps the old copies of the source's keys that a split has left (Rule M1).
+    case mergeKeepsForeignKeys
+    /// A frozen source goes on serving clients (Rule M2).
+    case frozenTabletServes
+    /// A frozen source thaws without the receiver's cancellation (Rule M3).
+    case thawedByTimeout
+    /// A receiver does not take the sessions of the source (Rule M4).
+    case mergeForgetsSessions
+    /// A source hands its keys over while a transaction is open (Rule M4).
+    case mergeWhileOpen
+    /// No node answers the question for the vote of a merged tablet (Rule M4).
+    case mergedTabletSilent
+    /// A scan continues into the keys of another former tablet at its old version (Rule M5).
+    case scanCrossesSeam
+    /// The receiver's history floor also applies to the readers of the source (Rule M5).
+    case mergeEndsHistory
+    /// A source is removed while a replica of the receiver lacks the merge (Rule M6).
+    case sourceRemovedEarly
     /// Every request starts at once (Rule Q1).
     case admissionOff
     /// All principals of a keyspace wait in one queue (Rule Q1).
@@ -319,6 +337,10 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
         /// known to reach them within a few seeds (Docs/Concepts/Simulation.md).
         package var isForTests: Bool {
             switch self {
+            case .mergeKeepsForeignKeys, .frozenTabletServes, .thawedByTimeout,
+                .mergeForgetsSessions, .mergeWhileOpen, .mergedTabletSilent, .scanCrossesSeam,
+                .mergeEndsHistory, .sourceRemovedEarly:
+                true
             case .admissionOff, .principalsShareQueue, .weightIgnored, .rateUndivided,
                 .remoteSizesIgnored, .snapshotsUnpaced:
                 true

@@ -90,6 +90,17 @@ package struct DirectoryChange {
         put(.split(split.tablet), writer)
     }
 
+    mutating func put(_ merge: MergeRecord) {
+        var writer = ByteWriter()
+        merge.encode(to: &writer)
+        put(.merge(merge.plan.source.tablet), writer)
+    }
+
+    /// Lets the new tablet of a split merge again by itself. Older programs do not know the record.
+    mutating func loosenBorder(of id: TabletID) {
+        if state.directory.logic.inForce >= .aging { put(.looseBorder(id), ByteWriter()) }
+    }
+
     mutating func put(_ drills: [DrillRecord]) {
         var writer = ByteWriter()
         writer.list(drills)

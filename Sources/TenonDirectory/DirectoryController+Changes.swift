@@ -57,6 +57,9 @@ extension DirectoryController {
             newer.targetAcknowledgement = tablet.targetAcknowledgement
             newer.nextReplica = tablet.nextReplica
             change.put(newer)
+            state.retireSources(of: report, tablet, &change)
+            // A report of a source must not bring its record back.
+            if tablet.upper.map(report.keys.contains) == true { break }
             if let split = state.split(of: tablet.id), isDone(split, by: report),
                 state.tablet(split.newTablet) == nil
             {

@@ -28,6 +28,7 @@ extension DirectoryController {
             else { continue }
             reached(.splitByLoad)
             planned += 1
+            change.loosenBorder(of: numbers.tablet)
             state.planSplit(of: tablet, at: split.cut.key, newTablet: numbers.tablet, &change)
             moves.loadSteps.began(split, newTablet: numbers.tablet, now: now)
             numbers.tablet = numbers.tablet.next

@@ -48,6 +48,9 @@ extension DirectoryController {
                 tablet.configuration != split.configuration, !isDropped(tablet)
             {
                 reached(.splitPlannedAnew)
+                if state.looseBorders.contains(split.newTablet) {
+                    change.loosenBorder(of: numbers.tablet)
+                }
                 state.planSplit(of: tablet, at: split.at, newTablet: numbers.tablet, &change)
                 numbers.tablet = numbers.tablet.next
             }
@@ -130,6 +133,7 @@ extension DirectoryController {
             else { continue }
             reached(.splitBySize)
             underWay += 1
+            change.loosenBorder(of: numbers.tablet)
             state.planSplit(of: tablet, at: request.at, newTablet: numbers.tablet, &change)
             numbers.tablet = numbers.tablet.next
         }

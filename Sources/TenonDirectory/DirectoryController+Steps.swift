@@ -9,6 +9,8 @@ extension DirectoryController {
         case write(DirectoryChange)
         /// Tell these nodes to split a tablet.
         case split(TabletSplit, nodes: [NodeID])
+        /// Send this request to the source or the receiver of a merge.
+        case merge(MergeRequest, TabletMerge)
         /// Tell the nodes in the tablet's target to create the first replicas.
         case createReplicas(of: TabletDescriptor)
         /// Tell the member's node to remove its replica, because the keyspace was dropped.
@@ -43,7 +45,7 @@ extension DirectoryController {
         }
         let orders = splitOrders + losses(of: lost).cuts(in: state)
         var steps = orders.map { Step.split($0.order, nodes: $0.nodes) }
-        steps += creations + removals
+        steps += creations + removals + mergeSteps(now: now)
         guard beginPlan(areElectionsWaiting: areElectionsWaiting, now: now) else { return steps }
         let plan = plan(now: now)
         if !orders.isEmpty || !plan.steps.isEmpty || !plan.change.isEmpty { hasNews = true }
@@ -59,11 +61,13 @@ extension DirectoryController {
         guard state.numbers != nil else { return foundingChange(founding) }
         let changes = [
             lostChange(lost), reportedChange(), unfinishedSplitChange(), placeChange(),
-            clearedChange(), homeSplitChange(), state.logicChange(folders: folders),
+            clearedChange(), lostMergeChange(), mergeChange(), homeSplitChange(),
+            state.logicChange(folders: folders),
         ]
         if let change = changes.first(where: { !$0.isEmpty }) { return change }
         if case let change = loadSplitChange(now: now), !change.isEmpty { return change }
-        let change = sizeSplitChange(now: now)
+        let splits = sizeSplitChange(now: now)
+        let change = splits.isEmpty ? smallMergeChange(now: now) : splits
         return change.isEmpty ? nil : change
     }
 

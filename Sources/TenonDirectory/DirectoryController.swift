@@ -53,6 +53,7 @@ package struct DirectoryController {
     /// requests in the same round, and then forgets them.
     var splitRequests: [TabletID: SplitRequest] = [:]
     var sizeSplits = SizeSplits()
+    var merges = MergeNews()
     /// The newest report of each tablet's leader. The records of the directory do not name leaders.
     private(set) var reports: [TabletID: TabletDescriptor] = [:]
     /// For each tablet, the version of the directory that its leader knew at its last report.
@@ -91,6 +92,7 @@ package struct DirectoryController {
         removed = []
         proposedIndex = .zero
         moves = MoveHistory()
+        merges = MergeNews()
         splitRequests = [:]
         sizeSplits = SizeSplits()
         hasNews = true
@@ -103,9 +105,18 @@ package struct DirectoryController {
         precondition(
             index >= stateIndex,
             "the directory after entry \(index) replaces the one after entry \(stateIndex)")
+        for record in state.merges
+        where content.version(of: .merge(record.plan.source.tablet)) == nil {
+            if record.isConfirmed { forgetReports(of: record.plan.source.tablet) }
+        }
         state = content
         stateIndex = index
         hasNews = true
+    }
+
+    private mutating func forgetReports(of id: TabletID) {
+        (reports[id], reportedKnowing[id]) = (nil, nil)
+        removed = removed.filter { $0.tablet != id }
     }
 
     /// Takes a tablet's report from its leader.
@@ -183,7 +194,9 @@ package struct DirectoryController {
     package func configurationNumber(without replica: ReplicaID, in id: TabletID) -> Generation? {
         guard let numbers = state.numbers,
             // The new tablet of a split has members before the directory records the tablet.
-            !state.splits.contains(where: { $0.newTablet == id })
+            !state.splits.contains(where: { $0.newTablet == id }),
+            // The replicas of a merged tablet may still be needed (Rule M6).
+            !state.merges.contains(where: { $0.retired?.id == id && !$0.isConfirmed })
         else { return nil }
         guard let tablet = state.tablet(id) else {
             return id < numbers.tablet ? .last : nil

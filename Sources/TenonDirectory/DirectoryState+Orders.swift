@@ -53,6 +53,7 @@ extension DirectoryState {
             try alterKeyspace(name, settings, &change)
         case .dropKeyspace(let name): try dropKeyspace(name, &change)
         case .moveReplica(let tablet, let from, let to): try move(tablet, from, to, &change)
+        case .mergeTablet(let tablet): try merge(tablet, &change)
         case .splitTablet(let tablet, let key): try split(tablet, at: key, numbers, &change)
         case .access(let order):
             try changeAccess(order, by: holder, at: time, numbers, isAlive: isAlive, &change)

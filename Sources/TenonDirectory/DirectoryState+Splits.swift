@@ -56,7 +56,7 @@ extension DirectoryState {
 
     func beingSplit(_ id: TabletID) -> Refusal {
         Refusal(
-            .unavailable, "tablet \(id) is being split: try again later",
+            .unavailable, "tablet \(id) is being split or merged: try again later",
             retryAfterMilliseconds: 500)
     }
 

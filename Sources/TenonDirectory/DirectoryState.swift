@@ -9,6 +9,10 @@ package struct DirectoryState {
     package private(set) var numbers: DirectoryNumbers?
     /// The unfinished splits, sorted by tablet.
     package private(set) var splits: [TabletSplit] = []
+    /// The unfinished merges, sorted by source.
+    package private(set) var merges: [MergeRecord] = []
+    /// The tablets that may merge into the tablet before them by themselves.
+    private(set) var looseBorders: [TabletID] = []
     package private(set) var rules = AccessRules.founding
     /// The events of cluster changes that the audit log may lack, oldest first. Each event has the
     /// version of its change as its number.
@@ -39,6 +43,8 @@ package struct DirectoryState {
             case .node: directory.nodes.append(try Directory.Node(from: &reader))
             case .keyspace: directory.keyspaces.append(try Directory.Keyspace(from: &reader))
             case .tablet: directory.tablets.append(try TabletDescriptor(from: &reader))
+            case .merge: merges.append(try MergeRecord(from: &reader))
+            case .looseBorder(let id): looseBorders.append(id)
             case .split: splits.append(try TabletSplit(from: &reader))
             case .access: rules = try AccessRules(from: &reader)
             case .drills: directory.drills = try reader.list("drills", atMost: DrillRecord.keptMax)
@@ -79,13 +85,20 @@ package struct DirectoryState {
         indexes[id].map { directory.tablets[$0] }
     }
 
+    /// Returns the tablet that ends where `next` begins; nil for the first tablet of a keyspace.
+    func tablet(before next: TabletDescriptor) -> TabletDescriptor? {
+        let before = indexes[next.id].flatMap { directory.tablets[..<$0].last }
+        return before?.keyspace == next.keyspace && before?.upper == next.lower ? before : nil
+    }
+
     /// Returns the unfinished split of a tablet; nil if the tablet is not being split.
     func split(of id: TabletID) -> TabletSplit? { splits.first { $0.tablet == id } }
 
-    /// Whether a tablet is part of an unfinished split, as the old or the new tablet. The members
-    /// of such a tablet must not change.
+    /// Whether a tablet is part of an unfinished split or merge. The members of such a tablet must
+    /// not change, and no other split or merge of it may begin.
     func isBeingSplit(_ id: TabletID) -> Bool {
         splits.contains { $0.tablet == id || $0.newTablet == id }
+            || merges.contains { $0.retired == nil && $0.concerns(id) }
     }
 
     /// Returns the version at which a record was last written; nil if the record does not exist.

@@ -90,7 +90,7 @@ extension StateMachine {
     ) throws(CommandRefusal) {
         switch header.kind {
         case .put, .delete, .deleteRange, .transaction, .prepare, .raiseSessionFloor: break
-        case .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .commit, .abort,
+        case .merge, .raiseHistoryFloor, .raiseRulesFloor, .contentDigest, .expire, .commit, .abort,
             .refuse,
             .forget:
             guard origin == .leader else { throw .notForClients }

@@ -26,7 +26,7 @@ package struct SplitRequest: Hashable, Sendable {
 
 /// Decides when a tablet is split because of its size.
 ///
-/// Tablets are never merged, so a needless split stays forever. A split also stops the writes of
+/// Only small tablets merge again, so a needless split can stay. A split also stops the writes of
 /// the tablet for a short time, and gives the nodes another Raft group.
 package struct SizeSplits: Sendable {
     /// The limit of concurrent splits. While the cluster has this many splits, no split by size

@@ -35,7 +35,7 @@ extension RecoveryPlan {
             tablets: [], abandoned: [])
         var hopeless: [(tablet: TabletID, reasons: [String])] = []
         var standing: Set<TabletID> = []
-        for id in survey.tablets {
+        for id in survey.tablets where !survey.isMerged(id) {
             switch try survey.judge(id) {
             case .standsByItself: standing.insert(id)
             case .recoverable(let tablet): plan.tablets.append(tablet)
@@ -155,12 +155,43 @@ private struct SurvivorSurvey {
         for tablet in directory.tablets { keyspaces[tablet.id] = tablet.keyspace }
         let losing = plan.tablets.map(\.tablet) + plan.abandoned
         return tablets.filter { id in
-            guard !plan.abandoned.contains(id),
+            guard !plan.abandoned.contains(id), !isMerged(id),
                 losing.contains(where: { $0 != id && keyspaces[$0] == keyspaces[id] })
             else { return false }
             // A node without a report can have newer commits of a tablet that keeps its majority.
             guard missing.isEmpty || losing.contains(id) else { return true }
             return copies(of: id).newest?.copy.listsAllCommits != true
+        }
+    }
+
+    /// Whether a whole copy of another tablet has taken over the keys of this tablet. A copy from
+    /// before the freeze must not serve again, and a missing copy is no loss (Rule M6).
+    func isMerged(_ id: TabletID) -> Bool {
+        let held = copies(of: id).map { ($0.copy.keyspace, $0.copy.lower, $0.copy.generation) }
+        let recorded = directory.tablets.filter { $0.id == id }.map {
+            ($0.keyspace, $0.lower, $0.generation)
+        }
+        guard let (keyspace, lower, generation) = (held + recorded).max(by: { $0.2 < $1.2 }),
+            generation > .none
+        else { return false }
+        let heirs = reports.flatMap(\.tablets).filter {
+            $0.generation > generation && $0.keyspace == keyspace && $0.hasData
+                && KeyInterval(lower: $0.lower, upper: $0.upper).contains(lower)
+        }
+        // The last page may be in a copy that the recovery cuts.
+        return heirs.contains { heir in
+            copies(of: heir.tablet).filter(\.copy.hasData).newest.map {
+                $0.copy.generation >= heir.generation
+            } ?? false
+        }
+    }
+
+    /// Whether the directory records a merge that a copy lacks. If the source is removed, its keys
+    /// lose all their writes.
+    private func lacksMerge(_ copy: SurvivorReport.Tablet) -> Bool {
+        guard let border = copy.upper, copy.generation > .none else { return false }
+        return directory.tablets.contains {
+            $0.id == copy.tablet && $0.generation > copy.generation && $0.keys.contains(border)
         }
     }
 
@@ -197,7 +228,7 @@ private struct SurvivorSurvey {
                     chosen.copy.last.index, withData.map { $0.copy.commit }.max() ?? .zero),
                 membership: try configuration(
                     of: id, voters, after: withData.compactMap { $0.copy.membership?.number }),
-                lossStart: min(committed, belowOpen),
+                lossStart: lacksMerge(chosen.copy) ? .zero : min(committed, belowOpen),
                 lastVersion: chosen.copy.lastVersion, isOutdated: newer != nil,
                 copies: held.map { copy($0.copy, on: $0.node, beside: chosen.copy) }))
     }

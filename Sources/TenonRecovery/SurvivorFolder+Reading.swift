@@ -159,7 +159,7 @@ extension SurvivorFolder {
                 report.committedVersion = max(report.committedVersion, stamps.last)
             }
         }
-        report.splits = unappliedSplits(in: entries, machine)
+        noteRangeChanges(in: entries, machine, &report)
         do {
             report.transactions = try SurvivorTransactions(machine, entries)
         } catch {
@@ -172,20 +172,25 @@ extension SurvivorFolder {
         return found
     }
 
-    /// Returns the splits that take effect when the replica applies `entries`. A split does not
-    /// count if this node has removed its replica of the new tablet.
-    private func unappliedSplits(in entries: [Entry], _ machine: StateMachine) -> [TabletSplit] {
+    /// Adds the splits and merges that take effect when the replica applies `entries`. A split
+    /// does not count if this node has removed its replica of the new tablet.
+    private func noteRangeChanges(
+        in entries: [Entry], _ machine: StateMachine, _ report: inout SurvivorReport.Tablet
+    ) {
         var generation = machine.generation
-        var splits: [TabletSplit] = []
-        for entry in entries where entry.kind == .split && entry.index > machine.appliedIndex {
-            guard let split = try? TabletSplit(payload: entry.payload),
+        if folder.identity.logicVersion >= .aging { report.generation = generation }
+        for entry in entries where entry.index > machine.appliedIndex {
+            if let step = MergeStep(entry), step.isLast {
+                generation = step.plan.newGeneration
+                (report.upper, report.generation) = (step.plan.keys.upper, generation)
+            }
+            guard entry.kind == .split, let split = try? TabletSplit(payload: entry.payload),
                 split.generation == generation
             else { continue }
             generation = split.newGeneration
             if !recovery.tombstones.contains(where: { $0.tablet == split.newTablet }) {
-                splits.append(split)
+                report.splits.append(split)
             }
         }
-        return splits
     }
 }

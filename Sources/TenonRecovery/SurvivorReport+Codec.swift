@@ -5,7 +5,8 @@ import TenonWire
 /// The bytes of a survivor's report, little-endian.
 ///
 ///     magic 4 · version 2 · cluster 16 · epoch 8 · node 4 · name · folder · directory
-///     tablet count 4 · tablets · CRC-32C of all before 4
+///     tablet count 4 · tablets · generation 8 of each, from logic version 4 on
+///     CRC-32C of all before 4
 extension SurvivorReport {
     private static let magic: UInt32 = 0x5352_4E54  // "TNRS"
     private static let formatVersion: UInt16 = 3
@@ -23,6 +24,9 @@ extension SurvivorReport {
         directory.encode(to: &writer)
         writer.uint32(UInt32(tablets.count))
         for tablet in tablets { tablet.encode(to: &writer) }
+        if tablets.contains(where: { $0.generation > .none }) {
+            for tablet in tablets { writer.identifier(tablet.generation) }
+        }
         writer.uint32(CRC32C(writer.bytes).rawValue)
         return writer.take()
     }
@@ -40,6 +44,9 @@ extension SurvivorReport {
         tablets = []
         let count = try reader.count("tablets", itemBytes: 64, atMost: Directory.tabletsMax)
         for _ in 0..<count { tablets.append(try Tablet(from: &reader)) }
+        for place in reader.isAtEnd ? 0..<0 : tablets.indices {
+            tablets[place].generation = try reader.identifier(Generation.self)
+        }
         try reader.finish()
     }
 }

@@ -106,6 +106,9 @@ package struct SurvivorReport: Hashable, Sendable {
         /// its replicas of the new tablets after its next start.
         package var splits: [TabletSplit] = []
         package var transactions = SurvivorTransactions()
+        /// The generation of the key range, which includes the merges in the log; 0 below logic
+        /// version 4.
+        package var generation = Generation.none
 
         package init(
             tablet: TabletID, replica: ReplicaID, keyspace: KeyspaceID, lower: Bytes,

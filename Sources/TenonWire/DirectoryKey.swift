@@ -11,6 +11,10 @@ package enum DirectoryKey: Hashable, Sendable {
     case tablet(TabletID)
     /// The record of a split in progress, under the number of the old tablet.
     case split(TabletID)
+    /// The record of a merge in progress, under the number of its source.
+    case merge(TabletID)
+    /// An empty record: the cluster has chosen the first key of this tablet, and may merge it away.
+    case looseBorder(TabletID)
     /// The ``AccessRules``; missing while the cluster has the founding rules.
     case access
     /// The ``AuditEvent`` of a cluster change under a random number, until the audit log has it.
@@ -36,6 +40,8 @@ package enum DirectoryKey: Hashable, Sendable {
         case .node(let id): Bytes("node/" + DirectoryKey.decimal(UInt64(id.rawValue)))
         case .keyspace(let id): Bytes("keyspace/" + DirectoryKey.decimal(UInt64(id.rawValue)))
         case .tablet(let id): Bytes("tablet/" + DirectoryKey.decimal(id.rawValue))
+        case .merge(let id): Bytes("merge/" + DirectoryKey.decimal(id.rawValue))
+        case .looseBorder(let id): Bytes("loose/" + DirectoryKey.decimal(id.rawValue))
         case .split(let id): Bytes("split/" + DirectoryKey.decimal(id.rawValue))
         }
     }
@@ -58,6 +64,10 @@ package enum DirectoryKey: Hashable, Sendable {
             self = .tablet(TabletID(number))
         } else if let number = DirectoryKey.number(bytes, after: "split/") {
             self = .split(TabletID(number))
+        } else if let number = DirectoryKey.number(bytes, after: "merge/") {
+            self = .merge(TabletID(number))
+        } else if let number = DirectoryKey.number(bytes, after: "loose/") {
+            self = .looseBorder(TabletID(number))
         } else {
             throw .malformed("a key that the directory does not know")
         }

@@ -26,6 +26,8 @@ package enum DirectoryOrder: Hashable, Sendable {
     case moveReplica(TabletID, from: String, to: String)
     /// Splits a tablet. The new tablet begins at the key.
     case splitTablet(TabletID, at: Bytes)
+    /// Merges a tablet into the tablet before it.
+    case mergeTablet(TabletID)
     /// Gives up a tablet that a recovery could not continue, so that its keys can be used again.
     case abandonTablet(TabletID)
     /// Changes the access rules.
@@ -79,6 +81,9 @@ package enum DirectoryOrder: Hashable, Sendable {
             writer.uint8(40)
             writer.identifier(tablet)
             writer.lengthPrefixed(key)
+        case .mergeTablet(let tablet):
+            writer.uint8(42)
+            writer.identifier(tablet)
         case .abandonTablet(let tablet):
             writer.uint8(41)
             writer.identifier(tablet)
@@ -131,6 +136,7 @@ package enum DirectoryOrder: Hashable, Sendable {
             let tablet = try reader.identifier(TabletID.self)
             self = .splitTablet(tablet, at: try reader.key())
         case 41: self = .abandonTablet(try reader.identifier(TabletID.self))
+        case 42: self = .mergeTablet(try reader.identifier(TabletID.self))
         case 50: self = .access(try AccessOrder(from: &reader))
         case 60: self = .recordDrill(try DrillRecord(from: &reader))
         case 70: self = .raiseLogic(to: try reader.identifier(LogicVersion.self))

@@ -83,25 +83,40 @@ package struct TransactionRun: Sendable {
                 return .lost
             }
             if !votes.contains(where: { $0.tablet == vote.tablet }) { votes.append(vote) }
-            if votes.count == vote.participantCount { return commit(beginningWith: vote.decision) }
+            if votes.count == vote.participantCount {
+                return TransactionRun.commit(votes, beginningWith: vote.decision, stepCounts)
+            }
         default: break
         }
         return unanswered.isEmpty ? .unknown : nil
     }
 
-    private func commit(beginningWith first: Decision) -> Ending {
+    /// Returns the end of an attempt that was sent as a single write, because one tablet has all
+    /// keys. After a merge, this tablet answers with the votes of earlier requests (Rule M4).
+    package static func ending(of transaction: Transaction, answeredBy outcome: Outcome) -> Ending {
+        switch outcome {
+        case .declined: .lost
+        case .voted(let vote) where vote.isWhole:
+            commit(
+                [vote], beginningWith: vote.decision,
+                (transaction.then.count, transaction.else.count))
+        // The merge would have joined the votes of both participants.
+        case .voted(let vote): vote.participantCount == 2 ? .lost : .unknown
+        default: .committed(outcome)
+        }
+    }
+
+    private static func commit(
+        _ votes: [Vote], beginningWith first: Decision, _ stepCounts: (then: Int, otherwise: Int)
+    ) -> Ending {
         let decision = votes.reduce(first) { $0.joined(with: $1.decision) }
         let places =
             decision.succeeded
             ? 0..<stepCounts.then : stepCounts.then..<stepCounts.then + stepCounts.otherwise
         var results: [Int: OperationResult] = [:]
         for vote in votes {
-            for item in vote.results {
-                // The transaction's own writes get their final version only now.
-                results[Int(item.place)] = item.result.mapValue {
-                    $0.version == vote.decision.version
-                        ? StoredValue(bytes: $0.bytes, version: decision.version) : $0
-                }
+            for item in vote.results(at: decision.version) {
+                results[Int(item.place)] = item.result
             }
         }
         let ordered = places.compactMap { results[$0] }

@@ -180,7 +180,9 @@ public struct Keyspace: Sendable {
                 "the tablet no longer knows the outcome of this write: read the key")
         case .refused(let reason):
             throw TenonError(.invalid, .notApplied, reason)
-        case .voted, .declined: throw outcome.unexpectedAnswer
+        case .voted, .declined:
+            guard case .transaction = operation else { throw outcome.unexpectedAnswer }
+            return (outcome, point)
         case .notRun:
             throw TenonError(
                 .unavailable, .unknown,

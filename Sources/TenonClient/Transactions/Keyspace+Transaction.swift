@@ -52,11 +52,12 @@ extension Keyspace {
             transaction = wanted.withoutAdjustments
         }
         let (outcome, point) = try await following { () async throws(TenonError) in
-            guard let tablet = try await onlyTablet(of: transaction, deadline) else {
-                return try await commitByVotes(transaction, deadline)
+            if let tablet = try onlyTablet(of: transaction, among: await tablets(deadline)),
+                let result = try await attempt(transaction, on: tablet, deadline)
+            {
+                return result
             }
-            return try await commit(
-                .transaction(transaction), .part(tablet.id, tablet.generation), deadline)
+            return try await commitByVotes(transaction, deadline)
         }
         guard case .transaction(let version, let succeeded, let results) = outcome else {
             throw outcome.unexpectedAnswer
@@ -67,15 +68,12 @@ extension Keyspace {
     }
 
     /// Returns the tablet that has all keys of a transaction; nil if there is none.
-    private func onlyTablet(
-        of transaction: Transaction, _ deadline: Instant
-    ) async throws(TenonError) -> TabletDescriptor? {
+    func onlyTablet(of transaction: Transaction, among tablets: [TabletDescriptor])
+        throws(TenonError) -> TabletDescriptor?
+    {
         let ranges = transaction.ranges
-        guard let first = ranges.first else {
-            throw TenonError(.invalid, .notApplied, "the transaction has no operations")
-        }
-        let tablets = try await tablets(deadline)
-        guard let tablet = tablets.first(where: { $0.holds(first.from) }) else { throw noTablet }
+        guard let first = ranges.first, let tablet = tablets.first(where: { $0.holds(first.from) })
+        else { throw noTablet }
         return ranges.allSatisfy { tablet.holds(from: $0.from, to: $0.to) } ? tablet : nil
     }
 
@@ -164,6 +162,9 @@ extension Keyspace {
 
     private static func check(_ transaction: Transaction) throws(TenonError) {
         let operations = transaction.operationCount
+        guard operations > 0 || !transaction.scanned.isEmpty else {
+            throw TenonError(.invalid, .notApplied, "the transaction has no operations")
+        }
         let bytes = transaction.byteCount
         guard operations <= Limits.transactionOperationsMax, bytes <= Limits.transactionBytesMax
         else {

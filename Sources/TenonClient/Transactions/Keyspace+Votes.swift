@@ -70,7 +70,8 @@ extension Keyspace {
         async throws(TenonError) -> Bool
     {
         let deadline = client.deadline(after: nil)
-        let run = try await divide(transaction, age: try await clusterTime(deadline), deadline)
+        let run = try divide(
+            transaction, among: await tablets(deadline), age: await clusterTime(deadline))
         guard let part = run.prepares.first(where: { $1.part.then.contains { $0.key == key } })
         else { throw TenonError(.invalid, .notApplied, "the transaction does not write the key") }
         let session = try openSession()
@@ -123,10 +124,22 @@ extension Keyspace {
         async throws(TenonError) -> (Outcome, Point)?
     {
         var mayHaveRun = false
+        var asked: [TabletID] = []
         while true {
             do throws(TenonError) {
-                let run = try await divide(
-                    transaction, age: age, mayBeRepeated: mayBeRepeated, deadline)
+                let tablets = try await tablets(deadline)
+                // A merge can hide that a vote is missing, so a new session is the safer way.
+                if !mayHaveRun, !mayBeRepeated,
+                    asked.contains(where: { id in !tablets.contains { $0.id == id } })
+                {
+                    return nil
+                }
+                if let tablet = try onlyTablet(of: transaction, among: tablets) {
+                    return try await attempt(transaction, on: tablet, deadline)
+                }
+                let run = try divide(
+                    transaction, among: tablets, age: age, mayBeRepeated: mayBeRepeated)
+                asked = run.prepares.map(\.participant.tablet)
                 switch try await collectVotes(run, deadline).get() {
                 case .committed(let outcome):
                     return (
@@ -135,9 +148,7 @@ extension Keyspace {
                 case .lost: return nil
                 case .refused(let reason): throw TenonError(.invalid, .notApplied, reason)
                 case .unknown:
-                    throw TenonError(
-                        .sessionExpired, .unknown,
-                        "a tablet does not know its vote for this transaction: read the keys")
+                    throw Keyspace.voteUnknown
                 }
             } catch {
                 guard error.kind == .moved else {
@@ -148,12 +159,28 @@ extension Keyspace {
         }
     }
 
-    private func divide(
-        _ transaction: Transaction, age: Timestamp, mayBeRepeated: Bool = false, _ deadline: Instant
-    )
-        async throws(TenonError) -> TransactionRun
+    private static let voteUnknown = TenonError(
+        .sessionExpired, .unknown,
+        "a tablet does not know its vote for this transaction: read the keys")
+
+    /// Runs an attempt on the tablet that has all keys. Returns nil if the same session was lost by
+    /// votes, before a merge of its tablets.
+    func attempt(_ transaction: Transaction, on tablet: TabletDescriptor, _ deadline: Instant)
+        async throws(TenonError) -> (Outcome, Point)?
     {
-        let tablets = try await tablets(deadline)
+        let (outcome, point) = try await commit(
+            .transaction(transaction), .part(tablet.id, tablet.generation), deadline)
+        switch TransactionRun.ending(of: transaction, answeredBy: outcome) {
+        case .committed(let outcome): return (outcome, point)
+        case .lost: return nil
+        case .refused, .unknown: throw Keyspace.voteUnknown
+        }
+    }
+
+    private func divide(
+        _ transaction: Transaction, among tablets: [TabletDescriptor], age: Timestamp,
+        mayBeRepeated: Bool = false
+    ) throws(TenonError) -> TransactionRun {
         guard let first = tablets.first else { throw noTablet }
         var transaction = transaction
         transaction.scanned = transaction.scanned.flatMap { range in

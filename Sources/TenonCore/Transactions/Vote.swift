@@ -32,6 +32,31 @@ package struct Vote: Hashable, Sendable {
         self.results = results
     }
 
+    /// Whether the vote stands for all participants, which a merge has made one tablet (Rule M4).
+    package var isWhole: Bool { participantCount == 1 }
+
+    /// Returns the whole vote if both votes are those of the two participants; nil otherwise.
+    package func completed(by other: Vote) -> Vote? {
+        guard participantCount == 2, participantsDigest == other.participantsDigest,
+            tablet != other.tablet
+        else { return nil }
+        var whole = self
+        (whole.tablet, whole.participantCount) = (TabletID(0), 1)
+        whole.decision = decision.joined(with: other.decision)
+        whole.results =
+            results(at: whole.decision.version) + other.results(at: whole.decision.version)
+        return whole
+    }
+
+    /// Returns the results, in which the transaction's own writes have their final `version`.
+    package func results(at version: Timestamp) -> [Result] {
+        mapResults { result in
+            result.mapValue {
+                $0.version == decision.version ? StoredValue(bytes: $0.bytes, version: version) : $0
+            }
+        }.results
+    }
+
     /// Returns the vote with `change` applied to each result.
     package func mapResults(_ change: (OperationResult) -> OperationResult) -> Vote {
         var vote = self

@@ -29,6 +29,7 @@ package struct KeyRead: Hashable, Sendable {
     /// Returns the reads of an entry; none for plain puts. The keys are slices of the payload.
     package static func all(of entry: Entry) -> [KeyRead] {
         guard entry.kind == .commands else { return [] }
+        if let step = MergeStep(entry) { return step.reads }
         var reads: [KeyRead] = []
         do throws(DecodingError) {
             var commands = try CommandBatch(payload: entry.payload).commandReaders()
@@ -108,7 +109,7 @@ package struct KeyRead: Hashable, Sendable {
         case .put: return try reader.uint8() != 0 || !header.terms.isEmpty
         case .adjust, .adjustExpiring: return false
         case .delete, .transaction, .prepare, .expire: return true
-        case .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
+        case .merge, .deleteRange, .get, .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor,
             .contentDigest, .add, .addExpiring, .putExpiring, .commit, .abort, .refuse, .forget:
             return false
         }

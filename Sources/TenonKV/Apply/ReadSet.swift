@@ -103,7 +103,9 @@ package final class ReadSet {
             if machine.expiries.mayExist {
                 unfinished.append(LookUp(key: LifetimeRow.key(of: read.key)))
             }
-            guard read.purpose > .lifetime, machine.owns(read.key) else { continue }
+            guard read.purpose > .lifetime,
+                machine.owns(read.key) || machine.merge.isInTransit(read.key)
+            else { continue }
             return LookUp(
                 key: .user(read.key), comparedCount: read.comparedCount,
                 mayAnswer: read.purpose == .answer)

@@ -197,6 +197,40 @@ struct SessionTable {
         raiseFloor(to: logTime.earlier(by: bounds.sessionWindow))
     }
 
+    /// Adds the sessions of a merge's source. The higher floor and the higher marks count.
+    mutating func join(_ copy: SessionCopy) {
+        raiseFloor(to: copy.floor)
+        for other in copy.clients where other.latestIssue >= floor {
+            let slot =
+                slots[other.id]
+                ?? addClient(Client(id: other.id, mark: other.mark, latestIssue: other.latestIssue))
+            clients[slot].latestIssue = max(clients[slot].latestIssue, other.latestIssue)
+            noteChange(of: slot)
+            raiseMark(of: slot, to: other.mark)
+            for write in other.writes
+            where write.firstIssue >= floor && write.sequence >= clients[slot].mark {
+                join(write, client: slot)
+            }
+        }
+        keepBounds()
+    }
+
+    private mutating func join(_ write: SessionCopy.Write, client slot: Int) {
+        var (outcome, firstIssue) = (write.outcome, write.firstIssue)
+        let place = clients[slot].place(of: write.sequence)
+        if let own = clients[slot].records[place...].first, own.sequence == write.sequence {
+            (outcome, firstIssue) = (
+                own.outcome.joined(with: outcome), max(own.firstIssue, firstIssue)
+            )
+            removeRecord(at: place, client: slot)
+        }
+        let record = Record(
+            sequence: write.sequence, firstIssue: firstIssue, version: write.version,
+            outcome: outcome.compacted(),
+            bytes: outcome.encoded().count + SessionTable.recordOverheadBytes, isStored: false)
+        insert(record, client: slot)
+    }
+
     // MARK: forgetting
 
     private mutating func raiseMark(of slot: Int, to mark: SequenceNumber) {
@@ -258,9 +292,10 @@ struct SessionTable {
         let client = clients[element.slot]
         guard client.isLiving else { return false }
         let place = client.place(of: SequenceNumber(element.low))
-        // Another client may use the slot now, but no other record has the same version.
+        // Another client may use the slot now. After a merge, two records can share a version.
         return place < client.records.count
             && client.records[place].version.rawValue == element.high
+            && client.records[place].firstIssue == element.time
     }
 
     /// Returns the client that the table forgets next: its latest write is the oldest. An element

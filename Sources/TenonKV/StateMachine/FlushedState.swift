@@ -6,6 +6,7 @@ internal import TenonStore
 ///     format 2 · flags 2 · tablet 8 · last version 8 · history floor 8 · session floor 8
 ///     · log digest 8 · configuration length 4 · configuration (opaque here)
 ///     · generation 8 · lower · (flag 1, upper) · (flag 1, last split) · rules floor 8 if flagged
+///     · state of merges if flagged
 ///
 /// Format 1 ends after the configuration. A tablet with such a record has the key range with which
 /// it was created.
@@ -22,6 +23,7 @@ struct FlushedState {
     var historyFloor: Timestamp
     var sessionFloor: Timestamp
     var rulesFloor = Timestamp.zero
+    var merge = MergeState()
     var logDigest: Digest
     /// The Raft group's membership. The state machine does not interpret these bytes.
     var configuration: Bytes
@@ -31,11 +33,15 @@ struct FlushedState {
     private static let format: UInt16 = 2
     /// The flag of a record with a rules floor above 0.
     private static let rulesFloorFlag: UInt16 = 1
+    /// The flag of a tablet that has taken part in a merge, which needs logic version 4.
+    private static let mergeFlag: UInt16 = 0x100
 
     func encoded() -> Bytes {
         var writer = ByteWriter(capacity: 96 + configuration.count)
         writer.uint16(extent == nil ? 1 : FlushedState.format)
-        writer.uint16(rulesFloor > .zero ? FlushedState.rulesFloorFlag : 0)
+        writer.uint16(
+            (rulesFloor > .zero ? FlushedState.rulesFloorFlag : 0)
+                | (merge.isUsed ? FlushedState.mergeFlag : 0))
         writer.identifier(tablet)
         writer.identifier(lastVersion)
         writer.identifier(historyFloor)
@@ -44,6 +50,7 @@ struct FlushedState {
         writer.lengthPrefixed(configuration)
         extent?.encode(to: &writer)
         if rulesFloor > .zero { writer.identifier(rulesFloor) }
+        if merge.isUsed { merge.encode(to: &writer) }
         return Bytes(writer.take())
     }
 
@@ -53,6 +60,7 @@ struct FlushedState {
         historyFloor = state.historyFloor
         sessionFloor = state.sessionFloor
         rulesFloor = state.rulesFloor
+        merge = state.merge
         logDigest = state.logDigest
         self.configuration = configuration
         extent = Extent(
@@ -66,7 +74,7 @@ struct FlushedState {
             throw .unknownKind(field: "flush record format", value: UInt64(format))
         }
         let flags = try reader.uint16()
-        guard flags <= FlushedState.rulesFloorFlag else {
+        guard flags & ~(FlushedState.rulesFloorFlag | FlushedState.mergeFlag) == 0 else {
             throw .malformed("flags of a flush record")
         }
         tablet = try reader.identifier(TabletID.self)
@@ -80,7 +88,10 @@ struct FlushedState {
         configuration = try reader.lengthPrefixedBytes(
             "configuration", atMost: FlushRecord.payloadBytesMax)
         if format == FlushedState.format { extent = try Extent(from: &reader) }
-        if flags != 0 { rulesFloor = try reader.identifier(Timestamp.self) }
+        if flags & FlushedState.rulesFloorFlag != 0 {
+            rulesFloor = try reader.identifier(Timestamp.self)
+        }
+        if flags & FlushedState.mergeFlag != 0 { merge = try MergeState(from: &reader) }
         try reader.finish()
     }
 }

@@ -144,6 +144,9 @@ extension StateMachine {
         // The table does not remember this write. A copy can still run once the tablet's time has
         // caught up. A client that took this outcome as final could write twice.
         case .ahead: run.append(.notRun(.firstIssuedAhead))
+        case .run(let client) where refusesClients:
+            run.append(.notRun(.outsideTablet))
+            sessions.forgo(session, client: client)
         case .run(let client):
             guard let outcome = try runBody(header, &reader, at: version, &run) else {
                 run.verdict = .run(client: client)
@@ -181,6 +184,9 @@ extension StateMachine {
             let condition = try Condition(from: &reader)
             let key = try reader.key()
             outcome = owns(key) ? delete(key, condition, at: version, run) : .notRun(.outsideTablet)
+        case .merge:
+            apply(try MergeStep(from: &reader), at: version, run)
+            outcome = .upkeep(version: version)
         default:
             guard run.hasRoom() else { return nil }
             let operation = try Operation(kind: header.kind, from: &reader)
@@ -199,7 +205,7 @@ extension StateMachine {
     /// a write arrives anyway, the write must have no effect, because no read here would see the
     /// key.
     ///
-    /// A tablet only loses keys, so a later copy of the write cannot run here either.
+    /// If a merge brings the key back, it also brings the session of the write (Rule M4).
     func owns(_ key: Bytes) -> Bool {
         bounds.contains(key) || isPlanted(.writesBehindSplit)
     }
@@ -336,7 +342,9 @@ extension StateMachine {
     }
 
     private func raiseHistoryFloor(to floor: Timestamp) {
-        guard floor > historyFloor else { return }
+        // The seams of an unfinished merge rely on the present floor.
+        guard floor > historyFloor, merge.plan == nil else { return }
+        merge.seams.removePassed(by: floor)
         historyFloor = floor
         store.raiseHistoryFloor(to: floor)
     }

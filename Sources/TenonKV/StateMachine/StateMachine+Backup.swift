@@ -44,8 +44,9 @@ extension StateMachine {
     private func refusal(of request: BackupRequest) -> ReadError? {
         guard request.keys.clipped(to: bounds) == request.keys else { return .outsideTablet }
         guard request.subject != .present else { return nil }
-        guard request.after ?? request.through >= readFloor else {
-            return .historyGone(floor: readFloor)
+        let floor = readFloor(in: request.keys)
+        guard request.after ?? request.through >= floor else {
+            return .historyGone(floor: floor)
         }
         return request.through <= lastVersion ? nil : .ahead(last: lastVersion)
     }
@@ -57,7 +58,7 @@ extension StateMachine {
     }
 
     private func values(_ request: BackupRequest, _ blocks: PinnedBlocks) -> StoreRead<BackupPage> {
-        switch store.scan(range(of: request), at: request.through, blocks: blocks) {
+        switch store.scan(range(of: request), at: max(request.through, readFloor), blocks: blocks) {
         case .needs(let read): return .needs(read)
         case .ready(let found):
             var page = BackupPage()

@@ -96,7 +96,7 @@ extension StateMachine {
     /// From logic version 4 on, the command also tidies the other expiries that it names. It
     /// removes those without a value in this tablet, and gives the rest their ``LifetimeRow``.
     func expire(_ named: [Expiry], at version: Timestamp, _ run: EntryRun) {
-        for expiry in named {
+        for expiry in named where !merge.isInTransit(expiry.key) {
             let key = expiry.key
             let isLocked = locks.isLocked(key) && !isPlanted(.expiryIgnoresLocks)
             if isLocked { reached(.expiryMetLock) }
@@ -113,6 +113,19 @@ extension StateMachine {
                 write(key, nil, at: version)
             }
         }
+    }
+
+    /// Records an expiry of a merge's source, whose values are complete in the store.
+    ///
+    /// If the value is gone, only the history gets the row: a backup may still lack the value.
+    func adopt(_ expiry: Expiry, at version: Timestamp, _ run: EntryRun) {
+        guard run.reads.value(of: expiry.key, in: store)?.version != expiry.version else {
+            return replaceExpiry(of: expiry.key, by: expiry, at: version, run)
+        }
+        var writer = ByteWriter()
+        expiry.encode(to: &writer)
+        store.writeLate(row(of: expiry), Bytes(writer.take()), at: version.previous)
+        store.delete(row(of: expiry), at: version)
     }
 
     private func remove(_ expiry: Expiry, at version: Timestamp, _ run: EntryRun) {
@@ -149,7 +162,9 @@ extension StateMachine {
 
     /// Leaves out an expiry that is due, but locked. It must not delay the expiries behind it.
     private func skip(_ expiry: Expiry, at time: Timestamp) -> Bool {
-        guard expiry.due <= time, locks.isLocked(expiry.key), !isPlanted(.expiryIgnoresLocks)
+        guard expiry.due <= time,
+            merge.isInTransit(expiry.key)
+                || locks.isLocked(expiry.key) && !isPlanted(.expiryIgnoresLocks)
         else { return false }
         expiries.noteSkipped(expiry)
         return true
@@ -169,6 +184,7 @@ extension StateMachine {
             var strays: [Expiry] = []
             for value in page.items.map(\.stored.bytes) {
                 let expiry = try StateMachine.expiry(in: value)
+                guard !merge.isInTransit(expiry.key) else { continue }
                 let isMarked = value.count > StateMachine.expiryFieldBytes + expiry.key.count
                 if !isMarked { expiries.expectOlderRows() }
                 if !isMarked || !bounds.contains(expiry.key) { strays.append(expiry) }

@@ -32,7 +32,7 @@ extension StateMachine {
         sessions.writeChanges(to: store, at: lastVersion)
         transactions.writeChanges(to: store, at: lastVersion)
         flushedConfiguration = configuration
-        flushedBounds = bounds
+        flushedBounds = keptKeys
         return FlushRecord(
             index: appliedIndex, term: appliedTerm,
             payload: FlushedState(self, configuration: configuration).encoded())
@@ -42,8 +42,8 @@ extension StateMachine {
     /// flush of ``prepareFlush(configuration:)`` is durable: no restart can then return to an older
     /// key range.
     package func flushFinished() {
-        // Only a split leaves keys outside the range.
-        guard let flushedBounds, generation > .first else { return }
+        // Only a split or a cancelled merge leaves keys outside the range.
+        guard let flushedBounds, generation > .first || merge.isUsed else { return }
         store.restrict(toUserKeysFrom: flushedBounds.lower, upTo: flushedBounds.upper)
     }
 
@@ -73,6 +73,7 @@ extension StateMachine {
             lastVersion = flushed.lastVersion
             historyFloor = flushed.historyFloor
             rulesFloor = flushed.rulesFloor
+            merge = flushed.merge
             logDigest = flushed.logDigest
             if let extent = flushed.extent {
                 bounds = extent.bounds
@@ -89,7 +90,7 @@ extension StateMachine {
             throw .damagedState("flush record: \(error)")
         }
         store.raiseHistoryFloor(to: historyFloor)
-        flushedBounds = bounds
+        flushedBounds = keptKeys
         flushFinished()
         return true
     }

@@ -26,7 +26,7 @@ extension StateMachine {
         _ key: Bytes, at version: Timestamp?, blocks: PinnedBlocks
     ) -> StoreRead<Result<ReadAnswer, ReadError>> {
         guard bounds.contains(key) else { return .ready(.failure(.outsideTablet)) }
-        switch point(of: version) {
+        switch point(of: version, floor: readFloor(of: [key])) {
         case .failure(let error): return .ready(.failure(error))
         case .success(let point):
             switch store.get(.user(key), at: point.time, blocks: blocks) {
@@ -49,7 +49,7 @@ extension StateMachine {
         guard keys.allSatisfy({ bounds.contains($0) }) else {
             return .ready(.failure(.outsideTablet))
         }
-        switch point(of: version) {
+        switch point(of: version, floor: readFloor(of: keys)) {
         case .failure(let error): return .ready(.failure(error))
         case .success(let point): return readMany(keys, point, blocks)
         }
@@ -91,18 +91,28 @@ extension StateMachine {
     }
 
     /// Returns the version of a read, or the reason to refuse the read (Rules S4, S8).
-    func point(of version: Timestamp?) -> Result<ReadVersion, ReadError> {
+    func point(of version: Timestamp?, floor: @autoclosure () -> Timestamp) -> Result<
+        ReadVersion, ReadError
+    > {
         guard let version else {
             // No applied write is above the last version, so the newest values are the values at
             // that version.
             return .success(ReadVersion(time: .newest, shown: lastVersion))
         }
-        guard version >= readFloor else {
+        guard version >= floor() else {
             reached(.historyGone)
-            return .failure(.historyGone(floor: readFloor))
+            return .failure(.historyGone(floor: floor()))
         }
         guard version <= lastVersion else { return .failure(.ahead(last: lastVersion)) }
-        return .success(ReadVersion(time: version, shown: version))
+        // Behind a seam, a lower version is allowed if no key has changed since (Rule M5).
+        return .success(ReadVersion(time: max(version, readFloor), shown: version))
+    }
+
+    private func readFloor(of keys: [Bytes]) -> Timestamp {
+        guard !merge.seams.all.isEmpty, let first = keys.min(), let last = keys.max() else {
+            return readFloor
+        }
+        return readFloor(in: KeyInterval(lower: first, upper: Bytes(last.array + [0])))
     }
 
     /// The version below which reads are refused. During the replay after a restart, the store's

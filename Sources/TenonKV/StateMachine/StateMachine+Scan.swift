@@ -69,7 +69,7 @@ extension StateMachine {
         switch place(of: request) {
         case .failure(let error): return .ready(.failure(error))
         case .success(let place):
-            let inside = place.interval.clipped(to: bounds)
+            let inside = place.interval.clipped(to: place.bounds)
             guard !inside.isEmpty else {
                 // A request for another tablet must not look like an empty page.
                 guard place.interval.isEmpty else { return .ready(.failure(.outsideTablet)) }
@@ -91,20 +91,26 @@ extension StateMachine {
     /// The rest of the interval and the version, after the page token is decoded.
     private struct ScanPlace {
         var interval: KeyInterval
+        /// The keys that the page may cover: those of the tablet in which the scan has begun.
+        var bounds: KeyInterval
         var point: ReadVersion
     }
 
     private func place(of request: TabletScan) -> Result<ScanPlace, ReadError> {
         var interval = request.interval
         var version = request.version
+        var bounds = bounds
         if let bytes = request.pageToken {
             guard let token = PageToken.decoded(bytes), token.isReversed == request.isReversed,
                 token.key >= interval.lower, interval.upper.map({ token.key <= $0 }) ?? true
             else { return .failure(.badToken) }
             if request.isReversed { interval.upper = token.key } else { interval.lower = token.key }
             version = token.version ?? request.version
+            bounds = bounds.clipped(to: merge.seams.formerTablet(of: token))
         }
-        return point(of: version).map { ScanPlace(interval: interval, point: $0) }
+        return point(of: version, floor: readFloor(in: interval.clipped(to: bounds))).map {
+            ScanPlace(interval: interval, bounds: bounds, point: $0)
+        }
     }
 
     private func answer(
@@ -117,14 +123,16 @@ extension StateMachine {
                 PageToken(key: $0, version: place.point.shown, isReversed: isReversed).encoded()
             }
         } else {
-            token = borderToken(of: place.interval, isReversed: isReversed)
+            token = borderToken(of: place.interval, in: place.bounds, isReversed: isReversed)
         }
         return ScanAnswer(rows: page.rows, at: place.point.shown, pageToken: token)
     }
 
     /// Returns a token for the neighbor tablet if `interval` continues there, otherwise nil.
     /// `interval` overlaps this tablet.
-    private func borderToken(of interval: KeyInterval, isReversed: Bool) -> Bytes? {
+    private func borderToken(of interval: KeyInterval, in bounds: KeyInterval, isReversed: Bool)
+        -> Bytes?
+    {
         let border: Bytes
         if isReversed {
             guard interval.lower < bounds.lower else { return nil }

@@ -18,7 +18,9 @@ extension StateMachine {
             "entry \(entry.index) passed after \(appliedIndex) of tablet \(tablet)")
         do throws(KVError) {
             switch entry.kind {
-            case .commands: lastVersion = try checkedBatch(entry).last
+            case .commands:
+                lastVersion = try checkedBatch(entry).last
+                if let step = MergeStep(entry) { apply(step, at: lastVersion, nil) }
             case .split: try applySplit(entry)
             case .noop, .configuration: break
             }

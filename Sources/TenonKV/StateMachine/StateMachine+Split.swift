@@ -12,7 +12,7 @@ extension StateMachine {
     /// inside the key range.
     package func canSplit(_ split: TabletSplit) -> Bool {
         split.tablet == tablet && split.generation == generation && bounds.lower < split.at
-            && bounds.upper.map { split.at < $0 } ?? true
+            && merge.plan == nil && bounds.upper.map { split.at < $0 } ?? true
     }
 
     /// Returns the flush record of the new tablet. The next entry, at `index` of `term`, splits
@@ -59,6 +59,7 @@ extension StateMachine {
         lastSplit = CommittedSplit(split, at: entry.index, entry.term, upper: bounds.upper)
         bounds = KeyInterval(lower: bounds.lower, upper: split.at)
         generation = split.newGeneration
+        merge.seams.remove(from: split.at)
         expiries.restartReview()
     }
 

@@ -68,12 +68,13 @@ package final class StateMachine {
     }
 
     package let tablet: TabletID
-    /// The tablet's key range, which becomes smaller with each split.
+    /// The tablet's key range, which splits and merges change.
     package internal(set) var bounds: KeyInterval
     /// Counts the changes of ``bounds``.
     package internal(set) var generation: Generation
     /// The last split of this tablet; nil if the tablet was never split.
     package internal(set) var lastSplit: CommittedSplit?
+    package internal(set) var merge = MergeState()
     package let configuration: Configuration
     let store: Store
 

@@ -22,6 +22,8 @@ package struct ChangeScan: Sendable {
     private static let batchBytesMax = 4 << 20
 
     private let after: Timestamp
+    /// The keys whose seams limit the history; nil for all that the store has.
+    private var watched: KeyInterval?
     private var walk: VersionWalk
     /// The changes so far, in no order.
     private var batch: ChangeBatch
@@ -34,15 +36,23 @@ package struct ChangeScan: Sendable {
     ) {
         precondition(after < through, "changes after \(after) and up to \(through)")
         self.after = after
+        watched = interval
         walk = VersionWalk(from: interval.lower, to: interval.upper)
         batch = state.store.rangeDeletions(
             in: walk, after.next...through, bytesMax: ChangeScan.batchBytesMax)
         bytes = batch.changes.reduce(0) { $0 + $1.byteCount }
     }
 
+    /// Starts a scan for a merge, which copies the seams together with the changes.
+    init(ofStoreOf state: StateMachine, after: Timestamp, through: Timestamp) {
+        self.init(of: state, interval: state.bounds, after: after, through: through)
+        watched = nil
+    }
+
     /// Visits the next keys.
     package mutating func step(_ state: StateMachine, blocks: PinnedBlocks) -> Step {
-        guard after >= state.readFloor else { return .historyGone(floor: state.readFloor) }
+        let floor = watched.map(state.readFloor(in:)) ?? state.readFloor
+        guard after >= floor else { return .historyGone(floor: floor) }
         switch state.store.changes(&walk, in: after.next...batch.through, blocks: blocks) {
         case .needs(let read): return .needs(read)
         case .ready(let found):

@@ -98,6 +98,7 @@ extension DirectoryOrder {
         case .dropKeyspace(let name): ("keyspace drop", name)
         case .moveReplica(let tablet, let from, let to):
             ("tablet move", "\(tablet) from \(from) to \(to)")
+        case .mergeTablet(let tablet): ("tablet merge", "\(tablet)")
         case .abandonTablet(let tablet): ("tablet abandon", "\(tablet)")
         case .splitTablet(let tablet, _): ("tablet split", "\(tablet)")
         case .access(let order): order.auditText

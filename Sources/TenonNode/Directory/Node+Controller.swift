@@ -46,6 +46,7 @@ extension Node {
         case .write(let change): write(change, to: directory)
         case .split(let order, let nodes):
             for node in nodes { tell(.splitTablet(order), to: node) }
+        case .merge(let request, let plan): send(request, of: plan)
         case .createReplicas(let tablet): requestFirstReplicas(of: tablet)
         case .removeReplica(let member, let tablet):
             guard !controller.state.isAwaitedByBackup(tablet, at: clock.eventTime) else { return }

@@ -33,6 +33,9 @@ extension Node {
             else {
                 throw Node.directoryMoves
             }
+            if let refusal = controller.refusal(ofRepeated: order, now: waiter.arrivedAt) {
+                throw refusal
+            }
             var change = try controller.state.change(
                 for: order, by: waiter.connection.caller.credential.holder, at: time,
                 isAlive: isAnswering, programs: program,

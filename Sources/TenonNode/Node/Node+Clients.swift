@@ -185,6 +185,7 @@ extension Node {
             return Refusal(
                 .staleDescriptor, "tablet \(tablet.id) is of generation \(tablet.generation)")
         }
+        guard !tablet.machine.refusesClients else { return Tablet.beingMerged }
         guard header.keyspace == tablet.record.keyspace || tablet.id == .directory else {
             return Refusal(
                 .staleDescriptor,

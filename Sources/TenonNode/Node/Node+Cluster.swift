@@ -81,6 +81,7 @@ extension Node {
         case .setLeader(let tablet, let node): handOver(tablet, to: node, now: now)
         case .createReplica(let record, let configuration):
             create(record, provedBy: configuration, now: now)
+        case .merge(let message): handle(message, from: node, now: now)
         case .splitTablet(let order): split(order, now: now)
         case .requestSplit(let request):
             guard prepareController() else { return }
@@ -108,7 +109,7 @@ extension Node {
     }
 
     /// Whether this node leads the directory. If so, tells the controller the current term.
-    private func prepareController() -> Bool {
+    func prepareController() -> Bool {
         guard let directory = ledDirectory else { return false }
         controller.lead(in: directory.raft.term)
         return true
@@ -148,6 +149,7 @@ extension Node {
     func runMemberRound(now: Instant) {
         takeOwnMessages(now: now)
         updateSplits(now: now)
+        continueMerges(now: now)
         requestMissingReplicas(now: now)
         requestSizeSplits(now: now)
         guard now >= members.nextRound else { return }

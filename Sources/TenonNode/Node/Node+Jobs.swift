@@ -71,6 +71,7 @@ extension Node {
             tablet.resumeRestore(with: loaded)
         case (.directoryBlocks, .blocks(let loaded)): resumeDirectoryScan(with: loaded)
         case (.watchBlocks, .blocks(let loaded)): tablet.resumeCatchUp(with: loaded)
+        case (.mergeBlocks, .blocks(let loaded)): merges.senders[tablet.id]?.resume(with: loaded)
         case (.expiryBlocks, .blocks(let loaded)): tablet.resumeExpiry(with: loaded)
         case (.digestBlocks, .blocks(let loaded)):
             tablet.digests.content.add(loaded)

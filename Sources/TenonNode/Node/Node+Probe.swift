@@ -1,6 +1,6 @@
 package import TenonCore
-import TenonDirectory
-import TenonKV
+package import TenonDirectory
+package import TenonKV
 import TenonLog
 package import TenonRaft
 package import TenonStore
@@ -156,16 +156,18 @@ extension Node {
     /// transactions, remembered commits and expiries. Returns nil if there is none.
     package func probeUnfinishedWork(of id: TabletID) -> String? {
         guard let machine = tablets.peek(id)?.machine else { return nil }
+        if let plan = machine.merge.plan { return "tablet \(id) has not finished \(plan)" }
         if let due = machine.nextExpiry { return "tablet \(id) has a value that expires at \(due)" }
         return machine.standingEvents.first.map { "tablet \(id) has not finished \($0)" }
     }
 
-    /// The tablets of dropped keyspaces, by this node's copy of the directory.
+    /// The tablets of dropped keyspaces and the merged tablets, as far as this node knows.
     package var probeDropped: [TabletID] {
         let directory = cluster.directory
         let dropped = directory.keyspaces.filter(\.isDropped).map(\.id)
-        if dropped.isEmpty { return [] }
-        return directory.tablets.filter { dropped.contains($0.keyspace) }.map(\.id)
+        let merged = controller.state.merges.compactMap(\.retired?.id)
+        if dropped.isEmpty { return merged }
+        return merged + directory.tablets.filter { dropped.contains($0.keyspace) }.map(\.id)
     }
 
     /// Returns the term in which this node may serve reads of a tablet by its lease, without a
@@ -190,6 +192,21 @@ extension Node {
             proposedFloors: tablets.all.filter { $0.rulesFloor > $0.machine.rulesFloor }.map {
                 ($0.id, $0.rulesFloor, $0.raft.membership)
             })
+    }
+
+    /// The unfinished merges, if this node leads the directory.
+    package var probeMerges: [MergeRecord] {
+        ledDirectory == nil ? [] : controller.state.merges
+    }
+
+    /// Returns the stage of the page that this node wants next as the leader of a receiver.
+    package func probeMergeStage(of id: TabletID) -> MergePosition.Stage? {
+        merges.receivers[id]?.stage
+    }
+
+    /// Whether a replica on this node has opened a merge, or is frozen for one.
+    package func probeIsMerging(_ id: TabletID) -> Bool {
+        tablets.peek(id)?.machine.merge.plan != nil
     }
 
     /// The unfinished splits, if this node leads the directory; empty on other nodes.

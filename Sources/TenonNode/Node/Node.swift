@@ -56,6 +56,7 @@ package final class Node {
     /// Changes of members in tablets that are led here.
     var members = MemberWork()
     var splits = SplitWork()
+    var merges = MergeWork()
     var clock: NodeClock
 
     // Clients, and the turn.

@@ -58,6 +58,7 @@ package enum ClusterMessage: Sendable {
     /// From a tablet's leader to the directory's leader: a split request, because the tablet is too
     /// large.
     case requestSplit(SplitRequest)
+    indirect case merge(MergeMessage)
     case access(AccessMessage)
     case backupKeys(BackupKeyMessage)
     /// To the directory's leader: the sender's data folder names this logic version (Rule U1).
@@ -125,6 +126,9 @@ extension ClusterMessage {
         case .locality(let text):
             writer.uint8(12)
             writer.lengthPrefixed(text)
+        case .merge(let message):
+            writer.uint8(42)
+            message.encode(to: &writer)
         case .splitTablet(let split):
             writer.uint8(40)
             split.encode(to: &writer)
@@ -207,6 +211,7 @@ extension ClusterMessage {
         case 12:
             self = .locality(
                 try reader.lengthPrefixedText("locality", atMost: Limits.localityBytesMax))
+        case 42: self = .merge(try MergeMessage(from: &reader))
         case 40: self = .splitTablet(try TabletSplit(from: &reader))
         case 41:
             self = .requestSplit(

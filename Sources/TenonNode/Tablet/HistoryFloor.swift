@@ -18,6 +18,8 @@ struct HistoryFloor {
     /// The time for which old versions stay readable. Nil while the keyspace is unknown: the floor
     /// then does not move.
     var retention: TimeSpan?
+    /// The floor stays until this time, because a merge copies the history.
+    var pausedUntil = Instant.zero
     /// The version of the last client write that this replica knows.
     private var lastWrite: Timestamp
     private var samples: VersionSamples

@@ -220,6 +220,16 @@ extension Tablet {
             history.holds.served(
                 scanned, after: scan.page, next: next, now: times.lastTurn)
         }
+        tellHold(into: &output)
+    }
+
+    /// Holds the version of a scan that has begun in the source of a merge.
+    func holdHistory(at version: Timestamp, into output: inout TabletOutput) {
+        history.holds.renew(version, now: times.lastTurn)
+        tellHold(into: &output)
+    }
+
+    private func tellHold(into output: inout TabletOutput) {
         guard let version = history.holds.takeWord(now: times.lastTurn) else { return }
         for member in raft.membership.members.withData where member.replica != replica {
             output.nodeMessages.append((member.node, .historyHold(tablet: id, version: version)))

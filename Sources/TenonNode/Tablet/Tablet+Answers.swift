@@ -63,7 +63,7 @@ extension Tablet {
     /// None of them has run, so the clients may send them to the right tablet.
     func refuseMisrouted(into output: inout TabletOutput) {
         refusePending(
-            Refusal(.staleDescriptor, "tablet \(id) was split: ask for the directory"),
+            Refusal(.staleDescriptor, "tablet \(id) was split or merged: ask for the directory"),
             into: &output)
     }
 

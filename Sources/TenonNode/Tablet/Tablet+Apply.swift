@@ -26,6 +26,9 @@ extension Tablet {
                 return
             }
             guard isResumed || !waitsForOwnLog(entry) else { return }
+            let isMerge = entry.mergeStep != nil
+            if isMerge, output.deferred != nil || !prepareMergeStep(in: entry) { return }
+            let merge = isMerge ? machine.merge.plan : nil
             let split = effectiveSplit(entry)
             if let split, !ensureNewTabletExists(for: split, into: &output) { return }
             do {
@@ -33,6 +36,7 @@ extension Tablet {
                 output.commands += isResumed ? Tablet.commandsAppliedPerTurn : work
                 finishApply(entry, outcomes, into: &output)
                 if let split { splitApplied(split, into: &output) }
+                if isMerge { mergeStepApplied(after: merge, into: &output) }
             } catch {
                 quarantine("entry \(entry.index): \(error)", into: &output)
             }
@@ -128,7 +132,7 @@ extension Tablet {
             answer(proposal, outcomes, of: entry, into: &output)
         }
         noteStep(into: &output)
-        if upkeep != nil { beginContentDigest(askedBy: entry) }
+        if upkeep != nil, entry.mergeStep == nil { beginContentDigest(askedBy: entry) }
     }
 
     private func answerDigestQuestion(at index: LogIndex, into output: inout TabletOutput) {

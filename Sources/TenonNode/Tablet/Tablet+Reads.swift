@@ -109,6 +109,9 @@ extension Tablet {
         guard accepts(rulesVersion: read.waiter.rulesVersion) else {
             return answer(read.waiter, .refusal(Tablet.rulesOutdated), into: &output)
         }
+        guard !machine.refusesClients else {
+            return answer(read.waiter, .refusal(Tablet.beingMerged), into: &output)
+        }
         let hasMemory = read.waiter.connection.takesAnswer(to: read.waiter)
         if let deferred = output.deferred, !hasMemory || read.needsLoop {
             return deferred.leave(read)

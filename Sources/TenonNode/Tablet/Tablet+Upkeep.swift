@@ -107,11 +107,14 @@ extension Tablet {
     private static let transactionHoldMax = TimeSpan.seconds(3_600)
 
     private func raiseHistoryFloor(at time: WallTime) {
+        guard machine.merge.plan == nil, times.lastTurn >= history.pausedUntil else { return }
+        let seamed = machine.merge.seams.floorMax(
+            forMergesAfter: Timestamp(time).earlier(by: history.retention ?? .zero))
         let held = max(
             machine.closedVersion(in: machine.bounds),
             Timestamp(time).earlier(by: Tablet.transactionHoldMax))
         let floor = history.next(
-            after: machine.historyFloor, last: min(machine.lastVersion, held), at: time,
+            after: machine.historyFloor, last: min(machine.lastVersion, held, seamed), at: time,
             now: times.lastTurn,
             scanRetention: configuration.scanRetention)
         if let floor { proposeUpkeep(.raiseHistoryFloor(to: floor)) }

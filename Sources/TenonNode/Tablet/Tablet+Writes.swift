@@ -157,16 +157,22 @@ extension Tablet {
         _ operations: [Operation], above version: Timestamp,
         terms: LifeCycleTerms = LifeCycleTerms()
     ) -> LogIndex? {
+        let commands = operations.map { operation in
+            var command = Command(operation: operation)
+            command.terms = terms
+            return Bytes(command.encoded())
+        }
+        return proposeUpkeep(encoded: commands, above: version)
+    }
+
+    /// Does the same for commands that are encoded already.
+    func proposeUpkeep(encoded commands: [Bytes], above version: Timestamp) -> LogIndex? {
         guard servesAsLeader, let agreed = times.agreed else { return nil }
         let before = clock
         var batch = CommandBatchBuilder(logicVersion: proposalLogic)
-        for operation in operations {
-            var command = Command(operation: operation)
-            command.terms = terms
-            batch.append(Bytes(command.encoded()))
-        }
+        for command in commands { batch.append(command) }
         clock.observe(version)
-        let base = clock.reserve(operations.count, at: agreed)
+        let base = clock.reserve(commands.count, at: agreed)
         do {
             return try raft.propose(.commands, batch.finish(base: base))
         } catch {

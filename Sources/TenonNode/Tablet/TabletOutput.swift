@@ -66,6 +66,8 @@ enum TabletJob: Sendable, Hashable {
     case watchBlocks
     /// Blocks for the search for expired values.
     case expiryBlocks
+    /// Blocks for a page that the source of a merge sends.
+    case mergeBlocks
     /// Blocks for the scan of the directory.
     case directoryBlocks
     /// A slice of a flush, a merge or another store job.

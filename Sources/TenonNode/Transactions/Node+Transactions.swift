@@ -1,4 +1,5 @@
 import TenonCore
+import TenonDirectory
 import TenonKV
 import TenonRaft
 import TenonWire
@@ -13,6 +14,12 @@ extension Node {
         var message = message
         message.origin = id
         if deliver(message, now: now) { return }
+        if message.demand != .none, logicInForce >= .aging,
+            cluster.descriptor(of: message.to) == nil
+        {
+            guard !answerForDeletedTablet(message, now: now) else { return }
+            peers.send(.transaction(message), to: cluster.leader)
+        }
         let own = tablets.peek(message.to)?.leaderNode
         let known = own == NodeID(0) || own == id ? nil : own
         if message.repetition == 0, let leader = known ?? cluster.places.leader(of: message.to) {
@@ -31,10 +38,27 @@ extension Node {
     func received(_ message: TransactionMessage, from node: NodeID, now: Instant) {
         guard isFormed else { return }
         cluster.places.note(leader: message.origin, of: message.from)
-        guard !deliver(message, now: now), message.origin == node,
+        guard !deliver(message, now: now), !answerForDeletedTablet(message, now: now),
+            message.origin == node,
             let leader = tablets.peek(message.to)?.leaderNode, leader != node
         else { return }
         peers.send(.transaction(message), to: leader)
+    }
+
+    /// Answers a question to a tablet that has vanished, if this node's replica of the directory
+    /// proves that. Returns whether it has answered.
+    ///
+    /// The source of a merge has no open transaction, and all participants have its commits (Rule
+    /// M4). So a transaction that is still open elsewhere has not got its yes vote.
+    private func answerForDeletedTablet(_ question: TransactionMessage, now: Instant) -> Bool {
+        guard question.demand != .none, controller.state.isDeleted(question.to),
+            !isPlanted(.mergedTabletSilent)
+        else { return false }
+        var answer = question
+        (answer.from, answer.to, answer.demand) = (question.to, question.from, .none)
+        answer.standing = if case .committed = question.standing { .gone } else { .no }
+        send(answer, now: now)
+        return true
     }
 
     /// Passes a message to its tablet. Returns false unless this node leads the tablet.

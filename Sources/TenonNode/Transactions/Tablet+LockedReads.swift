@@ -35,7 +35,7 @@ extension Tablet {
             read.lockWait = nil
             return true
         }
-        if read.staleness == .any, lowest.previous >= machine.readFloor {
+        if read.staleness == .any, lowest.previous >= machine.readFloor(in: machine.bounds) {
             read.lockWait = LockWait(metAt: lowest, closedSince: nil, version: lowest.previous)
             return true
         }
@@ -53,7 +53,9 @@ extension Tablet {
                 reached(.poolClosedForRead)
                 transactions.closing.close(pool, of: key, now: times.lastTurn)
             }
-        } else if lowest > wait.metAt, wait.version.map({ $0 < machine.readFloor }) ?? true {
+        } else if lowest > wait.metAt,
+            wait.version.map({ $0 < machine.readFloor(in: machine.bounds) }) ?? true
+        {
             wait.version = machine.lastVersion
         }
         read.lockWait = wait

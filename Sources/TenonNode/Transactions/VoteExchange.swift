@@ -218,6 +218,11 @@ struct VoteExchange {
         nextForgetting = now + VoteExchange.patience
         // A `refuse` has no event if the session's time is still ahead. The next demand repeats it.
         refusing = []
+        forgetConfirmed()
+    }
+
+    /// Forgets the commits that all other participants have.
+    mutating func forgetConfirmed() {
         for id in entries.filter({ $1.isCommitted && $1.missing.isEmpty }).keys.sorted() {
             forget(id)
         }

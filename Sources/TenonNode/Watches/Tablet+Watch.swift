@@ -21,7 +21,7 @@ extension Tablet {
         if request.mayWait {
             reads.watches.requested(at: times.lastTurn, lastVersion: machine.lastVersion)
         }
-        let after = request.after ?? machine.readFloor
+        let after = request.after ?? machine.readFloor(in: request.interval)
         let closed = watchedVersion(in: interval)
         reads.watches.visits += reads.watches.recent?.visits(after: after) ?? 0
         let batch =
@@ -121,7 +121,7 @@ extension Tablet {
                 answer(read.waiter, .refusal(Tablet.readExpired), into: &output)
                 continue
             }
-            let after = request.after ?? machine.readFloor
+            let after = request.after ?? machine.readFloor(in: request.interval)
             let closed = watchedVersion(in: request.interval)
             guard after < closed else {
                 answer(read.waiter, .changes(ChangeBatch(through: after)), into: &output)

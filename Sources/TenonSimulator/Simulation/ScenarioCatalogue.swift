@@ -10,6 +10,7 @@ package enum ScenarioCatalogue {
         splitSessions, cities, leases, stale, elsewhere, learners, witness, payday,
         keyspaces, absences, scans, evictions, borders, stalls,
         backlogs, revocations, safeguards, transactions, participants, aging, phantoms,
+        merges, mergedLedgers,
     ]
 
     /// Returns the scenario with this name; nil if there is none.

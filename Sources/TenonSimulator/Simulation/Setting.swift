@@ -43,6 +43,8 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case operations
     /// The requests per second from which load splits and moves tablets.
     case balanceAbove = "balance-above"
+    /// The longest time between two orders to merge or split a tablet, in ms; see ``Merger``.
+    case mergeMilliseconds = "merge-ms"
     /// The length of the load and of the faults, in seconds.
     case spanSeconds = "span-s"
     /// The threads of each lane. With more than one, the nodes also have workers. No seed draws

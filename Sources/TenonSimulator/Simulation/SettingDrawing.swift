@@ -8,6 +8,7 @@ struct SettingDrawing {
     private var draws: SeededGenerator
     /// The draws for the balance of load, which leave all other draws unchanged.
     private var balanceDraws: SeededGenerator
+    private var mergeDraws: SeededGenerator
     private var setting = Setting()
 
     /// The largest number of bytes that the clients of a run write, as keys and values.
@@ -18,6 +19,7 @@ struct SettingDrawing {
     init(seed: UInt64) {
         draws = SeededGenerator(seed: seed ^ 0x0D1E_5E77)
         balanceDraws = SeededGenerator(seed: seed ^ 0x0BA1_A2CE)
+        mergeDraws = SeededGenerator(seed: seed ^ 0x03E2_6E50)
     }
 
     /// Returns the setting for a run of `scenario`. Adds the drawn kinds of faults to the scenario.
@@ -31,6 +33,9 @@ struct SettingDrawing {
         boundLoad(scenario)
         if balanceDraws.below(3) == 0, !scenario.workloads.contains(StaleWorkload.name) {
             setting[.balanceAbove] = balanceDraws.pick([4, 40])
+        }
+        if mergeDraws.below(3) == 0, !scenario.workloads.contains(StaleWorkload.name) {
+            setting[.mergeMilliseconds] = mergeDraws.pick([300, 2_000])
         }
         setting.apply(to: &scenario)
         return setting

@@ -150,6 +150,10 @@ package final class Simulation {
         // Every fault ends with the load at the latest.
         cluster.faultsEnd = cluster.now + scenario.span
         injector.begin()
+        if let pause = scenario.setting[.mergeMilliseconds] {
+            Merger(cluster, pauseMax: pause, seed: report.seed).run(
+                until: cluster.now + scenario.span)
+        }
         pass(scenario.span + .milliseconds(1))
         injector.end()
         revoker?.end()
@@ -246,13 +250,15 @@ package final class Simulation {
         guard
             injector.counts.contains(where: { making.contains($0.name) })
                 || scenario.setting[.balanceAbove] != nil
+                || scenario.setting[.mergeMilliseconds] != nil
         else {
             return founding
         }
         let newest = cluster.hosts.compactMap { $0.node?.describe() }
             .max { $0.version < $1.version }
         let known = newest?.tablets.filter { $0.id != .directory } ?? []
-        return known.count > founding.count ? known : founding
+        return known.count > founding.count || known.contains { $0.generation > .first }
+            ? known : founding
     }
 
     /// Whether every tablet has a leader that serves.
@@ -294,12 +300,14 @@ package final class Simulation {
     private func checkConvergence() {
         let isEqual = pass(atMost: Simulation.convergenceBound) {
             self.tablets.allSatisfy { self.difference(in: $0) == nil }
-                && self.splitsUnderWay.isEmpty && self.citiesWithoutCopy.isEmpty
+                && self.splitsUnderWay.isEmpty && self.mergesUnderWay.isEmpty
+                && self.citiesWithoutCopy.isEmpty
         }
         guard !isEqual else { return }
         let differences =
             tablets.compactMap { difference(in: $0) }
             + splitsUnderWay.map { "the split of tablet \($0.tablet) does not end" }
+            + mergesUnderWay.map { "the merge of tablet \($0.source.tablet) does not end" }
             + citiesWithoutCopy
         fail(.convergence, differences.joined(separator: "; "))
     }
@@ -314,6 +322,13 @@ package final class Simulation {
         } catch {
             fail(error.check, error.message)
         }
+    }
+
+    /// A merge stays unconfirmed while a replica of its receiver is damaged (Rule M6).
+    private var mergesUnderWay: [TabletMerge] {
+        cluster.hosts.flatMap { $0.node?.probeMerges ?? [] }.filter {
+            $0.retired == nil || checker.damaged.isEmpty
+        }.map(\.plan)
     }
 
     private var splitsUnderWay: [TabletSplit] {

@@ -21,6 +21,9 @@ final class MergeInput {
         bytesTotal = Levels.bytes(of: runs.joined())
         hasGarbage = bytesTotal < Levels.bytes(of: plan.runs.joined())
         var deletions = runs.joined().flatMap(\.tombstones.deletions)
+        if plan is ShedPlan {
+            deletions = deletions.compactMap { $0.clipped(from: nil, to: context.userRange?.upper) }
+        }
         if let memtable = plan.memtable {
             deletions +=
                 memtable.logic >= .aging

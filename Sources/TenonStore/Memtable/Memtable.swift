@@ -78,6 +78,14 @@ final class Memtable: @unchecked Sendable {
         }
     }
 
+    /// Adds range deletions whose versions may be below ``lastVersion``.
+    func insertLate(_ deletions: [RangeDeletion]) {
+        precondition(!isFrozen, "\(deletions.count) range deletions for a frozen memtable")
+        tombstones = RangeTombstones(tombstones.deletions + deletions)
+        lastVersion = max(lastVersion, tombstones.newestVersion)
+        logic = max(logic, .aging)
+    }
+
     private func beginWrite(at version: Timestamp) {
         precondition(!isFrozen, "a write at \(version) to a frozen memtable")
         precondition(version >= lastVersion, "a write at \(version) after one at \(lastVersion)")

@@ -48,6 +48,7 @@ extension Store {
             if let plan = DropPlan(levels, userRange) { return start(plan) }
             mayHaveForeignTables = false
         }
+        if let plan = nextShedPlan() { return start(plan) }
         let bytesFree = space.bytesForCompactions
         if let plan = picker.pick(levels, of: userRange, bytesFree: bytesFree, configuration) {
             return start(plan)

@@ -43,6 +43,8 @@ package final class Store {
     package internal(set) var contentGeneration: UInt64 = 0
     /// Whether there may be tables that contain only keys of other tablets.
     var mayHaveForeignTables = false
+    /// Whether tables that reach beyond ``userRange`` are rewritten at once (``shed(from:)``).
+    var isShedding = false
     /// The jobs that have begun and not ended.
     var jobsOut = RunningJobs()
     var rekeying: Rekeying

@@ -5,11 +5,11 @@ import TenonText
 import TenonWire
 import TenonOperations
 
-/// `tenon tablet`: lists, splits and moves tablets, and transfers their leadership.
+/// `tenon tablet`: lists, splits, merges and moves tablets, and transfers their leadership.
 struct TabletCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "tablet",
-        abstract: "List, split and move tablets, and transfer their leadership.",
+        abstract: "List, split, merge and move tablets, and transfer their leadership.",
         discussion: """
             EXAMPLES
               tenon tablet list
@@ -17,7 +17,7 @@ struct TabletCommand: AsyncParsableCommand {
               tenon tablet move 2 --from n1 --to n4
               tenon tablet transfer 2 --to n3
             """,
-        subcommands: [List.self, Split.self, Move.self, Transfer.self, Abandon.self])
+        subcommands: [List.self, Split.self, Merge.self, Move.self, Transfer.self, Abandon.self])
 }
 
 extension TabletCommand {

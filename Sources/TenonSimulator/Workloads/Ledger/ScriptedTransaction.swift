@@ -57,7 +57,9 @@ struct ScriptedTransaction {
     {
         switch result {
         case .answer(.outcome(let outcome, _)):
-            guard let asked = prepares.popLast() else { return finish(.committed(outcome), now) }
+            guard let asked = prepares.popLast() else {
+                return finish(TransactionRun.ending(of: transaction, answeredBy: outcome), now)
+            }
             if let ending = run?.take(outcome, from: asked.participant.tablet) {
                 return finish(ending, now)
             }

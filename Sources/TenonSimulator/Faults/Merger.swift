@@ -1,0 +1,52 @@
+internal import TenonCore
+internal import TenonDirectory
+internal import TenonNode
+internal import TenonWire
+
+/// An operator who merges and splits tablets during the whole load, so that the faults of a run
+/// meet all steps of a merge (Rules M1 to M6).
+///
+/// A new border lies between the keys of two workloads.
+final class Merger {
+    private unowned let cluster: SimulatedCluster
+    private let client: SimulatedClient
+    private let pauseMax: Int
+    private var draws: SeededGenerator
+
+    /// - Parameter pauseMax: the longest time between two orders, in ms.
+    init(_ cluster: SimulatedCluster, pauseMax: Int, seed: UInt64) {
+        self.cluster = cluster
+        self.pauseMax = pauseMax
+        client = cluster.makePatientClient()
+        draws = SeededGenerator(seed: seed ^ 0x3E26_E125)
+    }
+
+    /// Gives orders until `end`.
+    func run(until end: Instant) {
+        let pause = TimeSpan.milliseconds(1 + Int(draws.below(UInt64(max(1, pauseMax)))))
+        guard cluster.now + pause + .seconds(1) < end else { return }
+        cluster.schedule(after: pause) { [self] in
+            guard let order = nextOrder() else { return run(until: end) }
+            client.start(.direct(order), tablet: .directory, within: .milliseconds(500)) {
+                [self] _ in run(until: end)
+            }
+        }
+    }
+
+    private func nextOrder() -> DirectoryOrder? {
+        let copies = cluster.hosts.compactMap { $0.node?.cluster.directory }
+        guard let directory = copies.max(by: { $0.version < $1.version }) else { return nil }
+        let sources = directory.tablets.filter { $0.keyspace == .default }.dropFirst()
+        let count = cluster.options.tabletCount
+        if draws.below(UInt64(2 * count)) < sources.count {
+            return .mergeTablet(draws.pick(Array(sources)).id)
+        }
+        let lower = draws.pick(InitialDirectory.tablets(count: count)).lower
+        let key = KeyRoom.border(of: draws.pick(WorkloadCatalogue.general), inTabletFrom: lower)
+        let long = cluster.options.clients.stretch.key(key)
+        let border = long[0..<min(long.count, Limits.borderBytesMax)]
+        return directory.tablet(of: .default, holding: border).map {
+            .splitTablet($0.id, at: border)
+        }
+    }
+}
