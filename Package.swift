@@ -136,7 +136,7 @@ let package = Package(
         .target(
             name: "TenonBackup",
             dependencies: [
-                "CExpat", "TenonCompression", "TenonDirectory",
+                "CExpat", "TenonCompression", "TenonDirectory", "TenonAudit",
                 "TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),
@@ -332,6 +332,7 @@ let package = Package(
             name: "TenonBackupTests",
             dependencies: [
                 "TenonBackup", "TenonClient", "TenonKV", "TenonStore", "TenonSimulator",
+                "TenonAudit",
                 "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
             ], swiftSettings: strict),
         .testTarget(

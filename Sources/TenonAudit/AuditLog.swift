@@ -10,6 +10,8 @@ package struct AuditLog: Sendable {
         package let number: UInt64
         package let bytes: Bytes
 
+        package init(number: UInt64, bytes: Bytes) { (self.number, self.bytes) = (number, bytes) }
+
         package var head: AuditHead { AuditHead(number: number, digest: bytes.sha256) }
     }
 
@@ -34,7 +36,9 @@ package struct AuditLog: Sendable {
     }
 
     /// Returns the next records from `number` on; none at the end of the log.
-    func records(from number: UInt64, limit: Int = Keyspace.pageLimit) async throws -> [Stored] {
+    package func records(from number: UInt64, limit: Int = Keyspace.pageLimit) async throws
+        -> [Stored]
+    {
         try await records(ScanRange(from: AuditKeys.key(max(1, number))), limit: limit)
     }
 

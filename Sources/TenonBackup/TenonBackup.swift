@@ -18,7 +18,7 @@
 //
 // ## Inputs
 //
-// - Pages of replicas, the directory and the access rules.
+// - Pages of replicas, the directory, the access rules, the audit log and the keys.
 // - The files of a target, which may be damaged, missing or foreign.
 //
 // ## Outputs
@@ -32,6 +32,7 @@
 // - A second replica confirms the values of each part by their digest (Rule B1).
 // - A restore checks all needed files before its first write, and reads all data back at the end.
 // - A restore never replaces a value that differs from the backup.
+// - A backup is encrypted as a whole, or not at all (Rule B2).
 // - Memory does not grow with the size of the data.
 //
 // ## Where to read first

@@ -1,3 +1,4 @@
+import TenonAudit
 import TenonClient
 import TenonCore
 import TenonKV
@@ -34,6 +35,9 @@ actor ModelCluster: BackupSource {
     /// A key whose tablet stops answering after a number of further pages.
     private var outage: (key: Bytes, pages: Int)?
     private var skipsItem = false
+    private var encryption: EncryptionPlan?
+    private var keys: [KeyRecord] = []
+    private(set) var audit: [AuditLog.Stored] = []
 
     init(seed: UInt64) {
         random = SeededGenerator(seed: seed)
@@ -66,6 +70,35 @@ actor ModelCluster: BackupSource {
         drop(name)
         for (id, space) in spaces where space.name == name { ends[id] = space.droppedAt }
         spaces = spaces.filter { $0.value.name != name }
+    }
+
+    /// Gives each keyspace a new key. The first call turns encryption on.
+    func rotateKeys() {
+        encryption = encryption ?? EncryptionPlan(cipher: .aes256GCM)
+        for keyspace in [.directory, .audit] + spaces.keys.sorted() {
+            let material = (0..<32).map { _ in UInt8(truncatingIfNeeded: random.next()) }
+            keys.append(
+                KeyRecord(
+                    id: (keys.last?.id ?? .plain).next, cipher: .aes256GCM, keyspace: keyspace,
+                    material: Secret(Bytes(material))))
+        }
+    }
+
+    func destroy(_ name: String) {
+        drop(name)
+        for (id, space) in spaces where space.name == name {
+            encryption?.destructions.append(EncryptionPlan.Deed(id, name: name, generation: 1))
+            keys.removeAll { $0.keyspace == id }
+        }
+    }
+
+    func addAuditRecords(_ count: Int) {
+        for _ in 0..<count {
+            audit.append(
+                AuditLog.Stored(
+                    number: lastAuditNumber().map { $0 + 1 } ?? 1,
+                    bytes: Bytes("event \(random.next())")))
+        }
     }
 
     /// Returns the keyspaces that had data at a version.
@@ -169,6 +202,11 @@ actor ModelCluster: BackupSource {
         directory.drops = ids.compactMap { id in
             spaces[id]?.droppedAt.map { KeyspaceDrop(of: id, at: $0) }
         }
+        directory.encryption = encryption
+        directory.keyspaces.append(Directory.Keyspace(id: .audit, name: AuditKeys.keyspace))
+        directory.tablets.append(
+            TabletDescriptor(
+                id: TabletID(9), keyspace: .audit, generation: .first, lower: "", upper: nil))
         return directory
     }
 
@@ -183,6 +221,12 @@ actor ModelCluster: BackupSource {
     }
 
     func accessRules() -> AccessRules? { .founding }
+    func backupKeys() -> [KeyRecord] { keys }
+    func lastAuditNumber() -> UInt64? { audit.last?.number }
+
+    func auditRecords(from number: UInt64) -> [AuditLog.Stored] {
+        Array(audit.filter { $0.number >= number }.prefix(3))
+    }
 
     func send(_ order: BackupOrder) -> Timestamp {
         switch order {

@@ -64,7 +64,7 @@ enum HouseTable {
         "TenonBackup": Row(
             targets: [
                 "CExpat", "TenonDirectory", "TenonClient", "TenonSecurity", "TenonText",
-                "TenonWire", "TenonCompression", "TenonCore",
+                "TenonWire", "TenonCompression", "TenonCore", "TenonAudit",
             ],
             products: ["NIOCore", "NIOPosix", "NIOHTTP1"],
             toolchain: ["Glibc", "Synchronization", "FoundationEssentials"]),

@@ -28,6 +28,8 @@ package struct BackupAgent {
         /// The size of the values after which a second replica confirms them, in bytes. A round can
         /// end at each of these points.
         var chunkBytes: UInt64 = 16 << 20
+        /// The size at which a file with audit records ends, in bytes.
+        var auditFileBytes = 256 << 10
         /// The number of rounds after which the index is replaced.
         var roundsPerIndex = 64
 
@@ -54,7 +56,9 @@ package struct BackupAgent {
     private static let settingsAgeMax = TimeSpan.seconds(3_600)
 
     private let source: any BackupSource
-    private let target: any BackupTarget
+    /// The target, with the cluster's keys as of the last round.
+    private var target: any BackupTarget
+    private var audit: AuditCopier
     private let settings: Settings
     private var catalog: Catalog
     /// Whether a failed write may have left a manifest that the catalog lacks.
@@ -69,14 +73,14 @@ package struct BackupAgent {
     package init(from source: any BackupSource, to target: any BackupTarget, _ settings: Settings)
         async throws
     {
-        (self.source, self.target, self.settings) = (source, target, settings)
+        (self.source, self.settings) = (source, settings)
+        audit = AuditCopier(fileBytes: settings.auditFileBytes)
         let directory = try await source.describe(notBefore: Timestamp(1))
         try directory.requireBackups()
+        let target = try await BackupAgent.unlock(target, for: directory, of: source)
+        self.target = target
         catalog = try await Catalog(.outline, of: target)
-        if let other = catalog.cluster, other != directory.cluster {
-            throw BackupError(
-                .refused, "\(target) has a backup of cluster \(other): give a new --to")
-        }
+        try BackupAgent.require(catalog.cluster, in: target, is: directory.cluster)
         let name = catalog.label?.name ?? settings.name
         copiesRules = try await source.accessRules() != nil
         record = BackupRecord(
@@ -94,6 +98,61 @@ package struct BackupAgent {
             // Otherwise, the record of a mistyped target would block the corrected command.
             try await end()
             throw error
+        }
+    }
+
+    /// Returns `target` with the keys of the cluster, if the cluster has any.
+    private static func unlock(
+        _ target: any BackupTarget, for directory: Directory, of source: any BackupSource
+    ) async throws -> any BackupTarget {
+        let label = try await BackupLabel.read(from: target)
+        try require(label?.cluster, in: target, is: directory.cluster)
+        let wantsEncryption = directory.encryption != nil
+        guard try await target.isEncrypted() ?? wantsEncryption == wantsEncryption else {
+            throw mismatch(target, name: label?.name ?? "NAME")
+        }
+        guard wantsEncryption else { return target }
+        let encrypted = EncryptedTarget(target, keys: try await source.backupKeys())
+        try label?.requireKeys(of: encrypted)
+        return encrypted
+    }
+
+    private static func require(
+        _ found: ClusterID?, in target: any BackupTarget, is cluster: ClusterID
+    ) throws {
+        guard let found, found != cluster else { return }
+        throw BackupError(.refused, "\(target) has a backup of cluster \(found): give a new --to")
+    }
+
+    /// The error for a backup that began before the encryption. A backup never mixes both forms.
+    private static func mismatch(_ target: any BackupTarget, name: String) -> BackupError {
+        BackupError(
+            .refused,
+            "the cluster's encryption has changed since the backup in \(target) began: run "
+                + "`tenon backup end \(name)`, and give a new --to")
+    }
+
+    /// Fetches the keys again, because keyspaces come and go, and keys rotate.
+    private mutating func refreshKeys(for directory: Directory) async throws {
+        if let encrypted = target as? EncryptedTarget {
+            target = EncryptedTarget(encrypted.base, keys: try await source.backupKeys())
+        } else if directory.encryption != nil {
+            throw BackupAgent.mismatch(target, name: record.name)
+        }
+    }
+
+    /// Copies the new audit records. Returns the problems, because the round is whole without them.
+    private mutating func copyAuditLog(after round: Round) async -> [String] {
+        guard copiesRules, let keyspace = round.directory.keyspace(named: AuditKeys.keyspace) else {
+            return []
+        }
+        do {
+            try await audit.copy(
+                from: source, in: round.directory.epoch, to: target.writing(dataOf: keyspace.id),
+                until: settings.isOnce ? nil : .now + settings.every.duration / 2)
+            return []
+        } catch {
+            return ["the audit log is not copied: \(error)"]
         }
     }
 
@@ -146,6 +205,7 @@ package struct BackupAgent {
         var upkeepProblems = await publish(name)
         noteProgress(at: manifest)
         directoryVersion = try await source.send(.progress(record))
+        upkeepProblems += await copyAuditLog(after: round)
         // Only new values make old rounds obsolete.
         if let keep = settings.keep, manifest.parts.contains(where: \.isBase) {
             let obsolete = catalog.obsoleteRounds(keeping: keep)
@@ -191,11 +251,12 @@ package struct BackupAgent {
     }
 
     /// Chooses a version that includes every write that was acknowledged before this call.
-    private func nextRound() async throws -> Round {
+    private mutating func nextRound() async throws -> Round {
         let deadline = ContinuousClock.now + settings.every.duration
         var directory = try await source.describe(notBefore: directoryVersion)
         let listed = directory.keyspaces
         let ended = Set(directory.drops.filter(isCopied).map(\.keyspace))
+            .union(listed.map(\.id).filter(directory.hasDestroyed))
         directory.tablets.removeAll { ended.contains($0.keyspace) }
         // A keyspace whose first tablet is still being created has no data yet.
         let served = Set(directory.tablets.map(\.keyspace))
@@ -206,10 +267,12 @@ package struct BackupAgent {
         }
         guard let through = versions.compactMap(\.self).max(), through > catalog.newest ?? .zero
         else { throw TenonError(.unavailable, .notApplied, "no tablet names a new version") }
-        guard try await source.describe(notBefore: .zero).keyspaces == listed else {
+        let present = try await source.describe(notBefore: .zero)
+        guard present.keyspaces == listed else {
             throw TenonError(
                 .unavailable, .notApplied, "a keyspace has changed at the start of the round")
         }
+        try await refreshKeys(for: present)
         return Round(
             source: source, settings: settings, directory: directory,
             silent: Set(zip(tablets, versions).filter { $1 == nil }.map(\.0.id)), through: through,
@@ -242,10 +305,13 @@ package struct BackupAgent {
                 id: keyspace.id, name: keyspace.name,
                 droppedAt: drop.map { Stored(wrappedValue: $0.version) })
         }
+        let destroyed = Set(catalog.manifests.flatMap(\.keyspaces).map(\.id))
+            .filter(round.directory.hasDestroyed).union(catalog.destroyed).sorted()
         return Manifest(
             cluster: round.directory.cluster, epoch: round.directory.epoch, through: round.through,
             keyspaces: keyspaces,
-            settings: try await file(with: content.encoded(), in: round), parts: parts)
+            settings: try await file(with: content.encoded(), in: round), parts: parts,
+            destroyed: destroyed.isEmpty ? nil : destroyed.map { Stored(wrappedValue: $0) })
     }
 
     /// Returns a file with the settings: the file of a recent round, or else a new file.

@@ -1,3 +1,4 @@
+package import TenonAudit
 package import TenonClient
 package import TenonCore
 package import TenonWire
@@ -12,6 +13,12 @@ package protocol BackupSource: Sendable {
         -> BackupPage
     /// Changes the backup's record, and returns the version of the directory.
     func send(_ order: BackupOrder) async throws(TenonError) -> Timestamp
+    /// Returns the keys for backups. Only a cluster with encryption knows this request.
+    func backupKeys() async throws -> [KeyRecord]
+    /// Returns the number of the last audit record; nil without the right to read the audit log.
+    func lastAuditNumber() async throws -> UInt64?
+    /// Returns a page of audit records, from `number` on.
+    func auditRecords(from number: UInt64) async throws -> [AuditLog.Stored]
 }
 
 extension TenonClient: BackupSource {
@@ -27,6 +34,18 @@ extension TenonClient: BackupSource {
     package func send(_ order: BackupOrder) async throws(TenonError) -> Timestamp {
         try await direct(.backup(order))
     }
+
+    package func lastAuditNumber() async throws -> UInt64? {
+        do {
+            return try await AuditLog(self).head().number
+        } catch let error as TenonError where error.kind == .denied {
+            return nil
+        }
+    }
+
+    package func auditRecords(from number: UInt64) async throws -> [AuditLog.Stored] {
+        try await AuditLog(self).records(from: number)
+    }
 }
 
 extension TenonError {
@@ -35,6 +54,9 @@ extension TenonError {
 }
 
 extension Directory {
+    /// Whether a keyspace was destroyed, so that the cluster has no key for its files.
+    func hasDestroyed(_ keyspace: KeyspaceID) -> Bool { encryption?.isDestroyed(keyspace) ?? false }
+
     /// Throws unless the cluster knows the requests of backups (Rule U1).
     func requireBackups() throws {
         guard logic.required >= .backups else {

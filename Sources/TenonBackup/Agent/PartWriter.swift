@@ -18,7 +18,7 @@ struct PartWriter {
         self.round = round
         part = template
         part.keys = KeyInterval(lower: key, upper: key)
-        values = RunWriter(to: round.files)
+        values = RunWriter(of: template.keyspace, to: round.files)
     }
 
     /// The first key that is not copied yet; nil at the end of all keys.
@@ -92,7 +92,7 @@ struct PartWriter {
 
     private mutating func writeNotes() async throws {
         guard !notes.isEmpty else { return }
-        var run = RunWriter(to: round.files)
+        var run = RunWriter(of: part.keyspace, to: round.files)
         try await run.append(notes.sorted { $0.key < $1.key })
         part.notes.append(try await run.finish())
         (notes, notesBytes) = ([], 0)

@@ -21,6 +21,7 @@ extension Catalog {
             }.joined()
             progress(batch.upperBound)
         }
+        problems += try await AuditArchive(in: target).problems()
         if let newest, windows().last?.upperBound != newest {
             problems.append("the last round cannot be restored: \(missing(newest, of: nil))")
         }
@@ -36,7 +37,9 @@ extension Catalog {
 
     private func problems(ofRound number: Int, in target: any BackupTarget) async throws -> [String]
     {
-        let manifest = manifests[number]
+        var manifest = manifests[number]
+        let gone = destroyed
+        manifest.parts.removeAll { gone.contains($0.keyspace) }
         var problems = try await Catalog.problems(of: manifest.dataFiles, in: target)
         do {
             if number == 0 || manifests[number - 1].settings != manifest.settings {

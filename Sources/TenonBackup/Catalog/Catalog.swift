@@ -40,6 +40,11 @@ package struct Catalog: Sendable {
         Set(stretches.flatMap(\.manifest.keyspaces).map(\.name)).sorted()
     }
 
+    /// The name of each keyspace of all rounds.
+    package var namesOfKeyspaces: [KeyspaceID: String] {
+        Dictionary(stretches.flatMap(\.manifest.keyspaces).map { ($0.id, $0.name) }) { $1 }
+    }
+
     /// The cluster of the backup; nil for an empty target.
     package var cluster: ClusterID? { label?.cluster ?? manifests.first?.cluster }
 
@@ -47,6 +52,9 @@ package struct Catalog: Sendable {
     package var newest: Timestamp? {
         (names.suffix(1) + damaged).compactMap(Timestamp.init(inName:)).max()
     }
+
+    /// The keyspaces that were destroyed. No restore brings them back, at any version (Rule B2).
+    var destroyed: Set<KeyspaceID> { Set((manifests.last?.destroyed ?? []).map(\.wrappedValue)) }
 
     /// The size of all parts, in bytes.
     package var bytes: Int { stretches.reduce(0) { $0 &+ $1.bytes } }
@@ -101,7 +109,10 @@ package struct Catalog: Sendable {
 
     /// Returns the keyspaces that existed at `version`.
     func keyspaces(at version: Timestamp) -> [Manifest.Keyspace] {
-        manifest(at: version)?.keyspaces.filter { $0.exists(at: version) } ?? []
+        let gone = destroyed
+        return manifest(at: version)?.keyspaces.filter {
+            $0.exists(at: version) && !gone.contains($0.id)
+        } ?? []
     }
 
     /// Returns the versions that can be restored, in ascending order.
@@ -109,10 +120,13 @@ package struct Catalog: Sendable {
     /// - Parameter name: a keyspace; nil for all keyspaces together.
     package func windows(of name: String? = nil) -> [ClosedRange<Timestamp>] {
         var windows: [ClosedRange<Timestamp>] = []
+        let gone = destroyed
         var previous: (through: Timestamp, living: Set<KeyspaceID>)?
         for stretch in stretches where stretch.manifest.through > previous?.through ?? .zero {
             let manifest = stretch.manifest
-            let wanted = manifest.keyspaces.filter { $0.name == name ?? $0.name }
+            let wanted = manifest.keyspaces.filter {
+                $0.name == name ?? $0.name && !gone.contains($0.id)
+            }
             // If a keyspace has vanished, the time of its drop and its last changes are unknown.
             let start = previous.flatMap {
                 $0.living.isSubset(of: wanted.map(\.id)) ? $0.through.next : nil
@@ -145,6 +159,13 @@ package struct Catalog: Sendable {
     /// Returns the error for a version that cannot be restored. It offers the nearest version.
     func missing(_ version: Timestamp, of name: String?) -> BackupError {
         let ends = windows(of: name).flatMap { [$0.lowerBound, $0.upperBound] }
+        if let name, ends.isEmpty,
+            !destroyed.isDisjoint(
+                with: manifests.flatMap(\.keyspaces).filter { $0.name == name }.map(\.id))
+        {
+            return BackupError(
+                .refused, "the keyspace \(name) was destroyed, so no restore brings it back")
+        }
         let nearest = ends.last { $0 <= version } ?? ends.first
         let subject = name.map { "the keyspace \($0)" } ?? "all keyspaces"
         let offer = nearest.map { "the nearest time is \($0.text): give --at \($0)" }

@@ -6,12 +6,19 @@ import TenonText
 package struct BackupLabel: Codable, Hashable, Sendable {
     static let name = "backup.json"
     /// The version of the format of all files.
-    private static let currentFormat = 1
+    private static let plainFormat = 1
+    private static let encryptedFormat = 2
 
-    private var format = BackupLabel.currentFormat
+    private var format = BackupLabel.plainFormat
     /// The name of the backup's record in the directory.
     package var name: String
     @Stored package var cluster: ClusterID
+    /// The name and the cluster in a box, as base64. It tells wrong keys from damaged files.
+    private var proof: String?
+
+    /// Whether all other files are encrypted.
+    package var isEncrypted: Bool { format == BackupLabel.encryptedFormat }
+    private var provenText: Bytes { Bytes("\(name) \(cluster)") }
 
     init(name: String, cluster: ClusterID) {
         self.name = name
@@ -19,7 +26,27 @@ package struct BackupLabel: Codable, Hashable, Sendable {
     }
 
     func write(to target: any BackupTarget) async throws {
-        try await target.write(BackupLabel.name, Bytes(try JSONText.encode(self, pretty: true)))
+        var label = self
+        if let target = target as? EncryptedTarget {
+            label.format = BackupLabel.encryptedFormat
+            label.proof = Base64.encode(Bytes(try target.seal(provenText, 0, of: BackupLabel.name)))
+        }
+        try await target.write(BackupLabel.name, Bytes(try JSONText.encode(label, pretty: true)))
+    }
+
+    /// Throws unless `target` has the key with which the backup began.
+    func requireKeys(of target: EncryptedTarget) throws {
+        do throws(KeyError) {
+            let box = Base64.decode(proof ?? "") ?? Bytes()
+            guard Bytes(try target.open(box, 0, of: BackupLabel.name)) == provenText else {
+                throw .tampered
+            }
+        } catch {
+            throw BackupError(
+                .refused,
+                "\(target)/\(BackupLabel.name): \(error); give the newest key export of cluster "
+                    + "\(cluster), or remove the file if it is damaged")
+        }
     }
 
     /// Returns the label of a target; nil if the target has none.
@@ -29,7 +56,7 @@ package struct BackupLabel: Codable, Hashable, Sendable {
         else {
             throw BackupError(.damaged, "\(target)/\(name) is damaged: remove the file")
         }
-        guard label.format == currentFormat else {
+        guard label.format == plainFormat || label.isEncrypted else {
             throw BackupError(
                 .refused, "\(target) has format \(label.format): install a newer tenon")
         }

@@ -33,6 +33,8 @@ package struct Manifest: Codable, Hashable, Sendable {
     var settings: StoredFile
     /// The parts, in the order in which they build on each other.
     var parts: [Part]
+    /// The keyspaces of earlier rounds that were destroyed with their keys; nil if there are none.
+    var destroyed: [Stored<KeyspaceID>]?
 
     /// The files of all parts.
     var dataFiles: [StoredFile] { parts.flatMap(\.files) }
@@ -120,12 +122,17 @@ struct StoredFile: Codable, Hashable, Sendable {
     }
 }
 
-extension Timestamp {
-    /// The version in 20 digits, so that names are in the order of versions.
+extension UInt64 {
+    /// The number in 20 digits, so that names are in the order of numbers.
     var padded: String {
-        let digits = String(rawValue)
+        let digits = String(self)
         return String(repeating: "0", count: 20 - digits.count) + digits
     }
+}
+
+extension Timestamp {
+    /// The version as a part of a name.
+    var padded: String { rawValue.padded }
 
     /// Reads the version of the round from the name of a manifest or a data file.
     init?(inName name: String) {

@@ -1,6 +1,7 @@
 import TenonCompression
 import TenonCore
 import TenonSecurity
+import TenonWire
 
 /// Writes a *run*: items in the order of keys, as a list of files. A file is a list of frames:
 ///
@@ -13,11 +14,14 @@ struct RunWriter {
     static let frameBytes = 64 << 10
 
     private let store: RoundFiles
+    private let keyspace: KeyspaceID
     private var frame = ByteWriter()
     private var file = ByteWriter()
     private var files: [StoredFile] = []
 
-    init(to store: RoundFiles) { self.store = store }
+    init(of keyspace: KeyspaceID, to store: RoundFiles) {
+        (self.keyspace, self.store) = (keyspace, store)
+    }
 
     mutating func append(_ items: [BackupItem]) async throws {
         for item in items {
@@ -45,7 +49,7 @@ struct RunWriter {
     }
 
     private mutating func endFile() async throws {
-        if !file.isEmpty { files.append(try await store.write(Bytes(file.take()))) }
+        if !file.isEmpty { files.append(try await store.write(Bytes(file.take()), of: keyspace)) }
     }
 }
 
@@ -63,12 +67,12 @@ final class RoundFiles: Sendable {
         self.target = target
     }
 
-    func write(_ bytes: Bytes) async throws -> StoredFile {
+    func write(_ bytes: Bytes, of keyspace: KeyspaceID = .directory) async throws -> StoredFile {
         let name = names.withLock { names in
             names.append(prefix + String(names.count + 1))
             return names[names.count - 1]
         }
-        try await target.write(name, bytes)
+        try await target.writing(dataOf: keyspace).write(name, bytes)
         return StoredFile(name: name, bytes: bytes.count, sha256: bytes.sha256.hexadecimalText)
     }
 

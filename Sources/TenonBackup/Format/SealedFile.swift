@@ -16,16 +16,18 @@ extension SealedFile {
         Bytes(content.sha256.hexadecimalText + "\n")
     }
 
-    func write(to target: any BackupTarget) async throws {
+    func write(to target: any BackupTarget, as name: String = Self.name) async throws {
         let content = Bytes(try JSONText.encode(self, pretty: false))
         guard Self.sealBytes + content.count <= Manifest.bytesMax else {
-            throw BackupError(.target, "\(target)/\(Self.name) is too large: give a shorter --keep")
+            throw BackupError(.target, "\(target)/\(name) is too large: give a shorter --keep")
         }
-        try await target.write(Self.name, Bytes(Self.seal(of: content).array + content.array))
+        try await target.write(name, Bytes(Self.seal(of: content).array + content.array))
     }
 
     /// Returns nil if the file is missing or damaged. Adds the name of a damaged file to `damaged`.
-    static func read(from target: any BackupTarget, damaged: inout [String]) async throws -> Self? {
+    static func read(
+        _ name: String = Self.name, from target: any BackupTarget, damaged: inout [String]
+    ) async throws -> Self? {
         guard let bytes = try await target.read(name, from: 0, count: Manifest.bytesMax) else {
             return nil
         }

@@ -46,6 +46,16 @@ extension ClusterID: StoredAsText {
     package init?(storedText: String) { self.init(hexadecimal: storedText) }
 }
 
+/// In base64.
+extension Bytes: StoredAsText {
+    package var storedText: String { Base64.encode(self) }
+
+    package init?(storedText: String) {
+        guard let bytes = Base64.decode(storedText) else { return nil }
+        self = bytes
+    }
+}
+
 /// Both bounds in base64: `FROM..TO`. The end of all keys is empty.
 extension KeyInterval: StoredAsText {
     package var storedText: String {

@@ -77,8 +77,14 @@ package struct Restore {
 
     /// The notes about things that the backup lacks.
     private var omissions: [String] {
-        options.keyspace == nil && rules == nil
-            ? ["the backup has no access rules, because its agent was no auditor"] : []
+        guard options.keyspace == nil else { return [] }
+        let gone = catalog.destroyed
+        let destroyed = (catalog.manifest(at: version)?.keyspaces ?? []).filter {
+            gone.contains($0.id)
+        }
+        return destroyed.map { "the keyspace \($0.name) is left out, because it was destroyed" }
+            + (rules == nil
+                ? ["the backup has no access rules, because its agent was no auditor"] : [])
     }
 
     private mutating func plan() async throws {

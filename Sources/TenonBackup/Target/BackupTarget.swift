@@ -13,6 +13,13 @@ package protocol BackupTarget: Sendable, CustomStringConvertible {
 
     /// Removes a file, if it exists.
     func remove(_ name: String) async throws
+
+    /// Returns the target for new files with data of a keyspace, which may have a key of its own.
+    func writing(dataOf keyspace: KeyspaceID) -> any BackupTarget
+}
+
+extension BackupTarget {
+    package func writing(dataOf keyspace: KeyspaceID) -> any BackupTarget { self }
 }
 
 /// Returns the target at a location: `s3://BUCKET/PATH`, or the path of a folder.

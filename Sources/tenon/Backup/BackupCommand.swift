@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import TenonBackup
 import TenonClient
+import TenonSecurity
 import TenonText
 import TenonWire
 
@@ -19,15 +20,24 @@ struct BackupCommand: AsyncParsableCommand {
               tenon backup run --to /srv/backup
               tenon backup list --from s3://bank/tenon
             """,
-        subcommands: [Run.self, List.self, Verify.self, Prune.self, End.self])
+        subcommands: [Run.self, List.self, Verify.self, Audit.self, Prune.self, End.self])
 }
 
 /// The location of an existing backup.
 struct BackupLocation: ParsableArguments {
     @Option(help: ArgumentHelp("The backup: a folder, or s3://BUCKET/PATH.", valueName: "location"))
     var from: String
+    @Option(
+        help: ArgumentHelp(
+            "The file from `tenon key export`, if the backup is encrypted.", valueName: "file"))
+    var keys: String?
 
-    func target() throws -> any BackupTarget { try BackupLocation.target(at: from) }
+    func target() async throws -> any BackupTarget {
+        let records = try keys.map { try KeyExport.read($0) } ?? []
+        return try await BackupLocation.target(at: from).unlocked(with: records) {
+            Console.note("warning: " + $0)
+        }
+    }
 
     /// Returns the target at a location. Its warnings go to standard error.
     static func target(at location: String) throws -> any BackupTarget {
@@ -42,7 +52,7 @@ struct BackupLocation: ParsableArguments {
         _ body: (inout Catalog, any BackupTarget) async throws -> Void
     ) async throws {
         try await reportingErrors(isOrder: false) {
-            let target = try target()
+            let target = try await target()
             var catalog = try await Catalog.existing(detail, in: target)
             try await body(&catalog, target)
         }

@@ -13,7 +13,8 @@ extension BackupCommand {
             discussion: """
                 The agent runs until you stop it. You can stop the agent at any moment. The next \
                 start continues the backup. The principal needs the verb export for all keyspaces. \
-                With the role auditor, the backup also contains the access rules.
+                With the role auditor, the backup also contains the access rules and the audit \
+                log. After `tenon key enable`, the agent encrypts the backup.
 
                 EXAMPLES
                   tenon backup run --to /srv/backup --keep 30d
@@ -72,7 +73,8 @@ extension BackupCommand {
                 var agent = try await BackupAgent(from: $0, to: target, settings)
                 if !agent.copiesRules {
                     Console.note(
-                        "warning: without the role auditor, the backup has no access rules")
+                        "warning: without the role auditor, the backup has no access rules "
+                            + "and no audit log")
                 }
                 guard once else {
                     return try await agent.run {

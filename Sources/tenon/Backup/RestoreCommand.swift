@@ -17,6 +17,7 @@ struct RestoreCommand: AsyncParsableCommand {
 
             EXAMPLES
               tenon restore --from /srv/backup
+              tenon restore --from s3://bank/tenon --keys backup.keys
               tenon restore --from /srv/backup --at 2026-11-23T09:14:59Z \\
                 --keyspace accounts --into accounts-before
             """)

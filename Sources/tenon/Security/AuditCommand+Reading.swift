@@ -206,7 +206,7 @@ struct RecordRange: ParsableArguments {
 }
 
 /// An event as a line of `tenon audit list`.
-private struct EventLine {
+struct EventLine {
     let event: AuditEvent
     let record: AuditRecord
     let keyspaces: [KeyspaceID: String]

@@ -1,0 +1,157 @@
+import TenonAudit
+import TenonCore
+import TenonWire
+import Testing
+
+@testable import TenonBackup
+
+/// Encrypted backups (Rule B2), and the audit log in a backup.
+@Suite struct EncryptedBackupTests {
+    private let target = MemoryTarget()
+    private let cluster = ModelCluster(seed: 1)
+
+    init() async throws {
+        for name in ["accounts", "cards"] { try await cluster.create(name) }
+        try await cluster.write(30)
+        await cluster.addAuditRecords(10)
+    }
+
+    private func agent() async throws -> BackupAgent {
+        var settings = BackupAgent.Settings()
+        (settings.bytesPerSecond, settings.auditFileBytes, settings.roundsPerIndex) = (0, 100, 1)
+        settings.every = .seconds(600)
+        return try await BackupAgent(from: cluster, to: target, settings)
+    }
+
+    private func unlocked() async throws -> any BackupTarget {
+        try await target.unlocked(with: cluster.backupKeys())
+    }
+
+    private func problems() async throws -> [String] {
+        try await Catalog(of: unlocked()).verify(in: unlocked())
+    }
+
+    private func restores(
+        _ version: Timestamp, from target: any BackupTarget, _ id: KeyspaceID = .default
+    ) async throws -> Bool {
+        guard let plan = RestorePlan(id, at: version, in: try await Catalog(of: target)) else {
+            return false
+        }
+        let reader = StateReader(plan, in: target)
+        var records: [StateReader.Record] = []
+        while let record = try await reader.next() { records.append(record) }
+        return await cluster.content(of: id, at: version) == records && !records.isEmpty
+    }
+
+    @Test func `an export restores the rounds up to the next rotation`() async throws {
+        await cluster.rotateKeys()
+        var agent = try await agent()
+        let (first, old) = (try await agent.runRound().through, try await unlocked())
+        await cluster.rotateKeys()
+        try await cluster.write(20)
+        let second = try await agent.runRound().through
+        #expect(try await restores(first, from: old))
+        #expect(try await !restores(second, from: old))
+        #expect(try await restores(second, from: unlocked()))
+        #expect(try await problems() == [])
+        for (name, bytes) in await target.files where name != BackupLabel.name {
+            #expect(SealedBox.key(of: bytes.array) != .plain, "\(name)")
+            var changed = ByteWriter(appendingTo: Array(bytes.array.dropLast(4)))
+            changed.replace(from: 50, with: [bytes[50] ^ 1])
+            changed.uint32(CRC32C(changed.bytes).rawValue)
+            // A file that is not encrypted must not pass either.
+            for forged in [
+                Bytes(changed.bytes), try await unlocked().read(name, from: 0, count: 1 << 20),
+            ] {
+                try await target.set(name, to: forged)
+                #expect(try await problems().contains { $0.contains(name) })
+            }
+            try await target.set(name, to: bytes)
+        }
+    }
+
+    @Test func `missing and wrong keys are refused`() async throws {
+        await cluster.rotateKeys()
+        _ = try await agent()
+        let other = ModelCluster(seed: 2)
+        await other.rotateKeys()
+        for keys in [[], await other.backupKeys()] {
+            let error = await #expect(throws: BackupError.self) {
+                try await target.unlocked(with: keys)
+            }
+            #expect(error?.kind == .refused && error?.description.contains("key export") == true)
+        }
+    }
+
+    @Test func `a plain backup ends with the encryption, and still opens`() async throws {
+        var running = try await agent()
+        let (version, files) = (try await running.runRound().through, await target.files)
+        await cluster.rotateKeys()
+        await #expect(throws: BackupError.self) { try await running.runRound() }
+        await #expect(throws: BackupError.self) { _ = try await agent() }
+        await #expect(throws: BackupError.self) { try await unlocked() }
+        #expect(await target.files == files)
+        #expect(try await restores(version, from: target.unlocked(with: [])))
+    }
+
+    @Test func `the remaining keys open no data of a destroyed keyspace`() async throws {
+        await cluster.rotateKeys()
+        var agent = try await agent()
+        let first = try await agent.runRound().through
+        await cluster.destroy("cards")
+        let last = try await agent.runRound().through
+        await #expect(throws: BackupError.self) {
+            try await restores(first, from: unlocked(), KeyspaceID.default.next)
+        }
+        let catalog = try await Catalog(.outline, of: unlocked())
+        #expect(catalog.windows() == [first...last] && catalog.windows(of: "cards") == [])
+        #expect(catalog.keyspaces(at: first).map(\.name) == ["accounts"])
+        #expect(try await problems() == [])
+    }
+
+    @Test func `each part of a file can be read, and no box can move or go`() async throws {
+        await cluster.rotateKeys()
+        let (chunk, box) = (EncryptedTarget.chunkBytes, EncryptedTarget.boxBytes)
+        let (open, content) = (try await unlocked(), Bytes((0..<2 * chunk).map { UInt8($0 % 251) }))
+        try await open.write("a", content)
+        for offset in [0, 1, chunk - 1, chunk, 2 * chunk] {
+            for count in [1, chunk, chunk + 1, 9 * chunk] {
+                let isEqual =
+                    try await open.read("a", from: offset, count: count)
+                    == content[offset..<min(offset + count, content.count)]
+                #expect(isEqual, "\(count) B at \(offset)")
+            }
+        }
+        let file = try #require(await target.files["a"])
+        for (name, forged) in [
+            ("b", file), ("a", file[0..<2 * box]), ("a", file[box..<file.count]),
+        ] {
+            try await target.set(name, to: forged)
+            #expect(try await open.read(name, from: 0, count: 9 * chunk)?.count == 0)
+        }
+    }
+
+    @Test func `each audit record is copied once, although writes fail and agents die`()
+        async throws
+    {
+        var agent = try await agent()
+        for step in 0..<16 {
+            await cluster.addAuditRecords(step % 7)
+            await target.fail(after: step / 2, losingAnswer: step % 2 == 1)
+            _ = try? await agent.runRound()
+            await target.fail(after: nil)
+            if step % 3 == 0 { agent = try await self.agent() }
+        }
+        _ = try await agent.runRound()
+        try await cluster.recover()
+        _ = try await agent.runRound()
+        for epoch in [Epoch.first, Epoch.first.next] {
+            var copied: [Bytes] = []
+            try await AuditArchive(in: target).read(epoch: epoch) { copied.append($0.bytes) }
+            #expect(await cluster.audit.map(\.bytes) == copied)
+        }
+        let lost = await target.list(AuditFile.name)[1]
+        try await target.remove(lost)
+        #expect(try await problems() == ["memory/\(lost) is missing"])
+    }
+}
