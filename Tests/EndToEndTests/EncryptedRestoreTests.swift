@@ -1,0 +1,71 @@
+import Foundation
+import Testing
+
+/// The steps of "Encrypt the backup" in Docs/Guides/Backup.md.
+@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+struct EncryptedRestoreTests {
+    private let folder = NSTemporaryDirectory() + "tenon-encrypted-\(UUID().uuidString)"
+    /// No part of this text repeats, so LZ4 stores its first occurrence as it is.
+    private let canary = "q7Zk2mXw9RtBv4Hn"
+
+    /// Runs a cluster whose master key is lost afterwards.
+    private func withCluster(_ body: (TestCluster) async throws -> Void) async throws {
+        let (path, key) = (folder + "/master.key", (0..<32).map { _ in UInt8.random(in: 0...255) })
+        try #require(
+            FileManager.default.createFile(
+                atPath: path, contents: Data(key).base64EncodedData(),
+                attributes: [.posixPermissions: 0o600]))
+        try await TestCluster.with(nodes: 1, options: ["master-key=file:" + path], body)
+        try FileManager.default.removeItem(atPath: path)
+    }
+
+    private func filesWithCanary(in root: String) throws -> [String] {
+        // Manifests of backups have keys in base64.
+        let forms = [Data(canary.utf8), Data(canary.utf8.prefix(15)).base64EncodedData()]
+        return try FileManager.default.subpathsOfDirectory(atPath: root).filter { name in
+            let content = FileManager.default.contents(atPath: root + "/" + name) ?? Data()
+            return forms.contains { content.range(of: $0) != nil }
+        }
+    }
+
+    @Test func `the backup and the exported keys are enough for a new cluster`() async throws {
+        try FileManager.default.createDirectory(atPath: folder, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        let (plain, backup, keys) = (folder + "/plain", folder + "/backup", folder + "/backup.keys")
+        var content = ""
+        try await withCluster { old in
+            try await old.succeed("keyspace", "create", "cards")
+            try await old.succeed("put", "--keyspace", "cards", canary, canary)
+            try await old.succeed("backup", "run", "--to", plain, "--once")
+            for root in [plain, old.data(of: "n1")] { #expect(try filesWithCanary(in: root) != []) }
+            try await old.succeed("key", "enable")
+            try await old.succeed("put", "--keyspace", "cards", "later", canary)
+            try await old.succeed("key", "export", "--out", keys)
+            #expect(
+                try await old.failure("backup", "run", "--to", plain, "--once").contains("new --to")
+            )
+            try await old.succeed("backup", "run", "--to", backup, "--once")
+            for root in [backup, old.data(of: "n1")] {
+                #expect(try filesWithCanary(in: root) == [])
+            }
+            content = try await old.succeed("scan", "--keyspace", "cards")
+            try FileManager.default.copyItem(
+                atPath: old.certificates + "/ca.pem", toPath: folder + "/ca.pem")
+        }
+        try await withCluster { new in
+            try await new.succeed("key", "enable")
+            #expect(try await new.failure("restore", "--from", backup).contains("give --keys"))
+            try await new.succeed("backup", "verify", "--from", backup, "--keys", keys)
+            try await new.succeed("restore", "--from", backup, "--keys", keys)
+            #expect(try await new.succeed("scan", "--keyspace", "cards") == content)
+            #expect(content.ranges(of: canary).count == 3)
+            try await new.succeed(
+                "restore", "--from", plain, "--keyspace", "cards", "--into", "old")
+            #expect(try await new.succeed("get", "--keyspace", "old", canary) == canary + "\n")
+            let events = try await new.succeed(
+                "backup", "audit", "--from", backup, "--keys", keys, "--authorities",
+                folder + "/ca.pem")
+            #expect(events.contains("cards"))
+        }
+    }
+}
