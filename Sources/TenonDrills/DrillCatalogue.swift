@@ -46,7 +46,7 @@ package struct DrillPlan: Sendable {
     package static let all = [
         leaderKill, leaderPause, leaderDrain, diskFull, diskStall, bitFlip, partition, oneWay,
         partialPartition, slowLink, clockJump, nodeReplace, siteMove, drain, splitBrain,
-        certificates, hotRange,
+        certificates, hotRange, burst,
         clientKill, slowResolver, logStall, dcLoss, cityLoss, homeReturn, twoCityLoss, majorityLoss,
         cityDestroyed,
         upgrade, restore,
@@ -149,6 +149,12 @@ package struct DrillPlan: Sendable {
         name: "hot-range",
         summary: "send all requests to one small range, which the nodes must then share",
         injections: [.hotRange], settings: ["balance-above=200"], control: "loadIgnored")
+
+    /// ``BurstDrill`` runs this drill. Load moves no leader, so that each new term is an election.
+    package static let burst = DrillPlan(
+        name: "burst", summary: "send ten times the sustainable load, then ten times a quota",
+        injections: [.burst], tablets: 3, settings: ["balance-above=0", "memory-bytes=512MiB"],
+        control: "admissionOff")
 
     static let clientKill = DrillPlan(
         name: "client-kill",

@@ -113,6 +113,8 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
 
     /// All clients use a small range of keys in one tablet.
     case hotRange = "hot-range"
+    /// Clients send ten times as many requests as the cluster can serve.
+    case burst
 
     // Releases
 
@@ -134,7 +136,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// Whether a node injects the fault into itself, on a ``FaultOrder``.
     var isByOrder: Bool {
         switch self {
-        case .hotRange: false
+        case .hotRange, .burst: false
         case .kill, .silence, .pause, .drain, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
             .abandon, .slowNames, .stalledLog, .move, .upgrade, .badDelete, .loseMajority:
@@ -158,6 +160,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         case .deaf, .mute, .flap, .delay, .lossy, .capped, .slowNames: 15
         case .single, .chain, .hub, .constrained, .upgrade: 30
         case .hotRange: 45
+        case .burst: 60
         case .kill, .silence, .drain, .fill, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
             .move, .badDelete, .loseMajority:

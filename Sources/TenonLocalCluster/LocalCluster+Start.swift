@@ -21,7 +21,7 @@ extension LocalCluster {
         /// The loopback address that all nodes listen on.
         var host: LoopbackHost?
         var tablets: Int?
-        var serveOptions: [String] = []
+        package var serveOptions: [String] = []
         /// The simulated places of the nodes. For a new cluster, the topology also decides the
         /// number of nodes.
         var topology: TopologyFile?

@@ -208,9 +208,9 @@ import Testing
         try stage.answer(
             try #require(stage.sent.first),
             .refusal(Refusal(.overloaded, "", retryAfterMilliseconds: 300)))
-        stage.pass(.milliseconds(140))
+        stage.pass(.milliseconds(299))
         #expect(stage.sent.isEmpty)
-        stage.pass(.milliseconds(200))
+        stage.pass(.milliseconds(310))
         #expect(!stage.sent.isEmpty)
     }
 

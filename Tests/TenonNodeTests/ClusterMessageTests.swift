@@ -31,6 +31,10 @@ import Testing
         .askMembership(TabletID(2), ReplicaID(7), newest: Generation(6)), .splitTablet(split),
         .locality("city=sh"),
         .load(load),
+        .quotaUse(
+            QuotaUse(
+                demands: [.init(keyspace: KeyspaceID(3), rate: 4)],
+                sizes: [.init(tablet: TabletID(2), generation: Generation(4), bytes: 5)])),
         .requestSplit(
             SplitRequest(
                 tablet: TabletID(2), generation: Generation(4), at: "m", bytesBelow: 5,

@@ -145,8 +145,9 @@ extension RequestBody {
             // The size of a short transaction shows the number of its steps, without decoding.
             let hasSteps = command.count >= 256 && RequestKind(self) == .txn
             extra = command.count / 4_096 + (hasSteps ? min(32, command.count / 128) : 0)
-        case .getMany(let keys, _, _): extra = keys.count / 4
-        case .scan(let scan): extra = max(0, scan.limit) / 32
+        // Reads cost as much as in the turn of their tablet (``PendingRead/cost``).
+        case .getMany(let keys, _, _): extra = max(0, keys.count - 1)
+        case .scan(let scan): extra = max(0, scan.limit) / 16
         default: return nil
         }
         return min(AdmissionTicket.costMax, 1 + extra)

@@ -142,6 +142,7 @@ package final class SimulatedCluster {
         configuration.retainedLogBytes = options.retainedLogBytes
         configuration.writeMemoryBytesMax = options.writeMemoryBytesMax
         configuration.blockCacheBytes = options.blockCacheBytes
+        if let window = options.admissionWindowMin { configuration.admissionWindowMin = window }
         configuration.sessions = options.sessions
         let threads = options.threads
         configuration.laneWidths = LaneWidths(read: threads, urgent: threads, bulk: threads)
@@ -234,6 +235,8 @@ package struct ClusterOptions: Sendable {
     /// The bound of each node for its memtables and entries, in bytes.
     package var writeMemoryBytesMax = 1 << 30
     package var blockCacheBytes = 1 << 20
+    /// The smallest window of admission; nil for that of a server.
+    package var admissionWindowMin: Int?
     package var store = StoreConfiguration()
     package var log = LogConfiguration()
     package var sessions = StateMachine.Configuration()

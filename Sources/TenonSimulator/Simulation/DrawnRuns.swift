@@ -50,7 +50,9 @@ extension ScenarioCatalogue {
         // The bounds for the garbage of aging loads hold only for their own keys and values.
         var scenario = draws.pick(all.filter { !$0.isAging })
         var drawing = SettingDrawing(seed: seed)
-        let setting = drawing.draw(for: &scenario)
+        var setting = drawing.draw(for: &scenario)
+        var quotaDraws = SeededGenerator(seed: seed ^ 0x0AD3_1551)
+        if quotaDraws.below(4) == 0 { setting[.admissionWindow] = quotaDraws.pick([2, 8, 2_048]) }
         return ReplayFile(
             scenario: scenario.name, seed: seed, setting: setting,
             schedule: Simulation.schedule(seed: seed, scenario))

@@ -24,6 +24,8 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     /// The longest time of a step of background jobs that write files, in ms. Flushes, merges and
     /// snapshots are such jobs.
     case bulkMilliseconds = "bulk-ms"
+    /// The smallest window of admission. With this dimension, the quota changes during the load.
+    case admissionWindow = "admission-window"
     /// The retention of old versions, in ms (Rule S4).
     case retentionMilliseconds = "retention-ms"
     /// The longest pause between two pages of a scan, in ms.
@@ -122,6 +124,7 @@ extension Setting {
             (options.threads, options.turnDelay) = (threads, .microseconds(300))
         }
         options.hasMasterKeys = self[.keyMilliseconds] != nil
+        options.admissionWindowMin = self[.admissionWindow]
         options.clients.singleAttempts = self[.singleAttempts] ?? 0
         options.clients.oldRoutes = self[.oldRoutes] ?? 0
         options.clients.takesWelcomedTime = self[.welcomedTime] == 1

@@ -17,6 +17,7 @@ package final class Simulation {
     private var runs: [WorkloadRun] = []
     private var revoker: Revoker?
     private var custodian: Custodian?
+    private var quotas: QuotaChanger?
     private(set) var report: SimulationReport
 
     /// The time within which all tablets must accept a write after all faults are healed.
@@ -147,6 +148,9 @@ package final class Simulation {
         if scenario.hasSafeguards { custodian = Custodian(cluster) }
         custodian?.begin()
         let keyCustodian = KeyCustodian(cluster, scenario, seed: report.seed)
+        if scenario.setting[.admissionWindow] != nil {
+            quotas = QuotaChanger(cluster, rate: scenario.operationsPerSecond, seed: report.seed)
+        }
         // Every fault ends with the load at the latest.
         cluster.faultsEnd = cluster.now + scenario.span
         injector.begin()
@@ -159,6 +163,10 @@ package final class Simulation {
         revoker?.end()
         cluster.areClientsPatient = true
         cluster.makeDisksFast()
+        if let quotas {
+            quotas.end()
+            _ = pass(atMost: Simulation.livenessBound) { !quotas.hasLimit }
+        }
         custodian?.end()
         if let custodian, !pass(atMost: Simulation.closingBound, until: { custodian.isSettled }) {
             fail(.liveness, "a hold does not end, or its value does not expire: \(everyReplica)")

@@ -113,7 +113,7 @@ struct DrillRun: AsyncParsableCommand {
         }
         guard
             name != DrillRun.suite
-                || ![DrillPlan.restore.name, DrillPlan.hotRange.name].contains(under)
+                || ![DrillPlan.restore, .hotRange, .burst].map(\.name).contains(under)
         else {
             throw ValidationError("The drill \(under) has a load of its own.")
         }
@@ -130,6 +130,9 @@ struct DrillRun: AsyncParsableCommand {
         }
         if planned(plan).isEmpty {
             throw ValidationError("\(drill) has no rounds with this fault and target.")
+        }
+        if drill == DrillPlan.burst.name, minutes.map({ $0 * 60 }) ?? seconds ?? 0 > 600 {
+            throw ValidationError("A burst lasts at most 10 minutes: the drill keeps every answer.")
         }
         if negativeControl, !NegativeControl.isPossible {
             throw ValidationError(
@@ -213,6 +216,7 @@ struct DrillRun: AsyncParsableCommand {
             switch plan.name {
             case DrillPlan.restore.name: outcome = try await runRestore(plan)
             case DrillPlan.hotRange.name: outcome = try await runHotRange(plan)
+            case DrillPlan.burst.name: outcome = try await runBurst(plan)
             default: outcome = try await runRounds(plan)
             }
         } catch let error as BrokenRound where negativeControl {
@@ -253,12 +257,30 @@ struct DrillRun: AsyncParsableCommand {
         ) { if !json { Console.note($0) } }
         var result = try await drill.run(seconds: minutes.map { $0 * 60 } ?? seconds)
         result.negativeControl = negativeControl ? plan.control : nil
-        removeTemporary(after: result.verdict)
-        print(json ? try JSONText.encode(result, pretty: false) : result.text)
+        return try conclude(result, result.verdict, result.failures, text: result.text)
+    }
+
+    /// Runs the drill `burst`. It needs its own settings, so it never uses the cluster of `--dir`.
+    private func runBurst(_ plan: DrillPlan) async throws -> Outcome {
+        var drill = BurstDrill(
+            in: temporary, try request(for: plan), seed: seed ?? .random(in: 1...1 << 32),
+            seconds: minutes.map { $0 * 60 } ?? seconds
+        ) { if !json { Console.note($0) } }
+        var result = try await drill.run()
+        result.negativeControl = negativeControl ? plan.control : nil
+        return try conclude(result, result.verdict, result.failures, text: result.text)
+    }
+
+    /// Prints and writes the result of a drill without rounds.
+    private func conclude(
+        _ result: some Encodable, _ verdict: DrillVerdict, _ failures: [String], text: String
+    ) throws -> Outcome {
+        removeTemporary(after: verdict)
+        print(json ? try JSONText.encode(result, pretty: false) : text)
         if let report {
             try LocalFile.write(try JSONText.encode(result, pretty: true) + "\n", to: report)
         }
-        return (result.verdict, result.failures.joined(separator: "; "), result.text)
+        return (verdict, failures.joined(separator: "; "), text)
     }
 
     /// Runs the drill `restore`. It destroys its cluster, so it never uses the cluster of `--dir`.
@@ -268,12 +290,7 @@ struct DrillRun: AsyncParsableCommand {
         ) { if !json { Console.note($0) } }
         var result = try await drill.run(bytes: Int(clamping: size?.bytes ?? 256 << 20))
         result.negativeControl = negativeControl ? plan.control : nil
-        removeTemporary(after: result.verdict)
-        print(json ? try JSONText.encode(result, pretty: false) : result.text)
-        if let report {
-            try LocalFile.write(try JSONText.encode(result, pretty: true) + "\n", to: report)
-        }
-        return (result.verdict, result.failures.joined(separator: "; "), result.text)
+        return try conclude(result, result.verdict, result.failures, text: result.text)
     }
 
     /// Runs `body` on the cluster of `--dir`, or on a temporary cluster if that cluster does not
