@@ -3,7 +3,9 @@ import Testing
 @testable import TenonDrills
 
 @Suite struct BurstReportTests {
-    private func verdict(mayElect: Bool = false, _ change: (inout BurstReport) -> Void) -> DrillVerdict {
+    private func verdict(mayElect: Bool = false, _ change: (inout BurstReport) -> Void)
+        -> DrillVerdict
+    {
         var report = BurstReport(seed: 1, seconds: 60)
         (report.sustainableRate, report.reachedRate, report.goodputRate) = (100, 1_000, 90)
         change(&report)

@@ -24,7 +24,9 @@ import Testing
                     in: KeyspaceID(1 + UInt32(random.below(2))), isWrite: random.below(2) == 0)
                 if let ticket = admission.start(cost, in: flow, now: now) {
                     running.append(ticket)
-                } else if admission.enqueue(step, cost: cost, in: flow, timeout: .seconds(5), now: now) == nil {
+                } else if admission.enqueue(
+                    step, cost: cost, in: flow, timeout: .seconds(5), now: now) == nil
+                {
                     waiting.insert(step)
                 }
                 if !running.isEmpty, random.below(4) == 0 {

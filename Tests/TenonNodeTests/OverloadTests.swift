@@ -48,7 +48,9 @@ import Testing
         return .alterKeyspace(name: "default", settings)
     }
 
-    private func set(_ tag: KeyspaceOptions.Tag, _ value: UInt64, _ cluster: SimulatedCluster) throws {
+    private func set(_ tag: KeyspaceOptions.Tag, _ value: UInt64, _ cluster: SimulatedCluster)
+        throws
+    {
         try #require(cluster.direct(order(tag, value)) == nil)
         cluster.run(for: .milliseconds(600))
     }
@@ -72,7 +74,9 @@ import Testing
     }
 
     /// Returns the answers of the second after the floods have settled.
-    private func settled(_ floods: RequestFlood..., in cluster: SimulatedCluster) -> [RequestFlood.Tally] {
+    private func settled(_ floods: RequestFlood..., in cluster: SimulatedCluster) -> [RequestFlood
+        .Tally]
+    {
         cluster.run(for: .seconds(2))
         for flood in floods { flood.takeTally() }
         cluster.run(for: .seconds(1))
@@ -175,10 +179,12 @@ import Testing
         try #require(cluster.put("a", "1") != nil)
         let leader = try #require(cluster.leader())
         func create() -> Answer? {
-            cluster.ask(leader, cluster.client.write(.put(key: "b", value: "1", condition: .absent)))
+            cluster.ask(
+                leader, cluster.client.write(.put(key: "b", value: "1", condition: .absent)))
         }
         guard case .refusal(let refusal) = create() else { throw Refusal(.invalid, "not refused") }
-        #expect(refusal.reason == .overloaded && (850...901).contains(refusal.retryAfterMilliseconds))
+        #expect(
+            refusal.reason == .overloaded && (850...901).contains(refusal.retryAfterMilliseconds))
         cluster.run(for: .milliseconds(Int(refusal.retryAfterMilliseconds)))
         let start = cluster.now
         guard case .outcome(.written, _) = create() else { throw Refusal(.invalid, "not written") }
@@ -215,7 +221,8 @@ import Testing
         func transact(_ step: Operation) -> CallResult {
             cluster.write(.transaction(Transaction(conditions: [], then: [step])), tablet: first)
         }
-        #expect(transact(.add(Addition(key: "!n", amount: 1))).lastRefusal?.reason == .quotaExceeded)
+        #expect(
+            transact(.add(Addition(key: "!n", amount: 1))).lastRefusal?.reason == .quotaExceeded)
         #expect(transact(.delete(key: "!1", condition: .none)).isAnswered)
         for node in 1...3 { cluster.crash(node) }
         try #require(cluster.form())
@@ -247,7 +254,8 @@ import Testing
     @Test func `a quota needs valid values and a finished upgrade`() throws {
         let cluster = try formed(ClusterOptions(seed: 1))
         for wrong in [order(.weight, 101), order(.rateMax, .max), order(.init(9), 1)] {
-            #expect(cluster.call(.direct(wrong), tablet: .directory).lastRefusal?.reason == .invalid)
+            #expect(
+                cluster.call(.direct(wrong), tablet: .directory).lastRefusal?.reason == .invalid)
         }
         let old = SimulatedCluster(ClusterOptions(seed: 1))
         for host in old.hosts { host.adjust = { $0.logicVersions = .backups ... .backups } }

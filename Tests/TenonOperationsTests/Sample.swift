@@ -19,9 +19,12 @@ enum Sample {
         }
         let voters = nodes.map { Member(replica: ReplicaID(UInt64($0.id.rawValue)), node: $0.id) }
         let policy = PlacementPolicy(survive: .city, homes: [], failover: [])
+        var record = Directory.Keyspace(id: keyspace, name: "k", replicas: 5, policy: policy)
+        record.options[number: .rateMax] = 5_000
+        record.options[number: .bytesMax] = 1 << 30
         return Directory(
             nodes: nodes,
-            keyspaces: [Directory.Keyspace(id: keyspace, name: "k", replicas: 5, policy: policy)],
+            keyspaces: [record],
             tablets: (0..<tablets).map { place in
                 TabletDescriptor(
                     id: TabletID(place + 2), keyspace: keyspace, generation: .first,

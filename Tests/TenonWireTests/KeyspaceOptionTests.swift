@@ -12,12 +12,16 @@ import Testing
     }
 
     @Test func `options have fixed bytes, and a record keeps unknown ones`() throws {
-        let bytes: Bytes = [2, 0, 0, 0, 1, 8, 0, 0, 0, 5, 0, 0, 0, 0, 0, 0, 0, 200, 1, 0, 0, 0, 120]
+        let bytes: Bytes = [
+            2, 0, 0, 0, 1, 8, 0, 0, 0, 5, 0, 0, 0, 0, 0, 0, 0, 200, 1, 0, 0, 0, 120,
+        ]
         #expect(keyspace.options.encoded() == bytes)
         let record = keyspace.encoded()
         #expect(try Directory.Keyspace(decoding: record) == keyspace)
         for count in 0..<record.count {
-            #expect(throws: DecodingError.self) { try Directory.Keyspace(decoding: record[0..<count]) }
+            #expect(throws: DecodingError.self) {
+                try Directory.Keyspace(decoding: record[0..<count])
+            }
         }
     }
 

@@ -196,6 +196,25 @@ tests:
       - {series: 'tenon_refusals_total{job="tenon",instance="n1",reason="notLeader"}', values: '0+9x10'}
     alert_rule_test: [{alertname: TenonOverloaded, eval_time: 10m, exp_alerts: []}]
 
+  - name: TenonQuotaAlmostFull fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_quota_used_bytes{job="tenon",instance="n1",keyspace="k"}', values: '90x10'}
+      - {series: 'tenon_quota_limit_bytes{job="tenon",instance="n1",keyspace="k"}', values: '100x10'}
+    alert_rule_test:
+      - alertname: TenonQuotaAlmostFull
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, keyspace: k}
+            exp_annotations: {summary: 'k uses over 85 % of its quota', runbook_url: 'Runbooks.md#a-keyspace-is-almost-full'}
+  - name: TenonQuotaAlmostFull is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_quota_used_bytes{job="tenon",instance="n1",keyspace="k"}', values: '80x10'}
+      - {series: 'tenon_quota_limit_bytes{job="tenon",instance="n1",keyspace="k"}', values: '100x10'}
+    alert_rule_test: [{alertname: TenonQuotaAlmostFull, eval_time: 10m, exp_alerts: []}]
+
   - name: TenonSlowLogSyncs fires
     external_labels: {tenon_runbooks: Runbooks.md}
     interval: 1m

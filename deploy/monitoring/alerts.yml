@@ -100,6 +100,14 @@ groups:
           summary: '{{ $labels.instance }} refuses requests as overloaded'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#requests-are-slow'
 
+      - alert: TenonQuotaAlmostFull
+        expr: max by (job, keyspace) (tenon_quota_used_bytes / tenon_quota_limit_bytes) > 0.85
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: '{{ $labels.keyspace }} uses over 85 % of its quota'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-keyspace-is-almost-full'
+
       - alert: TenonSlowLogSyncs
         expr: histogram_quantile(0.9, rate(tenon_log_sync_duration_seconds_bucket[5m])) > 0.05
         for: 10m

@@ -216,6 +216,9 @@ function keyspaces(data, state) {
     const { commit } = keyspace;
     const facts = [plural(keyspace.tablets, 'tablet'), plural(keyspace.voters, 'voter'), bytes(keyspace.bytes),
       `${count(keyspace.requestsPerSecond)} requests/s`,
+      keyspace.quota.maxRate && `at most ${count(keyspace.quota.maxRate)} requests/s`,
+      keyspace.quota.maxBytes && `at most ${bytes(keyspace.quota.maxBytes)}`,
+      keyspace.quota.weight > 1 && `weight ${keyspace.quota.weight}`,
       commit && `a commit on ${commit.leader} waits for ${commit.node}, ${micros(commit.roundTripMicros)}`];
     return h('section.card.keyspace',
       h('.card-head', h('h2', keyspace.name), badge(...healthOf(keyspace))), h('p.note', facts.filter(Boolean).join(' · ')),
