@@ -358,6 +358,12 @@ let package = Package(
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
             ],
             swiftSettings: strict),
+        .testTarget(
+            name: "TenonEtcdTests",
+            dependencies: [
+                "TenonEtcd", "TenonEtcdMessages", "TenonWire", "TenonCore",
+                .product(name: "SwiftProtobuf", package: "swift-protobuf"),
+            ], swiftSettings: strict),
         // Checks of the source tree itself: imports, layout, words. No target of ours needed.
         .testTarget(name: "TidyTests", swiftSettings: strict),
         // Real processes of the release binary.

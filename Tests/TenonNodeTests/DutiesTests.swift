@@ -54,6 +54,10 @@ import Testing
             (.security(.showCertificate), Self.duties), (.security(.createKey), ["security"]),
             (.security(.installCertificate("")), ["security"]),
             (.security(.installAuthorities("")), ["security"]),
+            (
+                .security(.authorize(.init(keyspace: .default, .insecure, isLogin: true))),
+                ["all-data"]
+            ),
             (.security(.auditHead), ["security", "auditor"]),
             (.security(.digest(key: "a")), ["auditor"]),
         ]

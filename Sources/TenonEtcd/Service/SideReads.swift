@@ -79,7 +79,8 @@ extension EtcdError {
     init(reporting error: any Error) {
         switch error {
         case let error as EtcdError: self = error
-        case let error as TenonError: self = error.kind == .diskFull ? .noSpace : .timedOut
+        case let error as TenonError:
+            self = [.diskFull, .quotaExceeded].contains(error.kind) ? .noSpace : .timedOut
         // A commit may have succeeded before the tenure ended.
         case let problem as KeyspaceProblem where problem == .replaced: self = .timedOut
         case is CancellationError: self = .timedOut

@@ -1,0 +1,121 @@
+"""A gateway keeps its access rules, survives bad input and slow readers, and hands over."""
+
+import http.client
+import json
+import socket
+import struct
+
+from servers import GATEWAY, ClusterTest, Etcd, Gateway, Process, Server, active, encoded, eventually, fetch, run
+
+PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
+
+
+def metric(gateway: Gateway, name: str) -> int:
+    return int(fetch(gateway.monitor, "/metrics").split(f"\ntenon_gateway_{name} ")[1].split()[0])
+
+
+def message(body: bytes) -> bytes:
+    return struct.pack(">BI", 0, len(body)) + body
+
+
+def frame(kind: int, flags: int, stream: int, body: bytes) -> bytes:
+    return len(body).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + body
+
+
+def get_frames(stream: int) -> bytes:
+    """Returns a call of Range for the key `a`."""
+    fields = [b":method", b"POST", b":scheme", b"http", b":path", b"/etcdserverpb.KV/Range",
+              b"content-type", b"application/grpc"]
+    block = b"".join(bytes(1 - place % 2) + bytes([len(text)]) + text for place, text in enumerate(fields))
+    return frame(1, 4, stream, block) + frame(0, 1, stream, message(b"\x0a\x01a"))
+
+
+class Serving(ClusterTest):
+    def grpc(self, server: Server, method: str, body: bytes) -> str:
+        """Returns the status of a call with these very bytes."""
+        (self.folder / "body").write_bytes(body)
+        head: str = run(
+            "curl", "-s", "--http2-prior-knowledge", "-D", "-", "-o", "/dev/null",
+            "-H", "content-type: application/grpc", "--data-binary", f"@{self.folder}/body",
+            f"{server.url}/etcdserverpb.{method}", status=None).stdout
+        return head.split("grpc-status: ")[1].split()[0]
+
+    def test_bad_input_gets_the_errors_of_etcd(self) -> None:
+        etcd, gateway = Etcd(self).ready(), Gateway(self).ready()
+        for method, body in [
+            ("KV/Range", message(b"\x0a\x01a")), ("KV/Range", message(b"")), ("KV/Range", message(b"\x0a\x09a")),
+            ("KV/Put", struct.pack(">BI", 0, 2**31)), ("KV/Missing", message(b"")),
+            ("KV/Put", message(b"\x0a\x01a\x12\x80\x80\x70" + bytes(0x70 << 14))),
+            ("KV/Txn", message(b"\x12\x00")), ("Lease/LeaseKeepAlive", message(b"\x08\x01") * 3),
+        ]:
+            self.assertEqual(self.grpc(gateway, method, body), self.grpc(etcd, method, body), body[:20])
+        self.assertEqual(self.grpc(gateway, "KV/Range", message(b"\x0a\x01a")[:-1]), "13")
+        self.assertEqual(self.grpc(gateway, "Maintenance/Snapshot", message(b"")), "12")
+        for text in "{", '{"compare":"*"}', '{"success":[{"request_txn":' * 5000, " " * (3 << 20):
+            self.assertRaisesRegex(OSError, "400", fetch, gateway.port, "/v3/kv/txn", text)
+        self.assertIn("permission denied", run(
+            "curl", "-s", "-H", "Origin: null", "-d", '{"key":"YQ=="}', f"{gateway.url}/v3/kv/put").stdout)
+        for garbage in b"\xff" * 99, PREFACE + b"\xff" * 99, PREFACE + frame(1, 4, 1, b"\xff" * 9):
+            with socket.create_connection(("127.0.0.1", gateway.port), 120) as peer:
+                peer.sendall(garbage)
+                peer.makefile("rb").read()
+        self.assertEqual(gateway.revision(), 1)
+        eventually("all memory is free", lambda: metric(gateway, "buffered_bytes") == 0)
+
+    def test_slow_readers_hold_bounded_memory_and_miss_nothing(self) -> None:
+        gateway = Gateway(self).ready()
+        watch = http.client.HTTPConnection("127.0.0.1", gateway.port, timeout=120)
+        self.addCleanup(watch.close)
+        watch.request("POST", "/v3/watch", json.dumps({"create_request": {"key": encoded(b"a")}}))
+        lines = watch.getresponse()
+        put = message(b"\x0a\x01a\x12\x80\x80\x40" + bytes(1 << 20))
+        for _ in range(12):
+            self.assertEqual(self.grpc(gateway, "KV/Put", put), "0")
+        self.assertLess(metric(gateway, "buffered_bytes"), 3 << 20)
+        with socket.create_connection(("127.0.0.1", gateway.port)) as deaf:
+            deaf.sendall(PREFACE + b"".join(get_frames(stream) for stream in range(1, 4000, 2)))
+            eventually("the reader of 2 GiB is closed", lambda: metric(gateway, "shed_total") == 1)
+        seen: list[int] = []
+        while len(seen) < 12:
+            seen += [int(event["kv"]["version"]) for event in json.loads(lines.readline())["result"].get("events", [])]
+        self.assertEqual(seen, list(range(1, 13)))
+        lines.close()
+        watch.close()
+        eventually("the watch is forgotten", lambda: metric(gateway, "watches") == 0)
+
+    def test_access_rules_hold_behind_a_standby_and_after_a_handover(self) -> None:
+        certs = self.folder / "cluster/certs"
+        self.tenon("keyspace", "create", "etcd", "--split-above", "never")
+        for name, prefix, hosts in ("gateway", "", ["--host", "127.0.0.1"]), ("app", "/app/", []):
+            self.tenon("cert", "client", name, "--ca", certs, *hosts)
+            self.tenon("access", "role", "create", name, "--allow", f"etcd:{prefix} read,write,export")
+            self.tenon("access", "grant", name, name)
+        token = self.tenon("access", "token", "create", "app").strip()
+        first, second = (Gateway(self, "--certs", certs / "gateway").ready() for _ in range(2))
+        anybody = ["etcdctl", "--endpoints", f"https://{second.address}", "--cacert", certs / "app/ca.pem",
+                   "--dial-timeout", "60s", "--command-timeout", "60s"]
+        app = [*anybody, "--cert", certs / "app/client.pem", "--key", certs / "app/client.key"]
+        run(*app, "put", "/app/a", "1")
+        self.assertIn("permission denied", run(*app, "put", "/other", "1", status=1).stderr)
+        self.assertIn("user name is empty", run(*anybody, "get", "/app/a", status=1).stderr)
+        self.assertIn("authentication failed", run(*anybody, "--user", "app:x", "get", "a", status=None).stderr)
+        self.assertEqual(run(*anybody, "--user", f"app:{token}", "get", "--prefix", "/app/").stdout, "/app/a\n1\n")
+        self.assertIn("etcdserver", run(
+            "curl", "-s", "--cacert", certs / "app/ca.pem", f"https://{second.address}/version").stdout)
+        eventually("both are members", lambda: run(*app, "member", "list").stdout.count("https://") == 2)
+        eventually("the login is recorded", lambda: "gateway login" in self.tenon("audit", "list", "--principal", "app"))
+
+        watcher = Process(self, *app, "watch", "--rev", "1", "/app/a")
+        eventually("the watch runs", watcher.output)
+        first.process.terminate()
+        self.assertEqual(first.process.wait(), 0)
+        active([second])
+        run(*app, "put", "/app/a", "later")
+        eventually("the watch continues", lambda: "later" in watcher.output())
+        self.tenon("cert", "revoke", "app")
+        eventually("the watch ends", lambda: watcher.process.poll() is not None)
+        self.assertIn("permission denied", run(*app, "get", "/app/a", status=1).stderr)
+
+        for flags, remedy in ([], "--host"), (["--plaintext", "--keyspace", "default"], "--split-above never"):
+            refusal = run(GATEWAY, "serve", "--listen", "127.0.0.1:0", *flags, env=self.environment, status=1)
+            self.assertIn(remedy, refusal.stderr)

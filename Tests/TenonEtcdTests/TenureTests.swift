@@ -1,0 +1,92 @@
+import SwiftProtobuf
+import TenonCore
+import TenonEtcdMessages
+import Testing
+
+@testable import TenonEtcd
+
+@Suite("The tenure of a gateway", .timeLimit(.minutes(10)))
+struct TenureTests {
+    @Test(arguments: [EtcdRequest.get("a"), .set("a", "late"), .remove("absent"), .watchAll()])
+    func `a replaced gateway answers nothing`(request: EtcdRequest) async throws {
+        let old = try await MemoryGateway()
+        try await old.call(.set("a", "old"))
+        let new = try await MemoryGateway(old.rows)
+        try await new.call(.set("a", "new"))
+        let caller = try old.submit(request)
+        await #expect(throws: KeyspaceProblem.replaced) {
+            try await old.executor.turn(after: .zero)
+        }
+        #expect(caller.count == 0)
+        #expect(try await new.contents() == ["a": "new"])
+    }
+
+    @Test func `a journal takes effect wholly or not at all`() async throws {
+        let value = Bytes([UInt8](repeating: 1, count: 3 << 20))
+        let writes = Dictionary(
+            uniqueKeysWithValues: (1...3).map { (RowKey.value.key(Int64($0)), value) })
+        var found: [Int] = []
+        for writesLeft in 0...7 {
+            let rows = MemoryRows()
+            var tenure = try await Tenure(claiming: rows, as: .migration, if: .none)
+            var head = tenure.head
+            head.revision = 2
+            rows.state.withLock { $0.writesLeft = writesLeft }
+            try? await tenure.commit(writes, head)
+            rows.state.withLock { $0.writesLeft = .max }
+            let next = try await Tenure(claiming: rows, as: .migration, if: .none)
+            found.append(rows.count(of: .value))
+            #expect(next.head.revision == (found.last == 0 ? 1 : 2))
+            #expect(rows.count(of: .journal) == 0)
+        }
+        #expect(found == [0, 0, 0, 0, 3, 3, 3, 3])
+    }
+
+    @Test func `after a restore, revisions rise and old watches end`() async throws {
+        let old = try await MemoryGateway()
+        try await old.call(.set("a", "1"))
+        old.rows.state.withLock { $0.origin = "restored" }
+        let new = try await MemoryGateway(old.rows)
+        #expect(
+            try await new.call(.watchAll(from: 50)).watched.last?.compactRevision == 1_000_000_002)
+        #expect(try await new.contents() == ["a": "1"])
+    }
+
+    @Test func `a standby claims only from a silent gateway`() {
+        var succession = Succession(url: "own", process: 1)
+        func claims(_ owner: OwnerRow, pulse: UInt64) -> Bool {
+            succession.look(at: owner, versions: [Timestamp(pulse)]) == nil
+        }
+        #expect(claims(.gateway(url: "own", process: 0), pulse: 0))
+        #expect(!claims(.gateway(url: "own", process: 3), pulse: 1))
+        let other = OwnerRow.gateway(url: "other", process: 2)
+        #expect(!(10..<50).contains { claims(other, pulse: $0 / 5) })
+        #expect((0..<50).first { _ in claims(other, pulse: 10) } == Succession.silentLooksMax)
+        #expect(!(0..<50).contains { _ in claims(.migration, pulse: 11) })
+    }
+
+    @Test func `a transfer keeps revisions and leases, and resumes`() async throws {
+        let rows = MemoryRows()
+        var key = EtcdKeyValue.with { ($0.key, $0.createRevision, $0.lease) = ("a".data, 3, 7) }
+        (key.modRevision, key.version) = (9, 2)
+        let first = try await KeyspaceTransfer(rows)
+        try await first.close()
+        try await first.load([key], revision: 9, checkpoint: "loaded")
+        let second = try await KeyspaceTransfer(rows)
+        #expect(second.isClosed && second.checkpoint == "loaded" && !second.isBlank)
+        try await second.close()
+        await #expect(throws: KeyspaceProblem.replaced) { try await first.erase() }
+        (key.modRevision, key.version, key.value) = (10, 3, "new".data)
+        try await second.apply([.with { $0.kv = key }], checkpoint: "applied")
+        try await second.setLeases([7: 2])
+        #expect(try await second.page(from: "".data, limit: 9) == [key])
+        #expect(try await second.events(after: 9).map(\.kv) == [key])
+        try await second.release(revision: 10, checkpoint: "done")
+
+        let gateway = try await MemoryGateway(rows)
+        #expect(try await gateway.contents(at: 9) == ["a": ""])
+        #expect(try await gateway.call(.watchAll(from: 9)).watched.last?.compactRevision == 10)
+        try await gateway.pass(seconds: 3)
+        #expect(try await gateway.contents().isEmpty)
+    }
+}
