@@ -204,11 +204,6 @@ extension Node {
         merges.receivers[id]?.stage
     }
 
-    /// Whether a replica on this node has opened a merge, or is frozen for one.
-    package func probeIsMerging(_ id: TabletID) -> Bool {
-        tablets.peek(id)?.machine.merge.plan != nil
-    }
-
     /// The unfinished splits, if this node leads the directory; empty on other nodes.
     package var probeSplits: [TabletSplit] {
         ledDirectory == nil ? [] : controller.state.splits
