@@ -224,11 +224,20 @@ let package = Package(
                 .product(name: "NIOHPACK", package: "swift-nio-http2"),
                 .product(name: "SwiftProtobuf", package: "swift-protobuf"),
             ], swiftSettings: strict),
+        .target(
+            name: "TenonEtcdMigration",
+            dependencies: [
+                "TenonEtcd", "TenonEtcdMessages", "TenonClient", "TenonSecurity", "TenonCore",
+                .product(name: "NIOCore", package: "swift-nio"),
+                .product(name: "NIOPosix", package: "swift-nio"),
+                .product(name: "NIOHTTP2", package: "swift-nio-http2"),
+                .product(name: "SwiftProtobuf", package: "swift-protobuf"),
+            ], swiftSettings: strict),
         .executableTarget(
             name: "tenon-gateway",
             dependencies: [
                 "TenonGateway", "TenonEtcd", "TenonClient", "TenonSecurity", "TenonText",
-                "TenonCore",
+                "TenonEtcdMigration", "TenonCore",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "NIOCore", package: "swift-nio"),
                 .product(name: "NIOPosix", package: "swift-nio"),

@@ -124,10 +124,15 @@ enum HouseTable {
             ],
             products: ["NIOCore", "NIOPosix", "NIOHTTP1", "NIOHTTP2", "NIOHPACK", "SwiftProtobuf"],
             toolchain: ["Synchronization"]),
+        "TenonEtcdMigration": Row(
+            targets: [
+                "TenonEtcd", "TenonEtcdMessages", "TenonClient", "TenonSecurity", "TenonCore",
+            ], products: ["NIOCore", "NIOPosix", "NIOHTTP2", "NIOHPACK", "SwiftProtobuf"],
+            toolchain: ["FoundationEssentials"]),
         "tenon-gateway": Row(
             targets: [
                 "TenonGateway", "TenonEtcd", "TenonClient", "TenonSecurity", "TenonText",
-                "TenonCore",
+                "TenonEtcdMigration", "TenonCore",
             ], products: ["ArgumentParser", "NIOCore", "NIOPosix", "UnixSignals"],
             toolchain: ["Glibc", "Dispatch", "FoundationEssentials"]),
         "tenon-sim": Row(

@@ -1,0 +1,136 @@
+import FoundationEssentials
+import SwiftProtobuf
+import TenonEtcdMessages
+
+/// The granted lifetime of each lease, in seconds.
+typealias Lifetimes = [Int64: Int64]
+
+/// The calls that a migration makes to etcd.
+struct RemoteEtcd: Sendable {
+    /// The lowest key. As the end of a range, it means all keys.
+    static let zero: Data = Data([0])
+    /// The owner of the fence's alarm: "tenon" in ASCII. So the alarms of real members stay.
+    private static let fenceMember: UInt64 = 0x74_65_6E_6F_6E
+
+    let connection: EtcdConnection
+
+    /// Reads the identity and the current revision, linearizably.
+    func header() async throws -> EtcdResponseHeader {
+        try await range(.with { ($0.key, $0.countOnly) = (Self.zero, true) }).header
+    }
+
+    func range(_ request: EtcdRangeRequest) async throws -> EtcdRangeResponse {
+        try await connection.call("KV/Range", request)
+    }
+
+    /// Runs the operations as one revision.
+    func write(_ operations: [EtcdRequestOp]) async throws {
+        let request = EtcdTxnRequest.with { $0.success = operations }
+        let _: EtcdTxnResponse = try await connection.call("KV/Txn", request)
+    }
+
+    /// Drops all history.
+    func compact() async throws {
+        let revision = try await header().revision
+        let request = EtcdCompactionRequest.with { $0.revision = revision }
+        do {
+            let _: EtcdCompactionResponse = try await connection.call("KV/Compact", request)
+        } catch MigrationError.compacted {
+            return
+        }
+    }
+
+    /// Raises or clears the alarm `NOSPACE`, with which etcd refuses puts and new leases.
+    func setFenced(_ isFenced: Bool) async throws {
+        let request = EtcdAlarmRequest.with {
+            $0.action = isFenced ? .activate : .deactivate
+            ($0.memberID, $0.alarm) = (Self.fenceMember, .nospace)
+        }
+        let _: EtcdAlarmResponse = try await connection.call("Maintenance/Alarm", request)
+    }
+
+    func leases() async throws -> Lifetimes {
+        let list: EtcdLeaseLeasesResponse = try await connection.call(
+            "Lease/LeaseLeases", EtcdLeaseLeasesRequest())
+        var found: Lifetimes = [:]
+        for lease in list.leases {
+            let answer: EtcdLeaseTimeToLiveResponse = try await connection.call(
+                "Lease/LeaseTimeToLive", EtcdLeaseTimeToLiveRequest.with { $0.id = lease.id })
+            if answer.grantedTtl > 0 { found[lease.id] = answer.grantedTtl }
+        }
+        return found
+    }
+
+    /// Revokes and grants leases until etcd has exactly `wanted`.
+    func setLeases(_ wanted: Lifetimes) async throws {
+        let present = try await leases()
+        for (id, lifetime) in present where wanted[id] != lifetime {
+            do {
+                let _: EtcdLeaseRevokeResponse = try await connection.call(
+                    "Lease/LeaseRevoke", EtcdLeaseRevokeRequest.with { $0.id = id })
+            } catch MigrationError.etcd(let text) where text.hasSuffix("lease not found") {
+                continue
+            }
+        }
+        for (id, lifetime) in wanted where present[id] != lifetime {
+            let _: EtcdLeaseGrantResponse = try await connection.call(
+                "Lease/LeaseGrant", EtcdLeaseGrantRequest.with { ($0.id, $0.ttl) = (id, lifetime) })
+        }
+    }
+
+    /// Keeps the leases alive during `body`, because their stopped clients cannot.
+    /// A failed renewal shows later, as a changed revision or a difference.
+    func renewing(_ leases: Lifetimes, during body: () async throws -> Void) async throws {
+        let renewal = Task {
+            for tick: Int64 in 0... {
+                for (id, lifetime) in leases where tick % max(1, lifetime / 2) == 0 {
+                    let _: EtcdLeaseKeepAliveResponse = try await connection.call(
+                        "Lease/LeaseKeepAlive", EtcdLeaseKeepAliveRequest.with { $0.id = id })
+                }
+                try await Task.sleep(for: .milliseconds(500))
+            }
+        }
+        defer { renewal.cancel() }
+        try await body()
+    }
+}
+
+/// Reads etcd's keys at one revision. etcd limits a page only by its keys, so their number adapts.
+struct EtcdPages {
+    private static let bytesWanted: Int = 2 << 20
+    private static let keysMax: Int64 = 8_192
+
+    private let etcd: RemoteEtcd
+    private var request: EtcdRangeRequest
+
+    init(_ etcd: RemoteEtcd, revision: Int64, from start: Data = RemoteEtcd.zero) {
+        self.etcd = etcd
+        request = .with {
+            ($0.key, $0.rangeEnd, $0.revision, $0.limit) = (start, RemoteEtcd.zero, revision, 16)
+        }
+    }
+
+    /// Returns nil after the last key.
+    mutating func next() async throws -> [EtcdKeyValue]? {
+        while true {
+            do {
+                let page = try await etcd.range(request).kvs
+                guard let last = page.last else { return nil }
+                request.key = last.successor
+                let fitting = page.count * Self.bytesWanted / page.reduce(0) { $0 + $1.weight }
+                request.limit = max(1, min(Int64(fitting), request.limit * 2, Self.keysMax))
+                return page
+            } catch MigrationError.answerTooLarge where request.limit > 1 {
+                request.limit = 1
+            }
+        }
+    }
+}
+
+extension EtcdKeyValue {
+    /// The lowest key after this one.
+    var successor: Data { key + RemoteEtcd.zero }
+
+    /// The bytes of key and value, with an allowance for the attributes.
+    var weight: Int { key.count + value.count + 64 }
+}

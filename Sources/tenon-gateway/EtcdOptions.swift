@@ -1,0 +1,63 @@
+import ArgumentParser
+import FoundationEssentials
+import TenonClient
+import TenonEtcdMigration
+import TenonSecurity
+
+/// How a migration reaches etcd.
+struct EtcdOptions: ParsableArguments {
+    @Option(
+        help: ArgumentHelp("A member of etcd, such as https://10.0.0.5:2379.", valueName: "url"))
+    var etcd: String
+
+    @Option(help: ArgumentHelp("etcd's authority (default: the system's).", valueName: "file"))
+    var etcdCa: String?
+
+    @Option(help: ArgumentHelp("A client certificate for etcd.", valueName: "file"))
+    var etcdCert: String?
+
+    @Option(help: ArgumentHelp("The key of that certificate.", valueName: "file"))
+    var etcdKey: String?
+
+    @Option(
+        help: ArgumentHelp(
+            "A user of etcd, whose password is in TENON_ETCD_PASSWORD.", valueName: "name"))
+    var etcdUser: String?
+
+    private var usesTLS: Bool { etcd.hasPrefix("https://") }
+    private var password: String? { ProcessInfo.processInfo.environment["TENON_ETCD_PASSWORD"] }
+
+    func validate() throws {
+        _ = try endpoint()
+        guard (etcdCert == nil) == (etcdKey == nil) else {
+            throw ValidationError("Give --etcd-cert and --etcd-key together.")
+        }
+        guard usesTLS || (etcdCa ?? etcdCert) == nil else {
+            throw ValidationError("Certificates need an --etcd that begins with https://.")
+        }
+        guard etcdUser == nil || password != nil else {
+            throw ValidationError("Put the password of --etcd-user into TENON_ETCD_PASSWORD.")
+        }
+    }
+
+    /// Connects, and signs in.
+    func connect() async throws -> EtcdConnection {
+        let identity = etcdCert.flatMap { certificate in etcdKey.map { (certificate, $0) } }
+        let endpoint = try endpoint()
+        var connection = try await EtcdConnection(
+            host: endpoint.host, port: Int(endpoint.port),
+            trust: usesTLS ? WebTrust(forHTTP2: etcdCa, identity: identity) : nil)
+        if let etcdUser, let password {
+            try await connection.authenticate(user: etcdUser, password: password)
+        }
+        return connection
+    }
+
+    private func endpoint() throws -> Endpoint {
+        let parts = etcd.trimmingPrefix(usesTLS ? "https://" : "http://").split(separator: "/")
+        guard parts.count == 1, let endpoint = try? Endpoint(String(parts[0])) else {
+            throw ValidationError("Give --etcd one address, such as http://10.0.0.5:2379.")
+        }
+        return endpoint
+    }
+}

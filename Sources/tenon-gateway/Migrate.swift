@@ -1,0 +1,106 @@
+import ArgumentParser
+import TenonCore
+import TenonEtcd
+import TenonEtcdMigration
+import TenonText
+
+struct Migrate: AsyncParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        abstract: "Move the data of a live etcd into a keyspace, or back.",
+        discussion: """
+            Repeat an interrupted step, and it continues. The exit code is 1 if a step is refused \
+            or keys differ, and 2 after an error.
+
+            EXAMPLE
+              tenon-gateway migrate copy --etcd http://10.0.0.5:2379 --follow
+              tenon-gateway migrate compare --etcd http://10.0.0.5:2379
+              tenon-gateway migrate cut-over --etcd http://10.0.0.5:2379
+            """,
+        subcommands: [
+            CopyStep.self, CompareStep.self, CutOverStep.self, RollBackStep.self, StatusStep.self,
+        ])
+}
+
+private struct CopyStep: AsyncParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "copy", abstract: "Copy etcd's keys, revisions and leases while it serves.")
+
+    @OptionGroup var options: MigrationOptions
+    @OptionGroup var etcd: EtcdOptions
+    @Flag(help: "Keep applying etcd's changes, until Ctrl-C.") var follow: Bool = false
+    @Flag(help: "Erase an earlier copy first.") var restart: Bool = false
+
+    func run() async throws {
+        try await options.run(with: etcd) { migration in
+            try await Copy(migration).run(restart: restart)
+            guard follow else { return nil }
+            MigrationOptions.note("the copy is complete, and follows etcd until Ctrl-C")
+            try await Copy(migration).follow()
+            return nil
+        }
+    }
+}
+
+private struct CompareStep: AsyncParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "compare",
+        abstract: "Bring the copy up to date, and compare each byte with etcd.",
+        discussion: "One step runs at a time, so this one ends a `copy --follow`.")
+
+    @OptionGroup var options: MigrationOptions
+    @OptionGroup var etcd: EtcdOptions
+
+    func run() async throws { try await options.run(with: etcd) { try await Comparison($0) } }
+}
+
+private struct CutOverStep: AsyncParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "cut-over", abstract: "Let gateways serve the copy.",
+        discussion: """
+            Stop etcd's clients first. The cut-over is refused while etcd gets writes, or if one \
+            byte differs. Afterwards, etcd has the alarm NOSPACE, and so refuses puts.
+            """)
+
+    @OptionGroup var options: MigrationOptions
+    @OptionGroup var etcd: EtcdOptions
+    @Option(help: ArgumentHelp("How long etcd must be without writes.", valueName: "time"))
+    var quiet: String = "10s"
+    @Flag(help: "Raise no alarm in etcd.") var noFence: Bool = false
+
+    func run() async throws {
+        guard let quiet = TimeSpan(text: quiet)?.wholeMilliseconds, quiet >= 1_000 else {
+            throw ValidationError("--quiet is a time of at least 1s, such as 10s or 2m")
+        }
+        try await options.run(with: etcd) {
+            try await CutOver($0).run(quiet: .milliseconds(quiet), fences: !noFence)
+            return nil
+        }
+    }
+}
+
+private struct RollBackStep: AsyncParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "roll-back",
+        abstract: "Stop the gateways' service, and carry all later writes back to etcd.",
+        discussion: "Changed keys get new revisions, so start the clients anew afterwards.")
+
+    @OptionGroup var options: MigrationOptions
+    @OptionGroup var etcd: EtcdOptions
+    @Flag(help: "Discard the puts that etcd got after the cut-over.") var overwrite: Bool = false
+
+    func run() async throws {
+        try await options.run(with: etcd) {
+            try await RollBack($0).run(overwrites: overwrite)
+            return nil
+        }
+    }
+}
+
+private struct StatusStep: AsyncParsableCommand {
+    static let configuration: CommandConfiguration = CommandConfiguration(
+        commandName: "status", abstract: "Show the phase of the migration, and the next step.")
+
+    @OptionGroup var options: MigrationOptions
+
+    func run() async throws { try await options.run { _ in nil } }
+}
