@@ -1,0 +1,100 @@
+// Judges servers of etcd's protocol through etcd's own Go client.
+//
+//	judge compare SEED CALLS ETCD GATEWAY   the same random calls must get the same answers
+//	judge history ENDPOINT…                 load until the input ends, then check the history
+//	judge recipes ENDPOINT                  the client's mutex and STM must lose no increment
+//
+// The exit code is 1 for a wrong answer, and 2 if there is no verdict.
+package main
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"strconv"
+	"sync"
+	"time"
+
+	"go.etcd.io/etcd/clientv3"
+	"go.etcd.io/etcd/clientv3/concurrency"
+	"go.uber.org/zap"
+	"google.golang.org/grpc"
+)
+
+// The limit only ends a run that hangs.
+var always, stopAll = context.WithTimeout(context.Background(), 15*time.Minute)
+
+func require(holds bool, format string, arguments ...any) {
+	if !holds {
+		fmt.Printf("WRONG: "+format+"\n", arguments...)
+		os.Exit(1)
+	}
+}
+
+func check(err error) {
+	if err != nil {
+		panic(err)
+	}
+}
+
+func must[T any](value T, err error) T {
+	check(err)
+	return value
+}
+
+func connect(endpoints ...string) *clientv3.Client {
+	quiet := zap.NewProductionConfig()
+	quiet.Level.SetLevel(zap.ErrorLevel)
+	return must(clientv3.New(clientv3.Config{
+		Endpoints: endpoints, LogConfig: &quiet,
+		DialOptions: []grpc.DialOption{grpc.WithBackoffMaxDelay(300 * time.Millisecond)}}))
+}
+
+func inParallel(count int, work func(number int)) {
+	var group sync.WaitGroup
+	for number := 0; number < count; number++ {
+		group.Add(1)
+		go func(number int) {
+			defer group.Done()
+			work(number)
+		}(number)
+	}
+	group.Wait()
+}
+
+func recipes(client *clientv3.Client) {
+	const workers, rounds = 4, 10
+	read := func(key string) string { return string(must(client.Get(always, key)).Kvs[0].Value) }
+	must(client.Put(always, "locked", ""))
+	inParallel(workers, func(int) {
+		session := must(concurrency.NewSession(client))
+		defer session.Close()
+		for round := 0; round < rounds; round++ {
+			mutex := concurrency.NewMutex(session, "mutex")
+			check(mutex.Lock(always))
+			must(client.Put(always, "locked", read("locked")+"x"))
+			check(mutex.Unlock(always))
+			must(concurrency.NewSTM(client, func(memory concurrency.STM) error {
+				memory.Put("optimistic", memory.Get("optimistic")+"x")
+				return nil
+			}))
+		}
+	})
+	for _, key := range []string{"locked", "optimistic"} {
+		require(len(read(key)) == workers*rounds, "%s has %d increments", key, len(read(key)))
+	}
+}
+
+func main() {
+	defer stopAll()
+	switch words := os.Args[2:]; os.Args[1] {
+	case "compare":
+		compare(must(strconv.Atoi(words[0])), must(strconv.Atoi(words[1])), words[2], words[3])
+	case "history":
+		judgeHistory(words)
+	case "recipes":
+		recipes(connect(words...))
+	default:
+		panic("unknown command " + os.Args[1])
+	}
+}
