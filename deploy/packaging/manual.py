@@ -1,4 +1,4 @@
-"""Writes a manual page for `tenon`, and for each of its commands.
+"""Writes a manual page for a program, and for each of its commands.
 
 usage: tenon --experimental-dump-help | manual.py FOLDER VERSION
 """
@@ -85,5 +85,6 @@ def write(path, command, folder, version):
 
 if __name__ == "__main__":
     target = pathlib.Path(sys.argv[1])
-    target.mkdir(parents=True)
-    write(["tenon"], json.load(sys.stdin)["command"], target, sys.argv[2])
+    target.mkdir(parents=True, exist_ok=True)
+    program = json.load(sys.stdin)["command"]
+    write([program["commandName"]], program, target, sys.argv[2])
