@@ -46,7 +46,7 @@ package struct DrillPlan: Sendable {
     package static let all = [
         leaderKill, leaderPause, leaderDrain, diskFull, diskStall, bitFlip, partition, oneWay,
         partialPartition, slowLink, clockJump, nodeReplace, siteMove, drain, splitBrain,
-        certificates, hotRange, burst,
+        certificates, keyRotation, hotRange, burst,
         clientKill, slowResolver, logStall, dcLoss, cityLoss, homeReturn, twoCityLoss, majorityLoss,
         cityDestroyed,
         upgrade, restore,
@@ -143,6 +143,13 @@ package struct DrillPlan: Sendable {
         name: "certificates",
         summary: "replace the CA and all certificates, then revoke the leader's certificate",
         injections: [.rotate, .revoke], gapBoundSeconds: 2, control: "oldAuthorityTrusted")
+
+    /// The memtables are small, so that the rotation has tables to rewrite.
+    package static let keyRotation = DrillPlan(
+        name: "key-rotation",
+        summary: "encrypt the disks, then replace all keys and the master key while a node is down",
+        injections: [.rekey], gapBoundSeconds: 2, tablets: 3,
+        settings: ["segment-bytes=9MiB", "memtable-bytes=256KiB"], control: "rotationSkipsTables")
 
     /// ``HotRangeDrill`` runs this drill. The low threshold lets a slow machine reach it.
     package static let hotRange = DrillPlan(

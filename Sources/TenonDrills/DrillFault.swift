@@ -87,6 +87,7 @@ struct DrillFault: Sendable {
             seen = try await rotateCertificates()
         case .revoke:
             seen = try await revokeCertificate(of: nodes[0])
+        case .rekey: seen = try await rotateKeys(without: nodes[0])
         case .upgrade: seen = try await upgrade()
         case .move: seen = try await moveAllNodes()
         case .abandon: seen = try await killClients()

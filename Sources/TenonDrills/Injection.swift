@@ -97,6 +97,11 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// The certificate of a running node is revoked. Later the node gets new files.
     case revoke
 
+    // Encryption at rest
+
+    /// All data keys and the master key are replaced while a node is down.
+    case rekey
+
     // Clients
 
     /// Clients die after the first prepare of a transaction over two tablets.
@@ -136,7 +141,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// Whether a node injects the fault into itself, on a ``FaultOrder``.
     var isByOrder: Bool {
         switch self {
-        case .hotRange, .burst: false
+        case .hotRange, .burst, .rekey: false
         case .kill, .silence, .pause, .drain, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
             .abandon, .slowNames, .stalledLog, .move, .upgrade, .badDelete, .loseMajority:
@@ -163,7 +168,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         case .burst: 60
         case .kill, .silence, .drain, .fill, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
-            .move, .badDelete, .loseMajority:
+            .move, .badDelete, .loseMajority, .rekey:
             3
         }
     }

@@ -6,6 +6,8 @@ extension ScenarioCatalogue {
     package static let wide = "wide"
     /// The option `--scenario plain`: the scenarios take turns, without drawn settings.
     package static let plain = "plain"
+    /// The option `--scenario encrypted`: the usual runs, all with encryption and changing keys.
+    package static let encrypted = "encrypted"
 
     /// The names that `--scenario` accepts, each with a summary.
     package static var names: [(name: String, summary: String)] {
@@ -13,6 +15,7 @@ extension ScenarioCatalogue {
             + [
                 (wide, "Any of these in a drawn setting: sizes, manners of clients, more faults."),
                 (plain, "All of these in turn, as they are."),
+                (encrypted, "Any of these, while encryption is turned on and its keys change."),
             ]
     }
 
@@ -27,6 +30,7 @@ extension ScenarioCatalogue {
                 .perhapsEncrypted
         }
         switch name {
+        case encrypted: return run(seed: seed)?.encrypted
         case wide: return wideRun(seed: seed)
         case plain: return run(all[Int(seed % UInt64(all.count))], seed)
         default: return scenario(named: name).map { run($0, seed) }
@@ -67,7 +71,7 @@ extension ReplayFile {
     }
 
     /// The same run with encryption and changing keys.
-    package var encrypted: ReplayFile {
+    fileprivate var encrypted: ReplayFile {
         var file = self
         file.setting[.keyMilliseconds] = [1_000, 3_000, 6_000][Int(seed / 3 % 3)]
         return file

@@ -325,7 +325,9 @@ struct DrillRun: AsyncParsableCommand {
     }
 
     private var usesRunningCluster: Bool {
-        previous == nil && LocalCluster.runs(in: folder.directory)
+        // Neither an upgrade nor encryption can be undone.
+        previous == nil && drill != DrillPlan.keyRotation.name
+            && LocalCluster.runs(in: folder.directory)
     }
 
     /// The folder of a temporary cluster.
@@ -335,11 +337,14 @@ struct DrillRun: AsyncParsableCommand {
     }
 
     private func request(for plan: DrillPlan) throws -> LocalCluster.Request {
+        let masterKey = drill == DrillPlan.keyRotation.name ? TrialMasterKey(in: temporary) : nil
+        try masterKey?.add()
+        let own: [String] = masterKey.map { [$0.setting] } ?? []
         var request = LocalCluster.Request(
             nodes: nodes ?? plan.nodes, basePort: nil,
             tablets: tablets ?? plan.tablets ?? (scenarios.contains(.clearing) ? 3 : nil),
             serveOptions: try ClusterLayout.serveOptions(
-                settings: plan.settings + options.settings)
+                settings: [plan.settings, options.settings, own].flatMap { $0 })
                 + (plan.needsOrders || options.enableFaultInjection
                     ? [ClusterLayout.faultInjection] : []),
             topology: plan.topology)
