@@ -12,13 +12,14 @@ extension SimulatedCluster {
         heal()
         let disk = host(survivor).disk
         let report = try SurvivorReport.read(
-            SimulatedHost.directory, fileSystem: disk, log: options.log)
+            SimulatedHost.directory, fileSystem: disk, log: options.log, masterKey: keyService)
         var generator = SeededGenerator(seed: 1)
         let plan = try RecoveryPlan.make(
             from: [report], lost: report.directory.nodes.map(\.name).filter { $0 != report.name },
             lostAt: wallTime, abandoned: Set(report.directory.tablets.map(\.id)), using: &generator)
         _ = try FolderRecovery.apply(
-            plan, to: SimulatedHost.directory, fileSystem: disk, log: options.log)
+            plan, to: SimulatedHost.directory, fileSystem: disk, log: options.log,
+            masterKey: keyService)
         return plan
     }
 
