@@ -35,6 +35,48 @@ struct SafeguardTests {
         }
     }
 
+    @Test func `a recovery needs two approvals, which the survivor checks again`() async throws {
+        try await TestCluster.with { cluster in
+            let bob = try await cluster.client("bob", roles: "auditor")
+            try await cluster.succeed("approval", "on", "admin", "bob")
+            let (folder, data) = (cluster.folder, cluster.data(of: "n2"))
+            try #require(
+                await Eventually.holds {
+                    FileManager.default.contents(atPath: data + "/directory")?.range(
+                        of: Data("bob".utf8)) != nil
+                })
+            try await cluster.awaitLevelReplicas()
+            for node in ["n1", "n2", "n3"] { try await cluster.cluster("kill", node) }
+            // The copy of the directory names the persons, too.
+            try FileManager.default.removeItem(atPath: data + "/rules")
+            let plan = try await cluster.succeed(
+                "recover", "--dir", folder, "--lost", "n1,n3", "--json")
+            try plan.write(toFile: folder + "/plan", atomically: true, encoding: .utf8)
+            let confirmation = try #require(plan.firstMatch(of: /recover \w+ losing n1,n3/)).0
+            var apply: [String] = [
+                "recover", "apply", folder + "/plan", "--data", data, "--node-certs",
+                folder + "/certs/n2",
+                "--confirm", String(confirmation),
+            ]
+            for person in [cluster.certificates, bob.certificates] {
+                #expect(try await Binary.run(apply).errors.contains("the two-person rule is on"))
+                try await cluster.succeed("recover", "approve", folder + "/plan", "--certs", person)
+                    .write(toFile: person + ".approval", atomically: true, encoding: .utf8)
+                apply += ["--approval", person + ".approval"]
+            }
+            #expect(try await Binary.run(apply + ["--dry-run"]).exitCode == 0)
+            #expect(try await Binary.run(apply).output.contains("tablets continue"))
+            _ = await Binary.shell("sed -i s/losing/LOSING/ \(data)/recovery-consent")
+            let refused = try cluster.serve("n2", data: data)
+            #expect(await refused.comesToSay("the recovery is not approved"))
+            refused.kill()
+            _ = await refused.finish()
+            #expect(try await Binary.run(apply).exitCode == 0)
+            try await cluster.restart("n2")
+            #expect(try await cluster.comesToShow("approved by admin, bob", "audit", "list"))
+        }
+    }
+
     @Test func `a restore brings back a hold with its overdue values`() async throws {
         let backup = NSTemporaryDirectory() + "tenon-backup-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: backup) }

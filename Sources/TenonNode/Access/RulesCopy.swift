@@ -114,15 +114,26 @@ struct RulesCopy {
 }
 
 extension AccessRules {
-    /// Returns the rules in a data folder; the founding rules if it has no whole copy. Blocks.
+    /// Returns the rules in a data folder, or their stand-in if it has no whole copy. Blocks.
     package static func saved(
         in folder: String, _ fileSystem: any FileSystem, masterKey: (any KeyProvider)? = nil
-    ) throws
-        -> AccessRules
-    {
+    ) throws -> AccessRules {
+        let keyring = try FolderKeys.read(from: folder, fileSystem, masterKey)?.logKeyring
         let content: CheckedFile.Content<AccessRules> = try RulesCopy.file.read(
-            from: folder, fileSystem,
-            keyring: FolderKeys.read(from: folder, fileSystem, masterKey)?.logKeyring)
-        return if case .whole(let rules) = content { rules } else { .founding }
+            from: folder, fileSystem, keyring: keyring)
+        if case .whole(let rules) = content { return rules }
+        return standIn(
+            from: try DirectoryFile.read(from: folder, fileSystem: fileSystem, keyring: keyring))
+    }
+
+    /// Returns rules that know only the persons of the two-person rule, so that a lost file does
+    /// not switch the rule off for a recovery (Rule H2).
+    package static func standIn(from directory: Directory?) -> AccessRules {
+        var rules = AccessRules.founding
+        rules.safeguards.persons = directory?.safeguards.persons ?? []
+        rules.grants = rules.safeguards.persons.map {
+            Grant(principal: $0, role: Duty.monitor.rawValue, until: .never)
+        }
+        return rules
     }
 }

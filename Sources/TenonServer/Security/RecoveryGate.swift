@@ -16,7 +16,10 @@ enum RecoveryGate {
             let consent = try RecoveryConsent(decoding: file.read())
             // In another epoch, the recovery was refused before it changed the folder.
             if consent.newEpoch == node.identity.epoch {
-                let persons = try consent.persons(by: node.accessRules) {
+                let rules: AccessRules =
+                    node.accessRules.version > .zero
+                    ? node.accessRules : .standIn(from: node.cluster.directory)
+                let persons = try consent.persons(by: rules) {
                     guard let own else { throw SecurityError("start the node without --insecure") }
                     return own
                 }
