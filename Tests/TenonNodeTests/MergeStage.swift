@@ -20,7 +20,10 @@ struct MergeStage {
     let cluster: SimulatedCluster
     private let checker: StepChecker
 
-    init(seed: UInt64 = 1, retention: TimeSpan = .seconds(60), hasWitness: Bool = false) throws {
+    init(
+        seed: UInt64 = 1, retention: TimeSpan = .seconds(60), hasWitness: Bool = false,
+        balanceAbove rate: Int = 0
+    ) throws {
         var options = ClusterOptions(seed: seed)
         (options.store.memtableBytesMax, options.store.blockBytes) = (16 << 10, 512)
         options.retention = retention
@@ -28,7 +31,9 @@ struct MergeStage {
         cluster = SimulatedCluster(options)
         checker = StepChecker(cluster)
         cluster.observer = checker
-        cluster.host(3).adjust = { $0.retainedLogBytes = 0 }
+        for host in cluster.hosts { host.adjust = { $0.balanceAboveRate = rate } }
+        // A replica on this node ignores its leader in quarantine.
+        cluster.host(3).adjust = { ($0.balanceAboveRate, $0.retainedLogBytes) = (rate, 0) }
         cluster.host(3).isWitness = hasWitness
         try check(cluster.form(), "the cluster forms")
     }

@@ -145,6 +145,20 @@ struct MergeTests {
         try stage.check(stage.value(of: "z") == "1", "the value stays")
     }
 
+    @Test func `the tablets of a burst stay while it lasts, and merge afterwards`() throws {
+        let stage = try MergeStage(balanceAbove: 20)
+        stage.cluster.observer = nil
+        var clients = Optional(BusyClients(3, on: stage.cluster, capacity: 20))
+        clients?.run(seconds: 20)
+        let early = Set(stage.tablets.map(\.id))
+        clients?.run(seconds: 70)
+        let late = Set(stage.tablets.map(\.id))
+        #expect(early.count > 1 && early.isSubset(of: late))
+        clients = nil
+        stage.cluster.run(for: .seconds(70))
+        try stage.wait("one tablet is left") { stage.tablets.count == 1 }
+    }
+
     @Test func `a rolling window of data keeps a steady number of tablets`() throws {
         let stage = try MergeStage(retention: .seconds(2))
         stage.cluster.observer = nil

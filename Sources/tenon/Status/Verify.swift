@@ -31,19 +31,20 @@ struct Verify: AsyncParsableCommand {
     func run() async throws {
         try await connection.withClient(defaultTimeout: .seconds(10)) { client in
             var tablets: [TabletVerification] = []
-            var verified: Set<TabletID> = []
+            var verified: Set<Participant> = []
             var rest: [TabletDescriptor]
-            // Splits create tablets meanwhile, so the last round finds nothing in a new directory.
+            // Tablets split and merge meanwhile, so the last round must find nothing new.
             repeat {
                 let directory = try await client.describe()
                 rest = directory.tablets.filter {
-                    $0.keyspace != .directory && !verified.contains($0.id)
+                    $0.keyspace != .directory
+                        && !verified.contains(Participant(tablet: $0.id, generation: $0.generation))
                 }
                 for descriptor in rest {
                     Console.progress("tablet \(descriptor.id), \(tablets.count) verified")
-                    let tablet = try await TabletVerification(
-                        of: descriptor, in: directory, asking: client,
-                        patience: patience?.duration ?? .seconds(60))
+                    guard let tablet = try await verify(descriptor, in: directory, client) else {
+                        continue
+                    }
                     // A difference proves nothing if the tablet has changed: the next round
                     // verifies the tablet again.
                     if !tablet.holds,
@@ -51,13 +52,30 @@ struct Verify: AsyncParsableCommand {
                     {
                         continue
                     }
+                    tablets.removeAll { $0.tablet == descriptor.id && $0.holds }
                     tablets.append(tablet)
-                    verified.insert(descriptor.id)
+                    verified.insert(
+                        Participant(tablet: descriptor.id, generation: descriptor.generation))
                 }
             } while !rest.isEmpty
             Console.progressEnded()
             print(json ? Verify.json(tablets).text : Verify.table(tablets))
             guard tablets.allSatisfy(\.holds) else { throw Exit.negative }
+        }
+    }
+
+    /// Returns nil if the verification has failed because the tablet was split or merged.
+    private func verify(_ tablet: TabletDescriptor, in directory: Directory, _ client: TenonClient)
+        async throws -> TabletVerification?
+    {
+        do {
+            return try await TabletVerification(
+                of: tablet, in: directory, asking: client,
+                patience: patience?.duration ?? .seconds(60))
+        } catch {
+            let newest = try await client.describe().tablets.first { $0.id == tablet.id }
+            guard newest?.generation != tablet.generation else { throw error }
+            return nil
         }
     }
 

@@ -1,0 +1,30 @@
+import TenonClient
+import Testing
+
+/// `tenon tablet merge`, and a client that still knows the tablets from before.
+@Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+struct TabletMergeTests {
+    @Test func `a transfer, a scan and a watch continue after a merge`() async throws {
+        try await TestCluster.with(nodes: 1, tablets: 1) { cluster in
+            try await cluster.succeed("tablet", "split", "default", "--at", "m")
+            try await withTenonClient(
+                endpoints: [cluster.endpoints], certificates: cluster.certificates,
+                configuration: Patience.client
+            ) { client in
+                let keys = client.keyspace("default")
+                for key in ["a", "b", "y"] { try await keys.put(key, "1") }
+                var scan = keys.scan(pageLimit: 1).makeAsyncIterator()
+                #expect(try await scan.next()?.key == "a")
+                var watch = try await keys.watch(prefix: "").makeAsyncIterator()
+                try await cluster.succeed("tablet", "merge", "default", "--at", "m")
+                let result = try await keys.transaction(then: [.put("a", "0"), .put("y", "2")])
+                #expect(try await watch.next()?.version == result.version)
+                #expect(try await [scan.next()?.key, scan.next()?.key] == ["b", "y"])
+            }
+            try await cluster.succeed("verify")
+            let again = try await cluster.failure("tablet", "merge", "default", "--at", "m")
+            #expect(again.contains("no tablet of default begins at this key"))
+            #expect(try await cluster.failure("tablet", "merge", "2").contains("is the first"))
+        }
+    }
+}
