@@ -12,6 +12,8 @@ package struct MergeState: Hashable, Sendable {
     package internal(set) var obstacle = MergeObstacle.interrupted
     /// The entry with which the tablet has last taken keys over.
     package internal(set) var lastIndex = LogIndex.zero
+    /// The version of that entry. The new tablet of a split inherits it with the sessions.
+    var lastVersion = Timestamp.zero
     package internal(set) var seams = Seams()
     /// The seams that the receiver gets at the end of ``plan``.
     var incoming = Seams()
@@ -39,7 +41,8 @@ package struct MergeState: Hashable, Sendable {
 }
 
 extension MergeState {
-    /// Layout: (flag 1, plan) · frozen 1 · number 8 · obstacle 1 · index 8 · seams twice.
+    /// Layout: (flag 1, plan) · frozen 1 · number 8 · obstacle 1 · index 8 · version 8 ·
+    /// seams · incoming seams.
     func encode(to writer: inout ByteWriter) {
         writer.flag(plan != nil)
         plan?.encode(to: &writer)
@@ -47,6 +50,7 @@ extension MergeState {
         writer.identifier(lastNumber)
         writer.uint8(obstacle.rawValue)
         writer.identifier(lastIndex)
+        writer.identifier(lastVersion)
         seams.encode(to: &writer)
         incoming.encode(to: &writer)
     }
@@ -57,6 +61,7 @@ extension MergeState {
         lastNumber = try reader.identifier(Timestamp.self)
         obstacle = try MergeObstacle(from: &reader)
         lastIndex = try reader.identifier(LogIndex.self)
+        lastVersion = try reader.identifier(Timestamp.self)
         seams = try Seams(from: &reader)
         incoming = try Seams(from: &reader)
     }

@@ -51,7 +51,7 @@ extension StateMachine {
             guard step.isLast else { return }
             (bounds, generation) = (keptKeys, plan.newGeneration)
             merge.seams.append(merge.incoming, at: version)
-            merge.lastIndex = appliedIndex.next
+            (merge.lastIndex, merge.lastVersion) = (appliedIndex.next, version)
             end(plan)
         case .cancel(let obstacle):
             if !merge.isPast(plan) { merge.obstacle = obstacle }

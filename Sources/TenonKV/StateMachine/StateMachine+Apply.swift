@@ -126,6 +126,11 @@ extension StateMachine {
             return true
         }
         switch run.verdict.take() ?? sessions.admit(session, at: version) {
+        // With an idempotency key, the parts of a range share a session. The outcome may be that of
+        // another part, which ran in the other tablet of a merge (Rule M4).
+        case .answered(.written(let first), _)
+        where header.kind == .deleteRange && first < merge.lastVersion:
+            run.append(.sessionExpired)
         case .answered(let outcome, let bytes):
             guard run.hasRoom(forAnswerOf: bytes) else {
                 run.verdict = .answered(outcome, bytes: bytes)
