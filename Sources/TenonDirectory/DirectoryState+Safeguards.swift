@@ -62,7 +62,8 @@ extension DirectoryState {
     private func add(_ approval: Approval, _ next: inout Safeguards) throws(Refusal) {
         let action = approval.action
         for argument in action.arguments { try requireName(argument, of: "subject") }
-        if let name = action.keyspace { _ = try keyspace(named: name) }
+        // A dropped keyspace still has keys to destroy.
+        if let name = action.keyspace, action.kind != .destroy { _ = try keyspace(named: name) }
         next.approvals.removeAll { $0.action == action && $0.person == approval.person }
         guard next.approvals.count < Safeguards.approvalsMax else {
             throw invalid("\(next.approvals.count) approvals are unused: withdraw one first")

@@ -13,6 +13,8 @@ final class SafeguardOrderTests {
 
     private static let guarded: [(DirectoryOrder, GuardedAction)] = [
         (.dropKeyspace(name: "other"), GuardedAction(.drop, "other")),
+        (.key(.destroy(keyspace: "other", KeyspaceID(2))), GuardedAction(.destroy, "other")),
+        (.key(.export), GuardedAction(.exportKey)),
         (.access(.trimAudit(before: 9)), GuardedAction(.trim, "9")),
         (.access(.safeguard(.setPersons([]))), GuardedAction(.switchOff)),
         (
@@ -24,6 +26,7 @@ final class SafeguardOrderTests {
     init() throws {
         var upgrade = DirectoryChange(try records.state)
         upgrade.put(ClusterLogic(.aging))
+        upgrade.put(EncryptionPlan(cipher: .aes256GCM))
         records.take(upgrade)
         for name in ["alice", "bob"] {
             try give(.access(.grant(Grant(principal: name, role: "security", until: .never))))
@@ -75,8 +78,8 @@ final class SafeguardOrderTests {
         #expect(isRefused(order, by: "admin") && isRefused(order, token: "t"))
         try give(order)
         #expect(try !records.state.rules.safeguards.approvals.contains { $0.action == action })
-        // The client repeats an order whose answer was lost.
-        #expect(!isRefused(order))
+        // The client repeats an order whose answer was lost. A second export is a new action.
+        #expect(isRefused(order) == (action.kind == .exportKey))
     }
 
     @Test func `an approval ends with its time, a withdrawal, or the trust in its person`() throws {
@@ -102,6 +105,8 @@ final class SafeguardOrderTests {
         #expect(try !dropped.allows(holding))
         records.take(holding)
         #expect(try !records.allows(dropping) && isRefused(drop))
+        try give(approval(GuardedAction(.destroy, "default")), by: "bob")
+        #expect(isRefused(.key(.destroy(keyspace: "default", .default))))
         #expect(try records.state.rules.floor == records.state.rules.version)
     }
 

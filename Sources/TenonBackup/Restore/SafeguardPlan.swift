@@ -14,6 +14,8 @@ struct SafeguardPlan {
             let own = wanted[settings.record.id]
             beforeLoad += own.holds.map { .safeguard(.hold(keyspace: name, name: $0)) }
             if let lifetime = own.defaultLifetime {
+                // An interrupted restore may have set the lifetime already.
+                beforeLoad.append(.safeguard(.setDefaultLifetime(keyspace: name, nil)))
                 afterLoad.append(.safeguard(.setDefaultLifetime(keyspace: name, lifetime)))
             }
             if own.requiresSignatures {

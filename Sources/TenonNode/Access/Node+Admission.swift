@@ -40,7 +40,7 @@ extension Node {
         let operation = try request.body.decodedOperation()
         try requirePermission(request, operation, caller)
         var evidence: WriteEvidence?
-        if let safeguards, let operation {
+        if let safeguards, let operation, !operation.onlyReads {
             if let reason = safeguards.denial(of: operation, by: caller.credential, signature) {
                 throw deny(request, operation, caller, because: reason)
             }
@@ -224,5 +224,12 @@ extension RequestBody {
         } catch {
             throw Refusal(CommandRefusal.malformed(error))
         }
+    }
+}
+
+extension Operation {
+    /// Whether the operation is a transaction that changes no key.
+    fileprivate var onlyReads: Bool {
+        allSteps.allSatisfy { if case .get = $0 { true } else { false } }
     }
 }

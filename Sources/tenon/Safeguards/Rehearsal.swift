@@ -15,11 +15,12 @@ extension ConnectionOptions {
                 own.holder, serial: "\(own.certificate.serial)", issuedAt: own.certificate.issuedAt)
         }
         do {
-            if action.kind != .release, let name = action.keyspace {
-                try await client.safeguards(of: name).requireNoHold(on: name)
+            let (all, keyspaces) = try await client.safeguards()
+            for keyspace in keyspaces
+            where keyspace.name == action.keyspace && action.kind != .release {
+                try all[keyspace.id].requireNoHold(on: keyspace.name)
             }
-            let approval = try await client.safeguards().all.approval(
-                of: action, for: actor, at: .now)
+            let approval = try all.approval(of: action, for: actor, at: .now)
             if let approval {
                 print("\(approval.person) has approved it until \(approval.until.secondsText)")
             }
