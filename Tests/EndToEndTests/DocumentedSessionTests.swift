@@ -10,7 +10,8 @@ struct DocumentedSessionTests {
         "The commands of a document give its outputs",
         arguments: [
             "Docs/Guides/Backup.md", "Docs/Guides/Upgrade.md", "README.md", "Docs/Tutorial.md",
-            "Docs/Guides/Deploy.md", "Docs/Guides/Import.md", "Docs/Guides/Quotas.md",
+            "Docs/Guides/Deploy.md", "Docs/Guides/Import.md", "Docs/Guides/Encrypt.md",
+            "Docs/Guides/Quotas.md",
             "Docs/Guides/Safeguards.md",
             "Docs/Guides/ChangeNodes.md", "Docs/Guides/SurviveACity.md", "Docs/Guides/Recover.md",
             "Docs/Guides/Drills.md", "Docs/Guides/Secure.md", "Docs/Reference/JSON.md",
