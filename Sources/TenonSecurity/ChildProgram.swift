@@ -70,7 +70,11 @@ package struct ChildProgram: Sendable {
         unsafe posix_spawn_file_actions_init(&files)
         defer { unsafe posix_spawn_file_actions_destroy(&files) }
         unsafe posix_spawn_file_actions_adddup2(&files, output, STDOUT_FILENO)
-        if let input { unsafe posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO) }
+        if let input {
+            unsafe posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO)
+            // A program that hangs must not keep the port and the connections of a node open.
+            unsafe posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1)
+        }
         // The child would inherit the blocked signals of this thread.
         var (attributes, none) = (posix_spawnattr_t(), sigset_t())
         unsafe posix_spawnattr_init(&attributes)

@@ -31,8 +31,9 @@ import Testing
         let old = Set(try (1...3).flatMap(bank.diskKeys))
         bank.cluster.crash(3)
         bank.cluster.keyService.masterKeys = [2, 1]
-        try bank.change(.rotate(keyspace: nil))
+        try bank.change(.enable(.sm4GCM))
         try bank.change(.rewrap)
+        #expect(try bank.ledger(of: 1).storeKeys.map(\.cipher) == [.sm4GCM, .sm4GCM])
         #expect(try bank.diskKeys(of: 1).isDisjoint(with: old))
         try bank.restart(3)
         try bank.settle()
