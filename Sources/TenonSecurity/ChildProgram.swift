@@ -1,3 +1,4 @@
+import FoundationEssentials
 import Glibc
 
 /// A program that supplies a secret. It runs without a shell, because the container image has none.
@@ -73,7 +74,10 @@ package struct ChildProgram: Sendable {
         if let input {
             unsafe posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO)
             // A program that hangs must not keep the port and the connections of a node open.
-            unsafe posix_spawn_file_actions_addclosefrom_np(&files, STDERR_FILENO + 1)
+            let names = try? FileManager.default.contentsOfDirectory(atPath: "/proc/self/fd")
+            for other in (names ?? []).compactMap({ Int32($0) }) where other > STDERR_FILENO {
+                unsafe posix_spawn_file_actions_addclose(&files, other)
+            }
         }
         // The child would inherit the blocked signals of this thread.
         var (attributes, none) = (posix_spawnattr_t(), sigset_t())
