@@ -54,6 +54,20 @@ import Testing
         #expect(model.steps - steps > 0)
     }
 
+    @Test func `a load that always strikes two tablets of one node is not chased forever`() {
+        var model = LoadModel(nodeCount: 3)
+        model.addTablets(at: [1, 2, 3])
+        for _ in 0..<29 {
+            let leaders = model.placement.tablets.map(\.leader)
+            let crowded = leaders.first { node in leaders.count { $0 == node } > 1 }
+            let keys = leaders.indices.filter { leaders[$0] == crowded }
+            model.key = { keys[$0 / 32_768] }
+            model.run(seconds: 10)
+        }
+        let bound = 4 * (LoadSteps.movesPerTabletMax + MoveHistory.movesPerTabletMax)
+        #expect((5...bound).contains(model.transfers))
+    }
+
     @Test func `a node that never takes over does not stop the others`() {
         var model = LoadModel(nodeCount: 3)
         model.refusing = NodeID(2)
