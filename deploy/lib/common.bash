@@ -118,6 +118,21 @@ build_release() {
     tenon=$(swift build --package-path "$root" "${release_flags[@]}" --show-bin-path)/tenon
 }
 
+# Builds tenon-gateway and sets `gateway` to its path. The arguments are further flags of the build.
+# TENON_GATEWAY_BINARY names a ready program.
+build_gateway() {
+    if [ -n "${TENON_GATEWAY_BINARY:-}" ]; then
+        gateway=$TENON_GATEWAY_BINARY
+        [ -x "$gateway" ] || fail "TENON_GATEWAY_BINARY=$gateway is no program"
+        return
+    fi
+    require_swift
+    require_packages libssl-dev pkg-config
+    local flags=(--package-path "$root" "${release_flags[@]}" "$@")
+    build "tenon-gateway" "${flags[@]}" --product tenon-gateway
+    gateway=$(swift build "${flags[@]}" --show-bin-path)/tenon-gateway
+}
+
 # Builds what a drill needs, by its arguments: for --negative-control a program that can break its
 # own rules, in a folder of its own (TENON_PLANTED_BINARY names a ready one); otherwise the release.
 build_for_drill() {
