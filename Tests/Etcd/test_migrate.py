@@ -55,7 +55,8 @@ class Drill(MigrationTest):
 
     def interrupt(self, step, progress):
         process = Process(self, *self.words(step), env=self.environment)
-        eventually(f"{step} shows progress", lambda: progress in process.output())
+        eventually(f"{step} shows progress", lambda: progress in process.output() or process.process.poll())
+        self.assertIn(progress, process.output())
         process.kill()
         print(f"killed {step} in the phase {self.status()['phase']}")
 

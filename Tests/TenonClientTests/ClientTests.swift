@@ -291,6 +291,27 @@ import Testing
         }
     }
 
+    @Test func `a call with many keys waits for the first tablet until its deadline`() async throws
+    {
+        try await withCluster { cluster, tenon in
+            let keys = tenon.keyspace("default")
+            cluster.set { $0.editDirectory = { $0.tablets.removeAll { $0.keyspace == .default } } }
+            _ = try await tenon.describe()
+            await #expect(throws: TenonError.self) {
+                try await keys.getMany(["a"], timeout: .milliseconds(200))
+            }
+            let emptyOnes = Locked((0..<10).makeIterator())
+            cluster.set {
+                $0.editDirectory = { directory in
+                    guard emptyOnes.withLock({ $0.next() }) != nil else { return }
+                    directory.tablets.removeAll { $0.keyspace == .default }
+                }
+            }
+            #expect(try await keys.getMany(["a"]).count == 1)
+            #expect(emptyOnes.withLock { $0.next() } == nil)
+        }
+    }
+
     @Test func `an answer that is too large comes in parts, all at one version`() async throws {
         try await withCluster { cluster, tenon in
             let keys = tenon.keyspace("default")

@@ -227,7 +227,11 @@ extension Keyspace {
     /// directories, as for a call with one key.
     func tablets(_ deadline: Instant) async throws(TenonError) -> [TabletDescriptor] {
         var found = tablets(in: try await client.directory(deadline: deadline))
-        for _ in 0..<Dispatch.directoriesToCheck where found?.isEmpty ?? true {
+        var checks = 0
+        while found?.isEmpty ?? (checks < Dispatch.directoriesToCheck) {
+            // A keyspace is listed before its first tablet exists. The deadline ends this wait.
+            if checks >= Dispatch.directoriesToCheck { try await Self.pause(.milliseconds(20)) }
+            checks += 1
             _ = try await client.describe(deadline: deadline)
             // The answer can be older than the client's own copy, so the copy is read again.
             found = tablets(in: try await client.directory(deadline: deadline))
