@@ -58,6 +58,7 @@ class Prometheus(ClusterTest):
 
     def test_3_each_expression_of_rules_and_dashboard_finds_data(self):
         eventually(lambda: len(self.query("up == 1") or []) == 3)
+        self.cluster.tenon("keyspace", "alter", "default", "--max-bytes", "1GiB")
         load = self.cluster.background("bench", "--workload", "mixed", "--rate", 100, "--seconds", 5)
         panels = json.loads((FILES / "grafana.json").read_text())["panels"]
         expressions = [target["expr"] for panel in panels for target in panel.get("targets", [])]

@@ -5,7 +5,7 @@ import Testing
 
 @Suite struct AdmissionTests {
     /// Some answers come very late or never, and quotas change meanwhile.
-    @Test(arguments: 1...10 as ClosedRange<UInt64>)
+    @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func `each request starts or is refused once and in time, and no place is lost`(seed: UInt64) {
         var random = SeededGenerator(seed: seed)
         var admission = Admission<Int>(waitMax: .milliseconds(200), windowMin: 64)

@@ -87,7 +87,7 @@ package struct BurstReport: Encodable, Sendable {
             quota        \(quotaRate)/s; with \(Self.factor) times as many requests, the tenant \
             got \(tenantRate)/s
             neighbour    p99 from \(neighbourP99Ms) to \(neighbourP99OverQuotaMs) ms: \(rise) % \
-            (aim: below 20 %, \(rise < 20 ? "met" : "missed"))
+            (aim: below 20 %, \(rise < 20 && failedRequests == 0 ? "met" : "missed"))
             elections    \(elections); longest pause of the machine \(longestPauseMs) ms
             memory       \(ByteSize.rounded(memoryPeakBytes)) of \
             \(ByteSize.rounded(memoryBudgetBytes))
