@@ -133,7 +133,9 @@ import Testing
 
     /// Changes each byte of a segment header and of a batch, and corrects the checksums. Returns
     /// the positions at which recovery noticed nothing, or returned a wrong vote.
-    fileprivate func unnoticedChanges() throws -> [Int] {
+    ///
+    /// - Parameter onlyVote: whether only the vote in the batch's record list changes.
+    fileprivate func unnoticedChanges(onlyVote: Bool = false) throws -> [Int] {
         let (start, path) = (try makeDisk(), directory + "/segment-0000")
         let log = try open(start, [1]).log
         for record in [hardState(1, term: 5, vote: 2), entries(1, 1...1)] {
@@ -150,7 +152,8 @@ import Testing
         ]
         let vote = HardState(term: Term(5), vote: ReplicaID(2), commit: .zero)
         // A segment header without its magic or its checksum is ignored, and nothing is lost.
-        return try [10..<56, 60..<108, batch..<body.upperBound].joined().filter { place in
+        let all = Array([10..<56, 60..<108, batch..<body.upperBound].joined())
+        return try (onlyVote ? [batch + BatchHeader.fixedBytes + 41] : all).filter { place in
             var changed = ByteWriter(appendingTo: Array(content[..<seal]))
             changed.replace(from: place, with: [content[place] ^ 2])
             for (field, range) in sums where !(field..<field + 4).contains(place) {
@@ -193,7 +196,7 @@ import Testing
                     precondition(!survives, "\(fault) is not found")
                 }
                 unsafe plantedFault = .batchHeaderTrusted
-                let unnoticed = try LogEncryptionTests().unnoticedChanges()
+                let unnoticed = try LogEncryptionTests().unnoticedChanges(onlyVote: true)
                 precondition(!unnoticed.isEmpty, "batchHeaderTrusted is not found")
             }
         }
