@@ -81,9 +81,7 @@ extension ClusterMessage {
             writer.uint8(2)
             writer.identifier(version)
             writer.uint32(UInt32(offset))
-        case .directory(let piece):
-            writer.uint8(3)
-            piece.encode(to: &writer)
+        case .directory(let piece): encode(3, piece.encode(to:), to: &writer)
         case .removedNode(let version):
             writer.uint8(13)
             writer.identifier(version)
@@ -117,21 +115,13 @@ extension ClusterMessage {
         case .askMembership(let tablet, let replica, let newest):
             encode(10, tablet, replica, to: &writer)
             writer.identifier(newest)
-        case .load(let report):
-            writer.uint8(70)
-            report.encode(to: &writer)
-        case .quotaUse(let use):
-            writer.uint8(90)
-            use.encode(to: &writer)
+        case .load(let report): encode(70, report.encode(to:), to: &writer)
+        case .quotaUse(let use): encode(90, use.encode(to:), to: &writer)
         case .locality(let text):
             writer.uint8(12)
             writer.lengthPrefixed(text)
-        case .merge(let message):
-            writer.uint8(42)
-            message.encode(to: &writer)
-        case .splitTablet(let split):
-            writer.uint8(40)
-            split.encode(to: &writer)
+        case .merge(let message): encode(42, message.encode(to:), to: &writer)
+        case .splitTablet(let split): encode(40, split.encode(to:), to: &writer)
         case .requestSplit(let request):
             writer.uint8(41)
             writer.identifier(request.tablet)
@@ -139,16 +129,19 @@ extension ClusterMessage {
             writer.lengthPrefixed(request.at)
             writer.uint64(request.bytesBelow)
             writer.uint64(request.bytesFrom)
-        case .backupKeys(let message):
-            writer.uint8(95)
-            message.encode(to: &writer)
-        case .access(let message):
-            writer.uint8(50)
-            message.encode(to: &writer)
+        case .backupKeys(let message): encode(95, message.encode(to:), to: &writer)
+        case .access(let message): encode(50, message.encode(to:), to: &writer)
         case .logicSaved(let version):
             writer.uint8(60)
             writer.identifier(version)
         }
+    }
+
+    private func encode(
+        _ kind: UInt8, _ body: (inout ByteWriter) -> Void, to writer: inout ByteWriter
+    ) {
+        writer.uint8(kind)
+        body(&writer)
     }
 
     private func encode(
