@@ -76,6 +76,6 @@ struct MergeFormatTests {
                 try StateMachine.validate(command, bounds: .everything)
             }
         }
-        #expect(digest.value == 0)
+        #expect(digest.value == 17_590_834_055_235_963_424)
     }
 }

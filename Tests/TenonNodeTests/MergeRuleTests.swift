@@ -116,17 +116,18 @@ struct MergeRuleTests {
     }
 
     @Test func `a watch of an idle source continues below the receiver's floor`() throws {
-        let stage = try MergeStage(retention: .seconds(3))
+        let stage = try MergeStage(retention: .seconds(8))
         try stage.split()
         let (first, second) = (try stage.put("y", "1"), try stage.put("y", "2"))
         stage.cluster.run(for: .seconds(1))
         try stage.put("a", "1")
-        stage.cluster.run(for: .seconds(6))
+        stage.cluster.run(for: .seconds(11))
         let last = try stage.put("y", "3")
         try stage.merge()
+        try stage.check(stage.changes(after: second) != nil, "a watch continues")
         stage.restartAfterFlush()
         let change = VersionedChange(.put(key: "y", value: "3"), at: last)
-        try stage.check(stage.changes(after: second) == [change], "a watch continues")
+        try stage.check(stage.changes(after: second) == [change], "a restart keeps the seam")
         try stage.check(stage.value(of: "y", at: second) == "2", "an old version is readable")
         try stage.check(stage.changes(after: first) == nil, "lost history is refused")
         try stage.wait("the seam ends") {

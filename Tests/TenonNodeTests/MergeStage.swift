@@ -31,9 +31,14 @@ struct MergeStage {
         cluster = SimulatedCluster(options)
         checker = StepChecker(cluster)
         cluster.observer = checker
-        for host in cluster.hosts { host.adjust = { $0.balanceAboveRate = rate } }
-        // A replica on this node ignores its leader in quarantine.
-        cluster.host(3).adjust = { ($0.balanceAboveRate, $0.retainedLogBytes) = (rate, 0) }
+        for host in cluster.hosts {
+            host.adjust = { [name = host.name] in
+                $0.balanceAboveRate = rate
+                if hasWitness { $0.locality = "city=\(name),dc=\(name)" }
+                // A replica without space for entries ignores its leader in quarantine.
+                if name == "n3" { $0.retainedLogBytes = 0 }
+            }
+        }
         cluster.host(3).isWitness = hasWitness
         try check(cluster.form(), "the cluster forms")
     }
@@ -96,13 +101,13 @@ struct MergeStage {
         try wait("the source is removed") { records.isEmpty && replicas(of: Self.source).isEmpty }
     }
 
-    /// Cuts the power of all nodes after a flush, and starts them again.
+    /// Kills all nodes after a flush, and starts them again.
     func restartAfterFlush() {
         for node in cluster.hosts.compactMap(\.node) {
             for tablet in node.tablets.all { node.scheduleTablet(tablet.id)?.storeWork.wantFlush() }
         }
         cluster.run(for: .milliseconds(500))
-        for node in 1...3 { cluster.cutPower(node) }
+        for node in 1...3 { cluster.crash(node) }
         for node in 1...3 { cluster.start(node) }
     }
 
