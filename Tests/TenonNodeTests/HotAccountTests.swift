@@ -18,6 +18,11 @@ import Testing
         options.tabletCount = 3
         cluster = SimulatedCluster(options)
         #expect(cluster.form())
+        let hosts = cluster.hosts
+        #expect(
+            cluster.run(within: .seconds(5)) {
+                hosts.allSatisfy { $0.node?.logicInForce == .newest }
+            })
         for key in keys { #expect(cluster.put(key, "100") != nil) }
         begin = Timestamp(cluster.wallTime)
     }

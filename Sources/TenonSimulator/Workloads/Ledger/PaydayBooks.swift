@@ -68,10 +68,10 @@ struct PaydayBooks {
 
     /// Returns a transfer that `read` lacks, although it had ended before the start of the read, or
     /// of a transfer that the read has.
-    private static func missed(by read: Read, of writers: [Transfer]) -> Transfer? {
+    private static func missed(by read: Read, of ordered: [Transfer]) -> Transfer? {
         guard let sentAt = read.sentAt else { return nil }
-        let start = writers.lazy.filter { $0.version <= read.version }.map(\.sentAt).reduce(
+        let start = ordered.lazy.filter { $0.version <= read.version }.map(\.sentAt).reduce(
             sentAt, max)
-        return writers.first { $0.version > read.version && ($0.answeredAt ?? start) < start }
+        return ordered.first { $0.version > read.version && ($0.answeredAt ?? start) < start }
     }
 }
