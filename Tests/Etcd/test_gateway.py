@@ -73,7 +73,8 @@ class Serving(ClusterTest):
             self.assertEqual(self.grpc(gateway, "KV/Put", put), "0")
         self.assertLess(metric(gateway, "buffered_bytes"), 3 << 20)
         with socket.create_connection(("127.0.0.1", gateway.port)) as deaf:
-            deaf.sendall(PREFACE + b"".join(get_frames(stream) for stream in range(1, 4000, 2)))
+            settings_accepted = frame(4, 1, 0, b"")
+            deaf.sendall(PREFACE + settings_accepted + b"".join(get_frames(stream) for stream in range(1, 4000, 2)))
             eventually("the reader of 2 GiB is closed", lambda: metric(gateway, "shed_total") == 1)
         seen: list[int] = []
         while len(seen) < 12:

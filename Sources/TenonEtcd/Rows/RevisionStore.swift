@@ -54,7 +54,7 @@ final class RevisionStore {
     }
 
     /// Undoes all changes after `revision`, and returns the keys that existed then.
-    private func rewind(_ newest: [KeyState], to revision: Int64) async throws -> [KeyState] {
+    func rewind(_ newest: [KeyState], to revision: Int64) async throws -> [KeyState] {
         if newest.allSatisfy({ $0.record.modified <= revision && $0.record.isLive }) {
             return newest
         }

@@ -27,11 +27,13 @@ struct EventFilter: Sendable {
     func events(of changes: [KeyChange], compacted: Int64, in store: RevisionStore) async throws
         -> [EtcdEvent]
     {
-        let previous = changes.map { change -> KeyState? in
-            guard wantsPrevious, change.revision > compacted, let record = change.previous,
-                record.isLive
-            else { return nil }
-            return KeyState(key: change.key, record: record)
+        var previous = [KeyState?](repeating: nil, count: changes.count)
+        for (index, change) in changes.enumerated()
+        where wantsPrevious && change.revision > compacted && change.record.version != 1 {
+            guard let record = change.previous else { continue }
+            // A transaction can change a key twice. Both events show the state before it.
+            let state = KeyState(key: change.key, record: record)
+            previous[index] = try await store.rewind([state], to: change.revision - 1).first
         }
         let messages = try await store.messages(
             of: changes.map { KeyState(key: $0.key, record: $0.record) }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"math/rand"
+	"strings"
 
 	pb "go.etcd.io/etcd/etcdserver/etcdserverpb"
 )
@@ -9,6 +10,9 @@ import (
 // etcd's sort is stable only up to 12 keys, so more keys would leave the order of ties open.
 var keys = []string{
 	"\x00", "a", "a\x00", "a\x00\x00", "a\x00\x01", "a\x00\xff", "a\x01", "ab", "b", "b\xff", "c", "\xff\xff"}
+
+// The gateway stores the long value in a row of its own.
+var values = []string{"", "1", strings.Repeat("10", 193), "2", "\x00\xff"}
 
 // requests draws calls, some of them invalid.
 type requests struct {
@@ -19,7 +23,7 @@ type requests struct {
 }
 
 func (r *requests) oneIn(count int) bool { return r.Intn(count) == 0 }
-func (r *requests) value() []byte        { return []byte([]string{"", "1", "10", "2", "\x00\xff"}[r.Intn(5)]) }
+func (r *requests) value() []byte        { return []byte(values[r.Intn(len(values))]) }
 func (r *requests) lease() int64         { return []int64{1, 2, 256, -7, 1 << 62}[r.Intn(5)] }
 func (r *requests) revision() int64      { return r.current + 2 - r.Int63n(30) }
 func (r *requests) validKey() []byte     { return []byte(keys[r.Intn(len(keys))]) }
