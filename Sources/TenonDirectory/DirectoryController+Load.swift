@@ -6,11 +6,14 @@ import TenonWire
 extension DirectoryController {
     /// Takes the load of the tablets that a node leads.
     ///
-    /// - Parameter threshold: the requests per second of the cluster from which load counts.
+    /// - Parameters:
+    ///   - threshold: the requests per second of the cluster from which load counts.
+    ///   - patience: the time for which the load must be uneven.
     package mutating func take(
-        _ report: LoadReport, from node: NodeID, threshold: Int, now: Instant
+        _ report: LoadReport, from node: NodeID, threshold: Int, patience: TimeSpan, now: Instant
     ) {
         guard threshold > 0 else { return }
+        moves.loadSteps.patience = patience
         moves.load.take(report, from: node, threshold: threshold, now: now)
         // With many tablets, a round for the report of each node would take too long.
         if moves.load.isBusy, now >= lastRound + LoadReport.interval / 2 { hasNews = true }

@@ -1,5 +1,6 @@
 package import TenonCore
 package import TenonKV
+import TenonPlacement
 package import TenonStore
 package import TenonWire
 
@@ -67,6 +68,8 @@ package struct NodeConfiguration: Sendable {
     /// The requests per second of the whole cluster from which tablets are split and moved for
     /// their load; 0 for never.
     package var balanceAboveRate = 0
+    /// The time for which the load must be uneven. Only simulations change it.
+    package var balancePatience: TimeSpan = LoadSteps.standardPatience
     /// The bytes that a leader keeps of a sampled key. Load never separates keys that share this
     /// many bytes. Only simulations change this bound.
     package var sampledKeyBytesMax = 256

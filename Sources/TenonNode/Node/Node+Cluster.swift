@@ -67,7 +67,9 @@ extension Node {
             for report in reports { controller.take(report, knowing: version) }
         case .load(let report):
             guard prepareController() else { return }
-            controller.take(report, from: node, threshold: configuration.balanceAboveRate, now: now)
+            controller.take(
+                report, from: node, threshold: configuration.balanceAboveRate,
+                patience: configuration.balancePatience, now: now)
         case .quotaUse(let use): clients.quotas.note(use, of: node, now: now)
         case .locality(let text):
             guard prepareController() else { return }

@@ -11,8 +11,8 @@ package struct LoadSplit: Hashable, Sendable {
 /// The recent and the unfinished steps that the planner has taken for load. They decide when the
 /// planner may take the next step.
 package struct LoadSteps: Sendable {
-    /// The time for which the load must be uneven before the first step.
-    package static let patience = TimeSpan.seconds(5)
+    /// The ``patience`` of a server.
+    package static let standardPatience = TimeSpan.seconds(5)
     /// The time after a step within which the reports show its effect.
     private static let settling = TimeSpan.seconds(3)
     /// The time between two searches for steps.
@@ -33,6 +33,8 @@ package struct LoadSteps: Sendable {
         var nextRequest = Instant.zero
     }
 
+    /// The time for which the load must be uneven before the first step.
+    package var patience = standardPatience
     private var moves: [TabletID: Move] = [:]
     /// The starts of each tablet's moves within ``MoveHistory/window``.
     private var starts: [TabletID: [Instant]] = [:]
@@ -60,7 +62,7 @@ package struct LoadSteps: Sendable {
         guard isUneven else { return false }
         let since = unevenSince ?? now
         unevenSince = since
-        return now >= since + LoadSteps.patience
+        return now >= since + patience
     }
 
     /// Returns the load from which a node gives load to another, in percent of that node's load.

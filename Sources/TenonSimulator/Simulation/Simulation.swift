@@ -127,6 +127,8 @@ package final class Simulation {
             host.adjust = { [others = host.adjust] in
                 others?(&$0)
                 ($0.balanceAboveRate, $0.sampledKeyBytesMax) = (rate, 4)
+                // Between two faults, the load is seldom steady for seconds.
+                $0.balancePatience = .zero
             }
         }
     }
