@@ -296,7 +296,7 @@
                 [.noCycles, .bankTotal]
             case .phantomPasses, .rangeLocksLeftOut: [.noCycles]
             case .shareIgnoresHolders: [.boundsKept]
-            case .sumWrittenEarly: [.sumsExact]
+            case .sumWrittenEarly: [.sumsExact, .boundsKept]
             case .commitAtOwnVersion: [.bankTotal]
             case .watchPassesOpen, .watchPassesSnapshot: [.watchesComplete]
             case .expiryIgnoresVersion, .expiryIgnoresLocks: [.valuesStay]
