@@ -75,8 +75,10 @@ struct Certifier {
         _ keys: [KeyRecord], _ deed: EncryptionPlan.Deed, _ directory: Directory
     ) -> [String] {
         guard let oldest = keys.map(\.generation).min() else { return [] }
+        // An export also gets the keys that are created in the minute after its order.
         let exports = (report.plan?.exports ?? []).filter {
-            $0.generation >= oldest && $0.generation < deed.generation
+            $0.time.later(by: .seconds(60)).milliseconds >= oldest
+                && $0.generation < deed.generation
         }
         let backups = directory.backups.map { "the backup \($0.name) by \($0.agent)" }
         return (backups + ["ended backups"]).map {
