@@ -147,6 +147,8 @@ import Testing
         let debit = Operation.add(Addition(key: keys[0], amount: -4).shared)
         _ = write(4, .transaction(Transaction(conditions: [], then: [debit])))
         settled(prepare(1, 1, to: "Z"))
+        // This transfer keeps the pool open.
+        settled(prepare(8, 0, to: "Z"))
         cluster.heal()
         try #require(cluster.run(within: .seconds(10)) { read.result != nil })
         return read.value
