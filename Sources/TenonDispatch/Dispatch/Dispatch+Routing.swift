@@ -276,7 +276,11 @@ extension Dispatch {
         guard routes.takeScout(at: tabletIndex, now) else {
             return .leaderless(tablet: tabletIndex)
         }
-        guard let link = anyLink(at: now) else { return .pause(reachingNobody) }
+        // A node without a replica cannot name the leader, and each miss costs a pause.
+        let holders = routes.replicas(at: tabletIndex).map(\.node)
+        guard let link = anyLink(preferring: holders, at: now) else {
+            return .pause(reachingNobody)
+        }
         return .scout(link, header(deadline, tablet: tabletIndex, now))
     }
 
@@ -295,9 +299,9 @@ extension Dispatch {
         links.firstIndex { $0.node == node && $0.isMember } ?? links.firstIndex { $0.node == node }
     }
 
-    /// Returns a usable link. Members of the directory come first, then nodes that answer. Between
-    /// equal links, the client takes turns.
-    private mutating func anyLink(at now: Instant) -> Int? {
+    /// Returns a usable link. Members of the directory come first, then nodes that answer, then
+    /// the nodes in `preferred`. Between equal links, the client takes turns.
+    private mutating func anyLink(preferring preferred: [NodeID] = [], at now: Instant) -> Int? {
         // If most members are gone, the directory may be old, and its last member may be removed.
         let failed = links.count { $0.isMember && (!$0.problem.isEmpty || $0.isSuspected) }
         let memberRank = failed * 2 > links.count(where: \.isMember) ? 0 : 4
@@ -306,9 +310,10 @@ extension Dispatch {
         for step in 1...links.count {
             let index = (cursor + step) % links.count
             guard links[index].isUsable(at: now) else { continue }
-            let rank =
+            let health =
                 1 + (links[index].isMember ? memberRank : 0) + (links[index].isSuspected ? 0 : 2)
                 + (links[index].isOpening ? 0 : 1)
+            let rank = 2 * health + (preferred.contains { $0 == links[index].node } ? 1 : 0)
             if rank > bestRank {
                 best = index
                 bestRank = rank
