@@ -23,8 +23,13 @@ final class BusyClients {
         random = SeededGenerator(seed: cluster.options.seed)
         served = cluster.hosts.map { _ in 0 }
         for host in cluster.hosts { host.capacity = HostCapacity(requestsPerSecond: capacity) }
-        clients = (0..<count).map { _ in cluster.makePatientClient() }
-        for place in clients.indices { call(place) }
+        add(count)
+    }
+
+    /// Starts further clients.
+    func add(_ count: Int) {
+        clients += (0..<count).map { _ in cluster.makePatientClient() }
+        for place in clients.indices.suffix(count) { call(place) }
     }
 
     /// The tablets of the keyspace, as the first node knows them.

@@ -23,8 +23,11 @@ import Testing
 
     /// Returns the requests per second of each node from second 25 to second 30 of a hot range.
     private func spreadRates(nodes: Int) -> [Int] {
-        let clients = BusyClients(6 * nodes, on: formed(nodes: nodes), capacity: 150)
-        clients.run(seconds: 25)
+        // No queue may reach 200 ms, or its clients take the node for silent and ask again.
+        let clients = BusyClients(2 * nodes, on: formed(nodes: nodes), capacity: 200)
+        clients.run(seconds: 15)
+        clients.add(2 * nodes)
+        clients.run(seconds: 10)
         let rates = clients.run(seconds: 5)
         #expect(clients.failures == 0)
         #expect((rates.max() ?? 0) * 2 <= (rates.min() ?? 0) * 3, "\(rates)")
@@ -58,8 +61,8 @@ import Testing
     /// The followers have slower disks, so the first request for a pre-vote finds no replica.
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func `writers wait for no timer during a split`(seed: UInt64) {
-        let cluster = formed(seed: seed)
-        for node in 1...3 where node != cluster.leader() {
+        let cluster = formed(nodes: seed > 2 ? 9 : 3, seed: seed)
+        for node in 1...cluster.hosts.count where node != cluster.leader() {
             cluster.host(node).logSlowness = .milliseconds(3)
         }
         let clients = BusyClients(3, on: cluster, capacity: 1_000, putPercent: 100)
