@@ -55,6 +55,13 @@ import Testing
         #expect(try files(with) == files(without) && hasCanary(with))
     }
 
+    @Test func `the encrypted format does not change`() throws {
+        let disk = try makeDisk()
+        try open(disk, [1]).log.append([hardState(1, term: 5), entries(1, 1...2)])
+        let digest = try files(disk).reduce(into: Digest()) { $0.combine($1) }
+        #expect(digest.description == "GOLD")
+    }
+
     @Test func `a missing or wrong key changes no file, and encryption never ends`() throws {
         let disk = try makeDisk()
         _ = try fill(open(disk, [1]).log)

@@ -17,7 +17,10 @@ enum OldFolder {
         let body = identity.encoded().dropFirst(6).dropLast(2 + 4)
         try disk.replace("node", in: path, with: file("1TNN", Array(body)))
         // The copy has no drills, no logic versions and no later fields.
-        let records = copy.encoded().array.dropLast(4 + 4 + 12)
+        var last = ByteWriter()
+        copy.tablets.last?.encode(to: &last)
+        let whole = copy.encoded().array
+        let records = whole.prefix(whole.ranges(of: last.take()).last?.upperBound ?? 0)
         try disk.replace("directory", in: path, with: file("TDIR", Array(records)))
         if try disk.exists(path + "/rules") { try disk.remove(path + "/rules") }
         disk.cutPower(keeping: .everything)

@@ -21,7 +21,7 @@ import Testing
         }
     }
 
-    @Test func `every dimension is drawn, and a sweep leaves two seeds of three as they are`()
+    @Test func `every dimension is drawn, and two seeds of three draw only the encryption`()
         throws
     {
         var drawn: Set<Dimension> = []
@@ -31,7 +31,9 @@ import Testing
             drawn.formUnion(file.setting.dimensions)
             if seed % 3 != 2 {
                 let scenario = ScenarioCatalogue.scenario(named: file.scenario)
-                #expect(file.setting == scenario?.setting)
+                var setting = file.setting
+                setting[.keyMilliseconds] = scenario?.setting[.keyMilliseconds]
+                #expect(setting == scenario?.setting)
                 plain.insert(file.scenario)
             }
         }

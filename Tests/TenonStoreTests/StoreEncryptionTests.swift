@@ -62,6 +62,15 @@ extension ToyCipher {
         #expect(try filesWithCanary(rig) == 0 && rig.get(.user("canary"))?.bytes == "canary 2")
     }
 
+    @Test func `the encrypted format does not change`() throws {
+        let rig = try StoreRig(SimulatedDisk(seed: 1))
+        rig.keyring = cipher.keyring([1])
+        rig.store.put(.user("a"), "1", at: Timestamp(1))
+        try rig.flush(index: 1)
+        let digest = try files(rig).reduce(into: Digest()) { $0.combine($1) }
+        #expect(digest.description == "GOLD")
+    }
+
     @Test func `a missing key is no damage, and changes no file`() throws {
         let rig = try rig(cipher.keyring([1]))
         let before = try files(rig)

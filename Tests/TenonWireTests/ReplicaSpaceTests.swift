@@ -36,6 +36,6 @@ import Testing
 
     @Test func `a status without later fields has no space`() throws {
         #expect(
-            try decoded(plain) { $0 = $0.dropLast(8) + [0, 0, 0, 0] } == plain)
+            try decoded(plain) { $0 = $0.dropLast(9) + [0, 0, 0, 0] } == plain)
     }
 }
