@@ -65,10 +65,12 @@ import Testing
             .removeReplica(Departures.id, voter.replica, provedBy: older), from: node.id,
             now: cluster.now)
         #expect(node.scheduleTablet(Departures.id)?.replica == voter.replica)
-        #expect(node.ownMessages.count == 1)
-        guard case .askMembership(Departures.id, voter.replica, newest) = node.ownMessages.first
+        #expect(node.members.ownMessages.count == 1)
+        guard
+            case .askMembership(Departures.id, voter.replica, newest) = node.members.ownMessages
+                .first
         else {
-            throw Unexpected(text: "\(node.ownMessages)")
+            throw Unexpected(text: "\(node.members.ownMessages)")
         }
         node.handle(
             .removeReplica(Departures.id, voter.replica, provedBy: newest), from: NodeID(2),
@@ -189,10 +191,10 @@ import Testing
             node.handle(
                 .askMembership(Departures.id, ReplicaID(1), newest: newest), from: node.id,
                 now: cluster.now)
-            let isTold = node.ownMessages.contains { message in
+            let isTold = node.members.ownMessages.contains { message in
                 if case .removeReplica = message { true } else { false }
             }
-            node.ownMessages = []
+            node.members.ownMessages = []
             return isTold
         }
         #expect(answers(to: known))

@@ -91,7 +91,7 @@ extension Node {
     /// Sends a message to a node, which may be this one.
     func tell(_ message: ClusterMessage, to node: NodeID) {
         if node == id {
-            ownMessages.append(message)
+            members.ownMessages.append(message)
         } else {
             peers.send(.cluster(message), to: node)
         }

@@ -46,6 +46,8 @@ struct MemberWork {
     var incomplete: Set<TabletID> = []
     /// The time at which members of ``incomplete`` tablets are next told to create their replicas.
     var nextSpread = Instant.zero
+    /// Messages about the cluster that this node sends to itself.
+    var ownMessages: [ClusterMessage] = []
 }
 
 extension Node {
@@ -103,9 +105,9 @@ extension Node {
 
     /// Handles the messages that this node has sent to itself in this turn.
     func takeOwnMessages(now: Instant) {
-        while !ownMessages.isEmpty {
-            let messages = ownMessages
-            ownMessages = []
+        while !members.ownMessages.isEmpty {
+            let messages = members.ownMessages
+            members.ownMessages = []
             for message in messages { handle(message, from: id, now: now) }
         }
     }

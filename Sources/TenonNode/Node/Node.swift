@@ -51,8 +51,6 @@ package final class Node {
     package internal(set) var cluster: ClusterView
     /// The control plane, which works while this node leads tablet 1.
     var controller = DirectoryController()
-    /// Messages about the cluster that this node sends to itself.
-    var ownMessages: [ClusterMessage] = []
     /// Changes of members in tablets that are led here.
     var members = MemberWork()
     var splits = SplitWork()
