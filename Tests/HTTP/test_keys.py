@@ -39,12 +39,12 @@ class Keys(ClusterTest):
                 self.assertRegex(answers.read().decode(), f"\r\n{number:03}$" if number % 5 else '"denied".*$')
 
     def test_a_quota_refuses_with_507_and_429(self) -> None:
-        self.cluster.tenon("keyspace", "create", "tenant", "--max-bytes", "1KiB")
+        self.cluster.tenon("keyspace", "create", "tenant", "--max-bytes", "64KiB")
         path = "/v1/kv/tenant/a"
-        eventually(lambda: self.ask("PUT", path, os.urandom(4096)).status == 507)
+        eventually(lambda: self.ask("PUT", path, os.urandom(128 << 10)).status == 507)
         self.assertEqual(self.ask("PUT", path, "1").json["error"], "quotaExceeded")
         self.assertEqual(self.ask("GET", path).status, 200)
-        self.assertIn(b'tenon_quota_limit_bytes{keyspace="tenant"} 1024', self.ask("GET", "/metrics").body)
+        self.assertIn(b'tenon_quota_limit_bytes{keyspace="tenant"} 65536', self.ask("GET", "/metrics").body)
         self.cluster.tenon("keyspace", "alter", "tenant", "--max-bytes", "none", "--max-rate", "1")
         eventually(lambda: self.ask("PUT", path, "1").status == 200)
         refused = eventually(lambda: (answer := self.ask("GET", f"{path}?timeoutMs=300")).status == 429 and answer)

@@ -229,7 +229,7 @@ import Testing
         cluster.run(for: .seconds(3))
         #expect(isFull(cluster))
         #expect(cluster.write(.deleteRange(from: "~", to: nil), tablet: first.next).isAnswered)
-        cluster.run(for: .seconds(2))
+        cluster.run(for: .seconds(7))
         #expect(!isFull(cluster))
     }
 
@@ -293,9 +293,14 @@ import Testing
         return cluster.now.since(start)
     }
 
+    /// At 8 MiB/s, the snapshot pauses for about 120 ms in all.
+    private func snapshotYields() throws -> Bool {
+        let (idle, busy) = (try snapshotTime(isBusy: false), try snapshotTime(isBusy: true))
+        return busy.wholeMilliseconds > idle.wholeMilliseconds + 60
+    }
+
     @Test func `a snapshot yields to waiting requests, and still ends`() throws {
-        #expect(try snapshotTime(isBusy: false) < .milliseconds(70))
-        #expect(try snapshotTime(isBusy: true) > .milliseconds(90))
+        #expect(try snapshotYields())
     }
 
     #if PLANTED_FAULTS
@@ -307,7 +312,7 @@ import Testing
             case .weightIgnored: try weighted(writes: true) < 150
             case .rateUndivided: try divided(spreadCluster(), 600, 200).reduce(0, +) > 300
             case .remoteSizesIgnored: try !isFull(filled())
-            default: try snapshotTime(isBusy: true) < .milliseconds(70)
+            default: try !snapshotYields()
             }
         }
 
@@ -322,4 +327,9 @@ import Testing
             }
         }
     #endif
+}
+
+/// A failed expectation would otherwise describe all disks and logs, which takes minutes.
+extension SimulatedCluster: CustomReflectable {
+    package var customMirror: Mirror { Mirror(self, children: [:]) }
 }

@@ -101,6 +101,12 @@ extension Node {
         for piece in use.pieces {
             for link in peers.links { tell(.quotaUse(piece), to: link.node) }
         }
+        for id in clients.quotas.takeTabletsToFlush(now: now) {
+            guard let tablet = tablets.peek(id), tablet.servesAsLeader else { continue }
+            tablet.storeWork.wantFlush()
+            tablets.touch(tablet)
+            wantTurn()
+        }
         let running = memory.admission.runningCost
         let isFull = memory.admission.hasWaiting && running >= memory.admission.windowSize / 2
         snapshots.pace.note(

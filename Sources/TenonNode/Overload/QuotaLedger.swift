@@ -10,6 +10,8 @@ struct QuotaLedger {
         let quota: KeyspaceQuota
         var rate: RateShare?
         var bytes: UInt64 = 0
+
+        var isFull: Bool { bytes >= quota.bytesMax ?? .max }
     }
 
     /// The size of a tablet whose keyspace has a limit of bytes.
@@ -25,6 +27,8 @@ struct QuotaLedger {
     private static let interval = TimeSpan.milliseconds(200)
     /// Time after which a leader repeats a size, for nodes that have missed it.
     private static let repetition = TimeSpan.seconds(2)
+    /// Time between two flushes of the tablets of a full keyspace.
+    private static let flushInterval = TimeSpan.seconds(5)
     /// The tablets that a round measures.
     private static let tabletsPerRound = 512
     /// The bound for the size of a tablet, so that no sum overflows.
@@ -37,6 +41,7 @@ struct QuotaLedger {
     private var sized: [TabletID] = []
     private var nextSized = 0
     private var reportedAt = Instant.zero
+    private var nextFlushes = Instant.zero
 
     /// Whether any keyspace has a limit of bytes.
     var limitsBytes: Bool { !sized.isEmpty }
@@ -74,12 +79,20 @@ struct QuotaLedger {
     /// Returns the refusal for writes that add data; nil unless the keyspace is full.
     func refusal(in keyspace: KeyspaceID) -> Refusal? {
         guard let account = accounts[keyspace], let bound = account.quota.bytesMax,
-            account.bytes >= bound
+            account.isFull
         else { return nil }
         return Refusal(
             .quotaExceeded,
             "keyspace \(account.name) has \(account.bytes) B, and its quota is \(bound) B: delete "
                 + "data, or raise --max-bytes with `tenon keyspace alter`")
+    }
+
+    /// Returns the tablets of full keyspaces, if their flush is due. A small memtable has no
+    /// samples, so its deleted data would count for good.
+    mutating func takeTabletsToFlush(now: Instant) -> [TabletID] {
+        guard now >= nextFlushes else { return [] }
+        nextFlushes = now + Self.flushInterval
+        return sized.filter { entries[$0].flatMap { accounts[$0.keyspace] }?.isFull == true }
     }
 
     // MARK: Reports
