@@ -120,6 +120,7 @@ build_release() {
 
 # Builds tenon-gateway and sets `gateway` to its path. The arguments are further flags of the build.
 # TENON_GATEWAY_BINARY names a ready program.
+# shellcheck disable=SC2120
 build_gateway() {
     if [ -n "${TENON_GATEWAY_BINARY:-}" ]; then
         gateway=$TENON_GATEWAY_BINARY
