@@ -19,7 +19,10 @@ package enum MergeRequest: Hashable, Sendable {
 /// at least an eighth of the keyspace's bound, or much load, on each side. A source has at most a
 /// sixteenth, and no such load, so merges and splits do not alternate.
 struct MergePlanner {
-    /// The time for which a new border stays, and the pause after a cancelled merge.
+    /// The time after which the planner knows the load at a border. It must be short: a merge can
+    /// move the directory's leadership, and the next leader waits again.
+    private static let firstWait = TimeSpan.seconds(10)
+    /// The pause after a cancelled merge.
     private static let rest = TimeSpan.seconds(60)
     /// The time between two rounds of questions, and the number of questions in a round.
     private static let interval = TimeSpan.seconds(5)
@@ -50,7 +53,7 @@ struct MergePlanner {
         guard now >= nextRound else { return [] }
         nextRound = now + MergePlanner.interval
         let known = exchange(&dueAt, with: [:])
-        for id in state.looseBorders { dueAt[id] = known[id] ?? now + MergePlanner.rest }
+        for id in state.looseBorders { dueAt[id] = known[id] ?? now + MergePlanner.firstWait }
         let due = dueAt.filter { $1 <= now }.sorted { ($0.value, $0.key) < ($1.value, $1.key) }
         return due.prefix(MergePlanner.questionsMax).compactMap { id, _ in
             dueAt[id] = now

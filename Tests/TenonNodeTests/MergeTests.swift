@@ -191,7 +191,6 @@ struct MergeTests {
             seen.formUnion(stage.tablets.map(\.id))
         }
         #expect(seen.count >= 18 && counts.allSatisfy { $0 <= 9 }, "\(counts) of \(seen.count)")
-        print("COUNTS", counts, seen.count)
         try stage.check(stage.tablets.last?.lower == "x", "an operator's border stays")
         let kept = (0..<24 * perRound).filter { stage.value(of: key($0)) != nil }
         #expect(kept == Array(24 * perRound - window..<24 * perRound))
