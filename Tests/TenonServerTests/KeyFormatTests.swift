@@ -10,7 +10,8 @@ import Testing
 @Suite struct KeyFormatTests {
     private let masterKey = "eiLjgYqeiu/pdag59dCv31yAYbl9l6SigO8ucwCoWws="
     private let exportedKey =
-        "jdvakAEBAAAABwAAAGRlZmF1bHRTP7jRogEAACAAAADD39DuzdC6HyhOT2RthUV8RziPP94vp83aWAdAlQKcpwFn4b2S"
+        "jdvakAEBAAAABwAAAGRlZmF1bHRTP7jRogEAACAAAADD39DuzdC6HyhOT2Rth"
+        + "UV8RziPP94vp83aWAdAlQKcpwFn4b2S"
     /// One half of the file `keys`, without the zeros before its checksum.
     private let half = """
         VEtFWQEAAVGiuNGiAQAAEwAAAG1hc3RlciBrZXkgYjAwMjFkMzZgAAAAVEVOT05CT1gBAAAAMCtU2YFbsyfodYs1oDlg

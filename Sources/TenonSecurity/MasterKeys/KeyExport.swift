@@ -12,7 +12,8 @@ package enum KeyExport {
 
     package static func text(of keys: [KeyRecord], cluster: ClusterID) -> Secret {
         let lines = keys.sorted { ($0.name, $0.generation) < ($1.name, $1.generation) }.map { key in
-            "\(key.name.isEmpty ? "(cluster)" : key.name) \(key.id) \(Base64.encode(checked(key)))\n"
+            "\(key.name.isEmpty ? "(cluster)" : key.name) \(key.id) "
+                + "\(Base64.encode(checked(key)))\n"
         }
         let remark = "# These keys open the backups of cluster \(cluster). Keep them secret."
         return Secret(Bytes("\(heading)\n\(remark)\n" + lines.joined()))

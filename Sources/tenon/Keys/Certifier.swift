@@ -67,7 +67,7 @@ struct Certifier {
             "freed disk blocks, copies of data folders, and disks of former nodes: "
                 + (isRewrapped
                     ? "master keys from before \(rewrap.secondsText) open them"
-                    : "the master key opens them, so run `tenon key rewrap` and destroy the old one")
+                    : "the master key opens them, so run `tenon key rewrap` and destroy that key")
         ]
     }
 

@@ -111,7 +111,7 @@ struct KeyCommand: AsyncParsableCommand {
             abstract: "Protect the data keys with the present master key. No data is rewritten.",
             discussion: """
                 First add the new master key as the first line of each node's key file, or rotate \
-                it in the key service. Destroy the old master key only after all nodes have finished.
+                it in the key service. Destroy the old key only after all nodes have finished.
 
                 \(KeyChangeOptions.exitCodes) The exit code is also 1 if a node's key file still \
                 begins with the same key.
