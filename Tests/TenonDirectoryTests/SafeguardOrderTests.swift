@@ -104,10 +104,10 @@ final class SafeguardOrderTests {
         dropped.take(try records.state.change(for: drop))
         #expect(try !dropped.allows(holding))
         records.take(holding)
+        #expect(try records.state.rules.floor == records.state.rules.version)
         #expect(try !records.allows(dropping) && isRefused(drop))
         try give(approval(GuardedAction(.destroy, "default")), by: "bob")
         #expect(isRefused(.key(.destroy(keyspace: "default", .default))))
-        #expect(try records.state.rules.floor == records.state.rules.version)
     }
 
     @Test func `safeguards wait for the end of an upgrade`() {
