@@ -5,7 +5,19 @@ import json
 import socket
 import struct
 
-from servers import GATEWAY, ClusterTest, Etcd, Gateway, Process, Server, active, encoded, eventually, fetch, run
+from servers import (
+    GATEWAY,
+    ClusterTest,
+    Etcd,
+    Gateway,
+    Process,
+    Server,
+    active,
+    encoded,
+    eventually,
+    fetch,
+    run,
+)
 
 PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
 
