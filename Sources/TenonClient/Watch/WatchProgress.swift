@@ -23,6 +23,11 @@ struct WatchProgress {
         /// The tablet of the keys; nil until ``divide(among:)``.
         var tablet: Participant?
         var changes: ArraySlice<VersionedChange> = []
+
+        /// Whether `next` has the following keys of the same tablet, as after a merge.
+        func isContinued(by next: Lane) -> Bool {
+            tablet != nil && tablet == next.tablet && part.to == next.part.from
+        }
     }
 
     private var lanes: [Lane]
@@ -69,19 +74,45 @@ struct WatchProgress {
         }
     }
 
+    /// Returns the version at which a lane will join the other lanes of its tablet: the highest of
+    /// their versions. Returns nil for the only lane of a tablet.
+    private func meetingVersion(at place: Int) -> Timestamp? {
+        var (first, last) = (place, place)
+        while first > 0, lanes[first - 1].isContinued(by: lanes[first]) { first -= 1 }
+        while last + 1 < lanes.count, lanes[last].isContinued(by: lanes[last + 1]) { last += 1 }
+        return first == last ? nil : lanes[first...last].map(\.part.version).max()
+    }
+
+    /// Joins the lanes of a merged tablet that have reported all changes up to the same version.
+    private mutating func joinLanes() {
+        for place in lanes.indices.dropLast().reversed() {
+            let (lane, next) = (lanes[place], lanes[place + 1])
+            guard lane.isContinued(by: next), lane.part.version == next.part.version,
+                lane.changes.isEmpty, next.changes.isEmpty
+            else { continue }
+            var part = lane.part
+            part.to = next.part.to
+            nextNumber += 1
+            lanes[place] = Lane(number: nextNumber, part: part, tablet: lane.tablet)
+            lanes.remove(at: place + 1)
+        }
+    }
+
     /// Returns the requests to send now.
     ///
     /// For one order over tablets, an idle tablet must promise that it has no older change. Its
     /// request makes the tablet reach the newest version that waits here (Rule S8).
     mutating func nextPolls() -> [(poll: Poll, tablet: Participant, request: WatchRequest)] {
+        joinLanes()
         let waiting = isInOrder ? lanes.compactMap(\.changes.last?.version).max() : nil
         var polls: [(Poll, Participant, WatchRequest)] = []
-        for lane in lanes where lane.changes.isEmpty {
-            guard let tablet = lane.tablet else { continue }
+        for (place, lane) in lanes.enumerated() where lane.changes.isEmpty {
+            let meeting = meetingVersion(at: place)
+            guard let tablet = lane.tablet, meeting != lane.part.version else { continue }
             var request = WatchRequest(
                 from: lane.part.from, to: lane.part.to, after: lane.part.version)
-            if let waiting, waiting > lane.part.version {
-                (request.reaching, request.mayWait, request.staleness) = (waiting, false, .none)
+            if let goal = meeting ?? waiting, goal > lane.part.version {
+                (request.reaching, request.mayWait, request.staleness) = (goal, false, .none)
             }
             let poll = Poll(lane: lane.number, isReaching: request.reaching != nil)
             if underWay.insert(poll).inserted { polls.append((poll, tablet, request)) }
@@ -93,8 +124,10 @@ struct WatchProgress {
     mutating func received(_ batch: ChangeBatch, for poll: Poll) {
         guard let place = end(poll) else { return }
         let known = lanes[place].part.version
-        lanes[place].changes += batch.changes.drop { $0.version <= known }
-        lanes[place].part.version = max(known, batch.through)
+        let limit = meetingVersion(at: place) ?? .newest
+        lanes[place].changes +=
+            batch.changes.drop { $0.version <= known }.prefix { $0.version <= limit }
+        lanes[place].part.version = max(known, min(batch.through, limit))
     }
 
     /// Notes that a request got no answer. If the tablet was split, the lane is divided again.
@@ -103,7 +136,7 @@ struct WatchProgress {
         lanes[place].tablet = nil
     }
 
-    /// Returns the index of a request's lane; nil if the lane was divided meanwhile.
+    /// Returns the index of a request's lane; nil if the lane was divided or joined meanwhile.
     private mutating func end(_ poll: Poll) -> Int? {
         underWay.remove(poll)
         return lanes.firstIndex { $0.number == poll.lane }
