@@ -5,8 +5,9 @@ import Testing
 @Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct EncryptedRestoreTests {
     private let folder = NSTemporaryDirectory() + "tenon-encrypted-\(UUID().uuidString)"
-    /// No part of this text repeats, so LZ4 stores its first occurrence as it is.
     private let canary = "q7Zk2mXw9RtBv4Hn"
+    /// A value that the log, the tables and backups compress.
+    private var longValue: String { String(repeating: canary, count: 400) }
 
     /// Runs a cluster whose master key is lost afterwards.
     private func withCluster(_ body: (TestCluster) async throws -> Void) async throws {
@@ -19,12 +20,18 @@ struct EncryptedRestoreTests {
         try FileManager.default.removeItem(atPath: path)
     }
 
-    private func filesWithCanary(in root: String) throws -> [String] {
+    /// Returns the files that show `text`, as they are or after decompression.
+    private func files(with text: String, in root: String, decompressing: Bool = true) throws
+        -> [String]
+    {
         // Manifests of backups have keys in base64.
-        let forms = [Data(canary.utf8), Data(canary.utf8.prefix(15)).base64EncodedData()]
+        let forms = [
+            Data(text.utf8), Data(text.utf8.prefix(text.count / 3 * 3)).base64EncodedData(),
+        ]
         return try FileManager.default.subpathsOfDirectory(atPath: root).filter { name in
             let content = FileManager.default.contents(atPath: root + "/" + name) ?? Data()
-            return forms.contains { content.range(of: $0) != nil }
+            let views = [content] + (decompressing ? CompressedTexts.all(in: content) : [])
+            return views.contains { view in forms.contains { view.range(of: $0) != nil } }
         }
     }
 
@@ -36,17 +43,23 @@ struct EncryptedRestoreTests {
         try await withCluster { old in
             try await old.succeed("keyspace", "create", "cards")
             try await old.succeed("put", "--keyspace", "cards", canary, canary)
+            try await old.succeed("put", "--keyspace", "cards", "long", longValue)
+            try await old.succeed("keyspace", "compact", "cards")
             try await old.succeed("backup", "run", "--to", plain, "--once")
-            for root in [plain, old.data(of: "n1")] { #expect(try filesWithCanary(in: root) != []) }
+            // The control: only decompression shows the long value in plain files.
+            for root in [plain, old.data(of: "n1") + "/cell-0/tablets"] {
+                #expect(try files(with: longValue, in: root, decompressing: false) == [])
+                #expect(try files(with: longValue, in: root) != [])
+            }
             try await old.succeed("key", "enable")
-            try await old.succeed("put", "--keyspace", "cards", "later", canary)
+            try await old.succeed("put", "--keyspace", "cards", "later", longValue)
             try await old.succeed("key", "export", "--out", keys)
             #expect(
                 try await old.failure("backup", "run", "--to", plain, "--once").contains("new --to")
             )
             try await old.succeed("backup", "run", "--to", backup, "--once")
             for root in [backup, old.data(of: "n1")] {
-                #expect(try filesWithCanary(in: root) == [])
+                #expect(try files(with: canary, in: root) == [])
             }
             content = try await old.succeed("scan", "--keyspace", "cards")
             try FileManager.default.copyItem(
@@ -58,7 +71,7 @@ struct EncryptedRestoreTests {
             try await new.succeed("backup", "verify", "--from", backup, "--keys", keys)
             try await new.succeed("restore", "--from", backup, "--keys", keys)
             #expect(try await new.succeed("scan", "--keyspace", "cards") == content)
-            #expect(content.ranges(of: canary).count == 3)
+            #expect(content.ranges(of: canary).count == 802)
             try await new.succeed(
                 "restore", "--from", plain, "--keyspace", "cards", "--into", "old")
             #expect(try await new.succeed("get", "--keyspace", "old", canary) == canary + "\n")

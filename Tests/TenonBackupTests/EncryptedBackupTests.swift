@@ -70,6 +70,24 @@ import Testing
         }
     }
 
+    @Test func `every changed byte is found, also with a valid checksum`() async throws {
+        await cluster.rotateKeys()
+        let open = try await unlocked()
+        try await open.write("a", "content")
+        #expect(try await open.read("a", from: 0, count: 100)?.count == 7)
+        let file = try #require(await target.files["a"]).array
+        for place in file.indices {
+            var changed = file
+            changed[place] ^= 1
+            var mended = ByteWriter(appendingTo: Array(changed.dropLast(4)))
+            mended.uint32(CRC32C(mended.bytes).rawValue)
+            for forged in [changed, mended.bytes] where forged != file {
+                try await target.set("a", to: Bytes(forged))
+                #expect(try await open.read("a", from: 0, count: 100)?.count == 0, "at \(place)")
+            }
+        }
+    }
+
     @Test func `missing and wrong keys are refused`() async throws {
         await cluster.rotateKeys()
         _ = try await agent()
