@@ -13,6 +13,8 @@ package struct EtcdConnection: Sendable {
 
     static let answerBytesMax: Int = 64 << 20
     private static let silenceMax: TimeAmount = .seconds(60)
+    /// With the default of 64 KiB, a page of keys would take dozens of round trips.
+    private static let windowBytes: Int = 4 << 20
 
     private let channel: any Channel
     private let streams: NIOHTTP2Handler.StreamMultiplexer
@@ -28,9 +30,7 @@ package struct EtcdConnection: Sendable {
                     let session = try TLSSession(toWebServer: host, trust)
                     try pipeline.addHandler(TLSHandler(connectingToWeb: session))
                 }
-                _ = try pipeline.configureHTTP2Pipeline(
-                    mode: .client, connectionConfiguration: .init(), streamConfiguration: .init()
-                ) { $0.close() }
+                try Self.addHTTP2(to: pipeline)
                 try pipeline.addHandler(NIOCloseOnErrorHandler())
             }
         }
@@ -99,6 +99,19 @@ package struct EtcdConnection: Sendable {
             }
             throw MigrationError.unreachable("the connection has ended")
         }
+    }
+
+    private static func addHTTP2(to pipeline: ChannelPipeline.SynchronousOperations) throws {
+        var connection = NIOHTTP2Handler.ConnectionConfiguration()
+        var stream = NIOHTTP2Handler.StreamConfiguration()
+        connection.initialSettings.append(.init(parameter: .initialWindowSize, value: windowBytes))
+        (connection.targetWindowSize, stream.targetWindowSize) = (windowBytes, windowBytes)
+        // etcd can send a ping and a reset for each call. By default, 200 in 30 s are fatal.
+        connection.controlFrameRateLimit.windowLength = .milliseconds(1)
+        stream.streamResetFrameRateLimit.windowLength = .milliseconds(1)
+        _ = try pipeline.configureHTTP2Pipeline(
+            mode: .client, connectionConfiguration: connection, streamConfiguration: stream
+        ) { $0.close() }
     }
 
     private func frames(_ method: String, _ request: some Message, staysOpen: Bool) throws
