@@ -12,7 +12,8 @@
 // ## Invariants
 //
 // - No answer and no event leaves before the cluster has confirmed the tenure (Rule E1).
-// - An ``EtcdError`` fails one call, which then changes nothing. Any other error ends the tenure.
+// - An ``EtcdError`` fails one call, which then changes nothing. A ``SpaceRefusal`` takes its batch
+//   back. Any other error ends the tenure.
 //
 // ## Where to read first
 //

@@ -15,6 +15,8 @@ final class MemoryRows: RowStore {
         var origin: Bytes = "first"
         /// The transactions that succeed before an outage.
         var writesLeft = Int.max
+        /// Whether the outage is a lack of space.
+        var lacksSpace = false
         var pageRowsMax = 7
         var rowsRead = 0
 
@@ -55,6 +57,7 @@ final class MemoryRows: RowStore {
         let transaction = Transaction(conditions: conditions, then: steps)
         #expect(transaction.operationCount <= Limits.transactionOperationsMax)
         return try state.withLock { state in
+            if state.writesLeft == 0, state.lacksSpace { throw SpaceRefusal(description: "full") }
             guard state.writesLeft > 0 else { throw Outage() }
             state.writesLeft -= 1
             var rows = state[nil]

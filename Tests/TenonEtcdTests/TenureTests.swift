@@ -21,6 +21,28 @@ struct TenureTests {
         #expect(try await new.contents() == ["a": "new"])
     }
 
+    @Test func `a full keyspace serves reads, and refused writes leave nothing`() async throws {
+        let gateway = try await MemoryGateway()
+        try await gateway.call(.lease(1, seconds: 2))
+        try await gateway.call(.set("a", "old", lease: 1))
+        let stream = try await gateway.call(.watchAll())
+        gateway.rows.state.withLock { ($0.writesLeft, $0.lacksSpace) = (0, true) }
+        let put = try gateway.submit(.set("a", "refused"))
+        try gateway.submit(.lease(2, seconds: 60))
+        let found: EtcdRangeResponse = try await gateway.call(.get("a")).answer()
+        #expect(found.kvs.map(\.value.text) == ["old"])
+        #expect(throws: EtcdError.noSpace) { try put.answer(EtcdPutResponse.self) }
+        try await gateway.pass(seconds: 4)
+        #expect(try await gateway.contents() == ["a": "old"])
+
+        gateway.rows.state.withLock { $0.writesLeft = .max }
+        try await gateway.pass(seconds: 2)
+        try await gateway.call(.lease(2, seconds: 60))
+        try await gateway.call(.set("b", "new"))
+        #expect(try await gateway.contents() == ["b": "new"])
+        #expect(try await gateway.events(of: stream).map(\.kv.modRevision) == [3, 4])
+    }
+
     @Test func `a journal takes effect wholly or not at all`() async throws {
         let value = Bytes([UInt8](repeating: 1, count: 3 << 20))
         let writes = Dictionary(

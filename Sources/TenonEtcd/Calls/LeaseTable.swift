@@ -15,6 +15,8 @@ final class LeaseTable {
     /// No lease outside `expired` ends before this time.
     private var firstEnd = Duration.zero
     private var expired: [Int64] = []
+    /// What the grants and revocations since the last commit have replaced, the newest last.
+    private var undo: [(id: Int64, lease: (seconds: Int64, end: Duration)?)] = []
     /// The time for which the tenure has served.
     var now = Duration.zero
 
@@ -57,7 +59,7 @@ final class LeaseTable {
         (response.id, response.ttl) = (request.id, max(request.ttl, Self.lifetimes.lowerBound))
         while response.id == 0 || contains(response.id) { response.id = .random(in: 1 ... .max) }
         let end = now + .seconds(response.ttl)
-        leases[response.id] = (response.ttl, end)
+        undo.append((response.id, leases.updateValue((response.ttl, end), forKey: response.id)))
         firstEnd = min(firstEnd, end)
         Self.stage(response.id, seconds: response.ttl, in: store.view)
         return response
@@ -116,8 +118,17 @@ final class LeaseTable {
         }
         guard isComplete else { return false }
         Self.stage(id, seconds: nil, in: store.view)
-        leases[id] = nil
+        undo.append((id, leases.removeValue(forKey: id)))
         return true
+    }
+
+    /// Notes that the cluster has all grants and revocations.
+    func committed() { undo = [] }
+
+    /// Takes back the grants and revocations since the last commit.
+    func revert() {
+        while let (id, lease) = undo.popLast() { leases[id] = lease }
+        (expired, firstEnd) = ([], .zero)
     }
 
     /// Looks for leases that have ended.

@@ -172,6 +172,12 @@ final class RevisionStore {
         }
     }
 
+    /// Takes back all writes since the commit of `committed`.
+    func revert(to committed: HeadRow) {
+        (head, changes, changeBytes) = (committed, [], 0)
+        view.keepWrites(0)
+    }
+
     /// Commits all writes, and returns their changes.
     @discardableResult
     func commit(through tenure: inout Tenure) async throws -> [KeyChange] {

@@ -9,6 +9,11 @@ struct RowPage {
     var next: Bytes?
 }
 
+/// A full disk or quota has refused a transaction, which has changed nothing.
+struct SpaceRefusal: Error, CustomStringConvertible {
+    let description: String
+}
+
 /// The keyspace below a gateway. Tests keep it in memory.
 protocol RowStore: Sendable {
     /// Returns bytes that change with each restore and each recovery.
@@ -101,10 +106,16 @@ package struct ClusterRows: RowStore {
     }
 
     func write(_ steps: [Operation], if conditions: [KeyCondition]) async throws -> Timestamp? {
-        let result = try await patiently {
-            try await keyspace.transaction(if: conditions, then: steps)
+        do {
+            let result = try await patiently {
+                try await keyspace.transaction(if: conditions, then: steps)
+            }
+            return result.succeeded ? result.version : nil
+        } catch let error as TenonError
+            where [.diskFull, .quotaExceeded].contains(error.kind) && error.outcome == .notApplied
+        {
+            throw SpaceRefusal(description: error.message)
         }
-        return result.succeeded ? result.version : nil
     }
 
     /// Repeats a call that was refused as overloaded, because its failure would end the tenure.

@@ -88,7 +88,8 @@ final class RowView {
     func committed(at version: Timestamp) {
         self.version = version
         for (key, value) in staged { cache.insert(key, value) }
-        (staged, undo, stagedBytes) = ([:], [], 0)
+        // The next batch is likely to be as large, and each growth hashes all keys again.
+        (staged, undo, stagedBytes) = (.init(minimumCapacity: min(staged.count, 4_096)), [], 0)
     }
 }
 

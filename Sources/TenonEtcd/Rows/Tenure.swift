@@ -4,8 +4,9 @@ import TenonWire
 /// The right of one process to write to a keyspace (Rule E1).
 ///
 /// Every commit and every confirmation checks the versions of the rows `owner` and `head`. So one
-/// check proves all that the process remembers, including ranges and absent keys. After any error,
-/// the tenure is over. The next claim changes `owner`, which stops a commit that is still under way.
+/// check proves all that the process remembers, including ranges and absent keys. Any error ends
+/// the tenure, except a ``SpaceRefusal`` that leaves no committed journal.
+/// The next claim changes `owner`, which stops a commit that is still under way.
 struct Tenure: Sendable {
     /// The bounds of one transaction. A part of the journal must also fit into one value.
     private static let partStepsMax = 4_000

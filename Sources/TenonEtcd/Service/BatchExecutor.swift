@@ -30,6 +30,8 @@ final class BatchExecutor {
     private static let timeMax = Duration.milliseconds(100)
     /// The most that one turn ages the leases. During an outage, no client can renew them.
     private static let agingMax = Duration.milliseconds(750)
+    /// The time without writes after a lack of space. It exceeds `agingMax`, so reads get a turn.
+    private static let writePause = Duration.seconds(1)
 
     private let service: EtcdService
     private let settings: ExecutorSettings
@@ -42,6 +44,7 @@ final class BatchExecutor {
     /// The requests without an answer, the oldest first.
     private var backlog: [Submission] = []
     private var (lastTick, lastProgress) = (Duration.zero, Duration.zero)
+    private var writesResume = Duration.zero
     private var figures = EtcdService.Figures()
 
     init(_ tenure: Tenure, _ service: EtcdService, url: String, _ settings: ExecutorSettings)
@@ -92,7 +95,7 @@ final class BatchExecutor {
         let needsProof = isTick || !batch.isEmpty
         // For a batch of reads, the confirmation travels together with the loads.
         let provesEarly = needsProof && !batch.contains { $0.use.writes }
-        let held = tenure
+        let (held, oldSweeper) = (tenure, sweeper)
         async let early = provesEarly ? try held.confirm() : nil
         try await keepHouse(isTick: isTick)
         try await load(batch)
@@ -100,7 +103,16 @@ final class BatchExecutor {
         var changes: [KeyChange] = []
         if let version = try await early { store.view.version = version }
         if store.view.writeCount > 0 || store.head != tenure.head {
-            changes = try await store.commit(through: &tenure)
+            do {
+                changes = try await store.commit(through: &tenure)
+            } catch is SpaceRefusal where tenure.head.journalParts == 0 {
+                // The reads have seen the refused writes, so the whole batch runs again.
+                store.revert(to: tenure.head)
+                leases.revert()
+                (sweeper, writesResume) = (oldSweeper, leases.now + Self.writePause)
+                return service.wake()
+            }
+            leases.committed()
             figures.commits += 1
         } else if needsProof, !provesEarly {
             store.view.version = try await tenure.confirm()
@@ -111,8 +123,11 @@ final class BatchExecutor {
     private func keepHouse(isTick: Bool) async throws {
         if isTick {
             lastTick = leases.now
-            leases.findExpired()
             watches.forgetGone()
+        }
+        guard mayWrite else { return }
+        if isTick {
+            leases.findExpired()
             sweeper.compactOld(&store.head, now: leases.now)
         }
         if sweeper.hasWork(store.head) { try await sweeper.step(store) }
@@ -121,6 +136,8 @@ final class BatchExecutor {
             try await leases.revokeNextExpired()
         }
     }
+
+    private var mayWrite: Bool { leases.now >= writesResume }
 
     private var isFull: Bool {
         store.view.writeCount >= Self.writesMax || store.pendingBytes >= Self.writeBytesMax
@@ -168,6 +185,7 @@ final class BatchExecutor {
     /// Returns nil if the request continues in the next batch.
     private func run(_ submission: Submission, _ meter: AnswerMeter) async throws -> Verdict? {
         guard !submission.isSideRead, !submission.caller.isGone else { return .later }
+        guard !submission.use.writes || mayWrite else { throw EtcdError.noSpace }
         let call = KeyCall(store, meter, leases: leases)
         var response: any HeadedResponse
         switch submission.request {
@@ -225,7 +243,8 @@ final class BatchExecutor {
         }
         figures.requests += verdicts.count
         publishFigures()
-        if !backlog.isEmpty || leases.hasExpired || sweeper.hasWork(store.head) { service.wake() }
+        let hasChores = leases.hasExpired || sweeper.hasWork(store.head)
+        if !backlog.isEmpty || hasChores && mayWrite { service.wake() }
     }
 
     private func publishFigures() {

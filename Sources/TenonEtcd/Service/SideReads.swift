@@ -79,11 +79,9 @@ extension EtcdError {
     init(reporting error: any Error) {
         switch error {
         case let error as EtcdError: self = error
-        case let error as TenonError:
-            self = [.diskFull, .quotaExceeded].contains(error.kind) ? .noSpace : .timedOut
         // A commit may have succeeded before the tenure ended.
         case let problem as KeyspaceProblem where problem == .replaced: self = .timedOut
-        case is CancellationError: self = .timedOut
+        case is TenonError, is SpaceRefusal, is CancellationError: self = .timedOut
         default: self.init(.internal, "tenon: \(error)")
         }
     }
