@@ -104,6 +104,13 @@ func example6(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 
 // Sources/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
 func example7(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+    let salary = try await accounts.transaction(
+        then: [.adjust("employer", by: -3_000, within: 0 ... .max), .adjust("alice", by: 3_000)])
+    print(salary.succeeded ? "paid" : "too little money")
+}
+
+// Sources/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
+func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let fee = try await accounts.transaction { tx in
         let plan = try await tx.get("alice/plan")?.text
         let fee: Int64 = plan == "premium" ? 0 : 2
@@ -116,7 +123,7 @@ func example7(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
-func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example9(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Card: Codable {
         var limit: Int
     }
@@ -131,12 +138,12 @@ func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/ExpiryAndLocks.md
-func example9(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example10(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.put("session/4711", "alice", expiresIn: .seconds(30))
 }
 
 // Sources/TenonClient/TenonClient.docc/ExpiryAndLocks.md
-func example10(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let calls = try await accounts.add(1, to: "calls/alice", lifetime: .keep(orSet: .seconds(60)))
     if calls > 100, let wait = try await accounts.getWithLifetime("calls/alice")?.expiresIn {
         print("try again in \(wait)")
@@ -144,7 +151,7 @@ func example10(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/ExpiryAndLocks.md
-func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example12(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.withLock("lock/interest") { lock in
         let result = try await accounts.transaction(if: [lock.condition], then: [.add(1, to: "alice")])
         print(result.succeeded ? "paid the interest" : "another process has taken over")
@@ -152,7 +159,7 @@ func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/GettingStarted.md
-enum Program12 {
+enum Program13 {
     struct Bank {
         static func main() async throws {
             try await withTenonClient(endpoints: ["127.0.0.1:7501"]) { tenon in
@@ -167,7 +174,7 @@ enum Program12 {
 }
 
 // Sources/TenonClient/TenonClient.docc/GettingStarted.md
-func example13(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let amount = 100
     try await accounts.put("alice", String(amount))
     let balance = Int(try await accounts.get("alice")?.text ?? "") ?? 0
@@ -175,7 +182,7 @@ func example13(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/GettingStarted.md
-func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Account: Codable {
         var owner: String
         var balance: Int
@@ -187,7 +194,7 @@ func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/GettingStarted.md
-func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example16(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Account: Codable {
         var owner: String
         var balance: Int
@@ -201,7 +208,7 @@ func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/GettingStarted.md
-func example16(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct AccountNumber: BytesConvertible {
         var number: Int
         var tenonBytes: Bytes { Bytes("account/\(number)") }
@@ -211,7 +218,7 @@ func example16(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/ManyCalls.md
-func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await withThrowingDiscardingTaskGroup { group in
         for number in 0..<256 {
             group.addTask(executorPreference: tenon.taskExecutor) {
@@ -222,26 +229,26 @@ func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/ReadConsistency.md
-func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let newest = try await accounts.get("alice")
     print(newest?.text ?? "")
 }
 
 // Sources/TenonClient/TenonClient.docc/ReadConsistency.md
-func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let recent = try await accounts.get("alice", staleness: .within(.seconds(2)))
     print(recent?.text ?? "")
 }
 
 // Sources/TenonClient/TenonClient.docc/ReadConsistency.md
-func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let answer = try await accounts.read("alice", staleness: .any)
     let age = answer.age.duration.map { "at most \($0) old" } ?? "of unknown age"
     print(answer.value?.text ?? "", "is", age)
 }
 
 // Sources/TenonClient/TenonClient.docc/ReadConsistency.md
-func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let names = ["alice", "bob"]
     let newest = try await accounts.readMany(names).map(\.version).max()
     let balances = try await accounts.getMany(names, at: newest)
@@ -249,21 +256,21 @@ func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/ScanningPages.md
-func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example23(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for try await item in accounts.scan(prefix: "account/") {
         print(item.key.text ?? "", item.value.text ?? "")
     }
 }
 
 // Sources/TenonClient/TenonClient.docc/ScanningPages.md
-func example23(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for try await item in accounts.scan(from: "account/100", to: "account/200", isReversed: true) {
         print(item.key.text ?? "")
     }
 }
 
 // Sources/TenonClient/TenonClient.docc/ScanningPages.md
-func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let range = ScanRange(prefix: "account/")
     var page = try await accounts.scanPage(range, limit: 20)
     print(page.items.count)
@@ -278,7 +285,7 @@ func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/ScanningPages.md
-func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let range = ScanRange(prefix: "account/")
     let version = try await accounts.holdNewestVersion(of: range)
     var count = 0
@@ -287,7 +294,7 @@ func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/TenonClient.md
-func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await withTenonClient(endpoints: ["127.0.0.1:7501"]) { tenon in
         let accounts = tenon.keyspace("default")
         let version = try await accounts.put("alice", "100")
@@ -297,7 +304,7 @@ func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
-func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     var configuration = TenonClient.Configuration()
     configuration.timeout = .seconds(2)
     try await withTenonClient(endpoints: ["127.0.0.1:7501"], configuration: configuration) { tenon in
@@ -307,7 +314,7 @@ func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
-func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     do {
         try await accounts.put("alice", "100")
     } catch let error as TenonError
@@ -319,7 +326,7 @@ func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/UnknownOutcomes.md
-func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     enum PaymentError: Error {
         /// Nobody knows yet whether the payment has happened. Try again later, with the same number.
         case noAnswer(payment: String, last: TenonError?)
@@ -350,7 +357,7 @@ func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/WatchingChanges.md
-func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let changes = try await accounts.watch(prefix: "order/")
     try await accounts.put("order/1", "paid")
     for try await event in changes {
@@ -360,7 +367,7 @@ func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/WatchingChanges.md
-func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Counts the changes of orders. Each change counts once, even if the program restarts.
     func countChanges(in orders: Keyspace) async throws {
         let position = try await orders.get("counter/position").map { try WatchPosition(bytes: $0.bytes) }
@@ -374,7 +381,7 @@ func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/WatchingChanges.md
-func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example33(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Keeps a copy of all rates, until the task is cancelled.
     func followRates(in keys: Keyspace, show: ([Bytes: Bytes]) -> Void) async throws {
         let (items, changes) = try await keys.mirror(prefix: "rate/")
@@ -396,7 +403,7 @@ func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
 }
 
 // Sources/TenonClient/TenonClient.docc/WatchingChanges.md
-func example33(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
+func example34(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for past in try await accounts.history(of: "alice") {
         print(past.version, past.bytes?.text ?? "deleted")
     }
