@@ -1,3 +1,4 @@
+import FoundationEssentials
 import SwiftProtobuf
 import TenonCore
 import TenonEtcdMessages
@@ -39,6 +40,25 @@ struct RevisionTests {
         }
         await #expect(throws: EtcdError.compacted) { try await gateway.contents(at: 99) }
         await #expect(throws: EtcdError.future) { try await gateway.contents(at: 999) }
+    }
+
+    @Test func `large batches do not outrun the compaction`() async throws {
+        let gateway = try await MemoryGateway()
+        gateway.rows.state.withLock { $0.pageRowsMax = 1 }
+        let puts = EtcdTxnRequest.with { request in
+            request.success = (0..<128).map { key in
+                .with {
+                    ($0.requestPut.key, $0.requestPut.value) = ("\(key)".data, Data(count: 300))
+                }
+            }
+        }
+        var logRows: [Int] = []
+        for revision: Int64 in 2...13 {
+            try gateway.submit(.compact(.with { $0.revision = revision - 1 }))
+            try await gateway.call(.transaction(puts))
+            logRows.append(gateway.rows.count(of: .log))
+        }
+        #expect(logRows[11] <= logRows[4] + 2)
     }
 
     @Test func `live, lagging and late watches get the same events`() async throws {

@@ -29,13 +29,13 @@ struct HistorySweeper {
         }
     }
 
-    /// Stages the next deletions. No change may wait for its commit.
-    mutating func step(_ store: RevisionStore) async throws {
+    /// Stages the next deletions, and returns how many changes go. None may wait for its commit.
+    mutating func step(_ store: RevisionStore) async throws -> Int {
         let (view, compacted) = (store.view, store.head.compacted)
         let page = try await view.store.scan(
             from: position, to: RowKey.log.end, limit: Self.stepRows, at: view.version)
         if page.next == nil { swept = compacted }
-        var deletions: [KeyChange] = []
+        var (deletions, count): ([KeyChange], Int) = ([], 0)
         for (key, row) in page.rows {
             let changes = try KeyChange.list(in: row)
             guard changes.allSatisfy({ $0.revision < compacted }) else {
@@ -47,12 +47,13 @@ struct HistorySweeper {
             }
             deletions += changes.filter { !$0.record.isLive }
             view.stage(key, Bytes())
-            position = key.successor
+            (position, count) = (key.successor, count + changes.count)
         }
         let keys = deletions.map { RowKey.record.key(name: $0.key) }
         for (index, row) in try await view.rows(keys).enumerated()
         where row == deletions[index].record.encoded() {
             view.stage(keys[index], Bytes())
         }
+        return count
     }
 }

@@ -45,6 +45,7 @@ final class BatchExecutor {
     private var backlog: [Submission] = []
     private var (lastTick, lastProgress) = (Duration.zero, Duration.zero)
     private var writesResume = Duration.zero
+    private var lastChangeCount: Int = 0
     private var figures = EtcdService.Figures()
 
     init(_ tenure: Tenure, _ service: EtcdService, url: String, _ settings: ExecutorSettings)
@@ -117,6 +118,7 @@ final class BatchExecutor {
         } else if needsProof, !provesEarly {
             store.view.version = try await tenure.confirm()
         }
+        lastChangeCount = changes.count
         try await finish(batch, answers, changes)
     }
 
@@ -130,7 +132,11 @@ final class BatchExecutor {
             leases.findExpired()
             sweeper.compactOld(&store.head, now: leases.now)
         }
-        if sweeper.hasWork(store.head) { try await sweeper.step(store) }
+        // More changes go than the last batch has added, so that no load outruns a compaction.
+        var due = lastChangeCount
+        while due >= 0, sweeper.hasWork(store.head), !isFull {
+            due -= try await sweeper.step(store)
+        }
         let end = ContinuousClock.now + Self.timeMax / 4
         while leases.hasExpired, !isFull, ContinuousClock.now < end {
             try await leases.revokeNextExpired()
