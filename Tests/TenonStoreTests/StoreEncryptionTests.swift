@@ -68,7 +68,7 @@ extension ToyCipher {
         rig.store.put(.user("a"), "1", at: Timestamp(1))
         try rig.flush(index: 1)
         let digest = try files(rig).reduce(into: Digest()) { $0.combine($1) }
-        #expect(digest.description == "GOLD")
+        #expect(digest.description == "a60dfeefec48b8cb")
     }
 
     @Test func `a missing key is no damage, and changes no file`() throws {
