@@ -92,7 +92,7 @@ final class LeaseTable {
     }
 
     /// Returns all leases in the order of their ends.
-    func list(_ meter: AnswerMeter) throws(EtcdError) -> EtcdLeaseLeasesResponse {
+    func list(_ meter: AnswerMeter) throws -> EtcdLeaseLeasesResponse {
         try meter.add(count * MemoryLayout<EtcdLeaseStatus>.stride)
         var response = EtcdLeaseLeasesResponse()
         response.leases = leases.sorted { $0.value.end < $1.value.end }.map { id, _ in

@@ -14,14 +14,15 @@ final class AnswerMeter {
     deinit { total?.withLock { [bytes] in $0 -= bytes } }
 
     /// Counts memory, or its release if `count` is negative.
-    func add(_ count: Int) throws(EtcdError) {
+    /// With a typed error, asynchronous callers crash the optimiser of Swift 6.3.1.
+    func add(_ count: Int) throws {
         bytes += count
         let all = total?.withLock { total in
             total += count
             return total
         }
-        guard bytes <= EtcdLimits.answerBytesMax else { throw .answerTooLarge }
-        guard all ?? 0 <= Self.totalBytesMax else { throw .tooManyRequests }
+        guard bytes <= EtcdLimits.answerBytesMax else { throw EtcdError.answerTooLarge }
+        guard all ?? 0 <= Self.totalBytesMax else { throw EtcdError.tooManyRequests }
     }
 
     /// Returns the memory of keys in an answer.

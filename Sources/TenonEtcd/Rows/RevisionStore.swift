@@ -32,6 +32,8 @@ final class RevisionStore {
     }
 
     /// Passes the keys that existed at `revision` to `body`, in order, while it returns true.
+    /// Not inlined, for the reason at ``AnswerMeter/add(_:)``.
+    @inline(never)
     func visit(
         _ span: KeySpan, at revision: Int64 = .max, pageRows: Int = 2_000,
         _ body: ([KeyState]) async throws -> Bool
