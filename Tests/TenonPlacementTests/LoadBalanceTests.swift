@@ -54,6 +54,21 @@ import Testing
         #expect(model.steps - steps > 0)
     }
 
+    @Test(arguments: [2_000, 20_000])
+    func `the directory moves for counts only while the cluster is not busy`(rate: Int) {
+        var placement = LoadModel(nodeCount: 3).placement
+        let hot = placement.tablets[0]
+        let directory = Placement.Tablet(
+            id: .directory, replicas: 3, voters: hot.voters, nextReplica: hot.nextReplica,
+            leader: hot.leader)
+        placement.tablets.insert(directory, at: 0)
+        var history = MoveHistory()
+        let report = LoadReport(tablets: [.init(id: hot.id, generation: .first, rate: rate)])
+        history.load.take(report, from: hot.leader, threshold: 2_500, now: .zero)
+        let steps = placement.steps(&history, now: .zero)
+        #expect(steps == (rate < 2_500 ? [.transfer(.directory, to: NodeID(2))] : []))
+    }
+
     @Test func `a load that always strikes two tablets of one node is not chased forever`() {
         var model = LoadModel(nodeCount: 3)
         model.addTablets(at: [1, 2, 3])

@@ -121,6 +121,8 @@ package struct LoadBook: Sendable {
     /// Whether load decides the leader and the borders of a tablet. The balance of counts and
     /// automatic merges leave such a tablet alone, or they would undo the steps for load.
     package func isPlacedByLoad(_ tablet: TabletID, now: Instant) -> Bool {
-        placedUntil[tablet].map { now < $0 } ?? false
+        // A new leader of the directory would wait for `LoadSteps.patience` again.
+        if tablet == .directory { return isBusy }
+        return placedUntil[tablet].map { now < $0 } ?? false
     }
 }
