@@ -148,9 +148,9 @@ extension RequestBody {
         switch self {
         case .get, .lifetime: return 1
         case .write(let command):
-            // The size of a short transaction shows the number of its steps, without decoding.
+            // The size shows the number of steps, without decoding: an addition has about 24 bytes.
             let hasSteps = command.count >= 256 && RequestKind(self) == .txn
-            extra = command.count / 4_096 + (hasSteps ? min(32, command.count / 128) : 0)
+            extra = command.count / 4_096 + (hasSteps ? min(64, command.count / 24) : 0)
         // Reads cost as much as in the turn of their tablet (``PendingRead/cost``).
         case .getMany(let keys, _, _): extra = max(0, keys.count - 1)
         case .scan(let scan): extra = max(0, scan.limit) / 16
