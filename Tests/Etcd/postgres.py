@@ -8,7 +8,16 @@ import shutil
 import signal
 import time
 
-from servers import ClusterTest, Gateway, Process, active, eventually, fetch, free_port, run
+from servers import (
+    ClusterTest,
+    Gateway,
+    Process,
+    active,
+    eventually,
+    fetch,
+    free_port,
+    run,
+)
 
 PROGRAMS = max(pathlib.Path("/usr/lib/postgresql").glob("*/bin"))
 LEASE_SECONDS = 25

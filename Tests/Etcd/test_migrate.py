@@ -6,7 +6,16 @@ import os
 import random
 import threading
 
-from servers import GATEWAY, ClusterTest, Etcd, Gateway, Process, encoded, eventually, run
+from servers import (
+    GATEWAY,
+    ClusterTest,
+    Etcd,
+    Gateway,
+    Process,
+    encoded,
+    eventually,
+    run,
+)
 
 KEYS = int(os.environ.get("KEYS", "3000"))
 
