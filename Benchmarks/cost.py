@@ -1,6 +1,7 @@
 """The measurements of Benchmarks/cost."""
 
 import argparse
+import base64
 import json
 import os
 import shlex
@@ -72,8 +73,8 @@ def read_profile(path: Path, operations: int) -> Counts:
 class Cluster:
     """Three nodes under callgrind."""
 
-    def __init__(self, work: Path, folder: Path) -> None:
-        self.work, self.folder = work, folder
+    def __init__(self, work: Path, folder: Path, is_encrypted: bool) -> None:
+        self.work, self.folder, self.is_encrypted = work, folder, is_encrypted
         self.tenon = str(work / "tenon")
         self.environment = {k: v for k, v in os.environ.items() if not k.startswith("TENON_")}
         self.nodes: list[subprocess.Popen[bytes]] = []
@@ -104,6 +105,11 @@ class Cluster:
     def fill(self) -> list[list[str]]:
         """Writes the tables at full speed. Returns the commands that start the nodes."""
         settings = ["allow-volatile", "segment-bytes=16MiB", "memtable-bytes=1MiB"]
+        if self.is_encrypted:
+            master = self.work / "master.key"
+            master.touch(mode=0o600)
+            master.write_bytes(base64.b64encode(os.urandom(32)))
+            settings.append(f"master-key=file:{master}")
         options = [word for setting in settings for word in ("--serve-option", setting)]
         folder = ["--dir", self.folder]
         started = self.run(self.tenon, "cluster", "start", *folder, "--base-port", 0, *options)
@@ -111,6 +117,8 @@ class Cluster:
             for line in started.splitlines():
                 if line.startswith("export "):
                     self.environment.update(w.partition("=")[::2] for w in shlex.split(line)[1:])
+            if self.is_encrypted:
+                self.run(self.tenon, "key", "enable")
             for keys in WARM_KEYS, STORED_KEYS:
                 self.run(*self.bench(Load("get", 1, keys, 2)), "--rate", 10)
             pids = [(self.folder / name / "pid").read_text().split()[0] for name in NODES]
@@ -188,7 +196,9 @@ def growths(table: Table, recorded: Table) -> list[str]:
 
 def main() -> None:
     parser = argparse.ArgumentParser(prog="Benchmarks/cost")
-    parser.add_argument("--record", action="store_true")
+    mode = parser.add_mutually_exclusive_group()
+    mode.add_argument("--record", action="store_true")
+    mode.add_argument("--encrypted", action="store_true")
     parser.add_argument("--profiles", type=Path)
     parser.add_argument("loads", nargs="*")
     arguments = parser.parse_args(sys.argv[2:])
@@ -198,7 +208,7 @@ def main() -> None:
     print(header.expandtabs(14), end="")
     table: Table = {}
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
-        cluster = Cluster(Path(sys.argv[1]), Path(folder) / "cluster")
+        cluster = Cluster(Path(sys.argv[1]), Path(folder) / "cluster", arguments.encrypted)
         try:
             cluster.start()
             for name in arguments.loads or LOADS:
@@ -209,7 +219,7 @@ def main() -> None:
             cluster.stop()
     if arguments.record:
         RECORDED.write_text(header + lines(read_recorded() | table))
-    elif grown := growths(table, read_recorded()):
+    elif not arguments.encrypted and (grown := growths(table, read_recorded())):
         sys.exit("\n".join([*grown, "Find the cause with --profiles, or accept it with --record."]))
 
 
