@@ -36,7 +36,7 @@ extension DirectoryController {
         applied: LogIndex, isAlive: (NodeID) -> Bool, lost: [NodeID], founding: Directory,
         areElectionsWaiting: Bool, now: Instant
     ) -> [Step] {
-        guard isRoundDue(now: now), mayChange(applied: applied),
+        guard now >= nextRound, mayChange(applied: applied),
             beginRound(isAlive: isAlive, now: now)
         else { return [] }
         if let change = nextChange(lost: lost, founding: founding, now: now) {

@@ -38,7 +38,7 @@ package struct DirectoryController {
     /// The latest term in which this node led the directory.
     private var term = Term.zero
     /// The earliest time of the next round.
-    private var nextRound = Instant.zero
+    package private(set) var nextRound = Instant.zero
     /// Whether the inputs changed since the last round, or the last round returned steps.
     var hasNews = true
     /// The nodes that answered at the last round.
@@ -237,9 +237,6 @@ package struct DirectoryController {
         lastPlan = now
         return true
     }
-
-    /// Whether the time of the next round has come.
-    package func isRoundDue(now: Instant) -> Bool { now >= nextRound }
 
     /// Whether a node answered at the start of this round.
     func isAlive(_ node: NodeID) -> Bool { alive.contains(node) }

@@ -33,7 +33,9 @@ struct FIFO<Element> {
         if front.isEmpty {
             // Each element moves only once. Both arrays keep their memory for later elements.
             swap(&front, &back)
-            front.reverse()
+            // `reverse()` would copy the elements, and count all their references.
+            var span = front.mutableSpan
+            for place in 0..<span.count / 2 { span.swapAt(place, span.count - 1 - place) }
         }
         return front.removeLast()
     }

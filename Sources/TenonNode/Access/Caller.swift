@@ -6,6 +6,8 @@ import TenonWire
 final class Caller {
     let credential: Credential
     private(set) var principal = Principal()
+    /// Whether the principal may use all keys. Each request asks, and must not copy the rights.
+    private(set) var mayUseAllData = false
     /// Whether the audit log has recorded that this connection reads it.
     var hasReadAudit = false
     /// The version of the rules from which ``principal`` was computed.
@@ -32,6 +34,7 @@ final class Caller {
     /// Computes the principal and its rights.
     func refresh(by rules: AccessRules, at time: WallTime) {
         principal = Principal(credential, by: rules, at: time)
+        mayUseAllData = principal.rights.allowsAllData
         rulesVersion = rules.version
     }
 

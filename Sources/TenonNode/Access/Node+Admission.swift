@@ -34,9 +34,7 @@ extension Node {
         let mode = access.copy.rules.audited.mode(of: keyspace)
         let isSystem = keyspace.isSystem || request.header.tablet == .directory
         let safeguards = access.copy.safeguards(of: keyspace)
-        if mode == .off, !isSystem, case .none = safeguards, caller.principal.rights.allowsAllData {
-            return
-        }
+        if mode == .off, !isSystem, case .none = safeguards, caller.mayUseAllData { return }
         let operation = try request.body.decodedOperation()
         try requirePermission(request, operation, caller)
         var evidence: WriteEvidence?

@@ -36,7 +36,8 @@ extension Node {
     /// Whether the tablet of the audit log waits for its first replicas. Each attempt to write would
     /// then fetch the directory, which can be large.
     private var isAuditTabletNew: Bool {
-        cluster.directory.tablets.last.map { $0.keyspace == .audit && $0.voters.isEmpty } ?? false
+        let all = cluster.directory.tablets
+        return all.indices.last.map { all[$0].keyspace == .audit && all[$0].voters.isEmpty } == true
     }
 
     /// Records a new connection of a client. Nodes connect only to join and to write the audit log.

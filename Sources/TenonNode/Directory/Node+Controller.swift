@@ -17,13 +17,14 @@ extension Node {
             }
             followLogic()
         }
-        guard controller.isRoundDue(now: now), isDirectoryRead(tablet) else { return }
+        // Each turn comes here, and a call of a method would copy the whole controller.
+        guard now >= controller.nextRound, isDirectoryRead(tablet) else { return }
         if controller.mayChange(applied: tablet.machine.appliedIndex),
             let change = nextAccessChange()
         {
             write(change, to: tablet)
         }
-        if controller.isRoundDue(now: now), logicInForce >= .aging {
+        if now >= controller.nextRound, logicInForce >= .aging {
             for node in cluster.directory.nodes {
                 controller.take(
                     address: cluster.addresses.confirmedAddress(of: node.id), of: node.id)

@@ -17,9 +17,8 @@ struct LoadReporter {
     /// The last report and its receiver; nil if the node had no requests.
     private var last: (report: LoadReport, receiver: NodeID)?
 
-    /// Counts a request if it would follow the tablet's leadership. Stale reads would not.
+    /// Counts a request that only the tablet's leader can serve.
     mutating func count(_ body: RequestBody, on tablet: Tablet, now: Instant) {
-        guard tablet.raft.role == .leader, case .none = body.staleness else { return }
         guard let isSampleDue = tablet.tally.load?.count() else { return begin(tablet, now: now) }
         guard isSampleDue else { return }
         tablet.tally.load?.sample(body, keyBytesMax: tablet.configuration.sampledKeyBytesMax)

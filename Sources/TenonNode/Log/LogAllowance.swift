@@ -46,11 +46,10 @@ struct LogAllowance {
 
     /// Whether only records that free space may be proposed. An eighth of the log is kept for them.
     /// Entries on their way to the log count as written.
-    func isShort(_ log: LogQueue) -> Bool {
+    func isShort(_ log: borrowing LogQueue) -> Bool {
         if isPlanted(.fullLogPassesForWritten) { return false }
-        let status = log.status
-        return log.isFull
-            || status.freeBytes - log.entryBytes - acceptedBytes < status.capacityBytes / 8
+        if log.isFull { return true }
+        return log.status.freeBytes - log.entryBytes - acceptedBytes < log.status.capacityBytes / 8
     }
 
     /// Whether a tablet with `uncommitted` bytes of entries may propose a write of `bytes`.
@@ -72,7 +71,7 @@ struct LogAllowance {
     ///
     /// - Parameter canFlush: whether the node's stores can write their files.
     /// - Returns: whether the shortage has changed.
-    mutating func update(_ log: LogQueue, canFlush: Bool, now: Instant) -> Bool {
+    mutating func update(_ log: borrowing LogQueue, canFlush: Bool, now: Instant) -> Bool {
         shortage.note(isShort: isShort(log), canFlush: canFlush, now: now)
     }
 }

@@ -12,7 +12,9 @@ import TenonLog
 ///
 /// - Invariant: records become durable in the order in which they were appended, except records
 ///   that free space in the log (see ``RecordBatch/takeSpaceMakers()``).
-struct LogQueue {
+///
+/// Not copyable, because the compiler would copy the whole queue for each computed property.
+struct LogQueue: ~Copyable {
     /// Time without a further write after which an empty batch proves that the last batch was
     /// durable (Rule L1).
     private static let sealDelay = TimeSpan.milliseconds(10)

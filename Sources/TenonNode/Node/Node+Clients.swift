@@ -92,7 +92,7 @@ extension Node {
             } catch {
                 return answer(waiter, .refusal(error))
             }
-            dispatch(request, waiter, now: now)
+            dispatch(request, &waiter, now: now)
         } catch {
             dismiss(client, "malformed request: \(error)")
         }
@@ -113,7 +113,7 @@ extension Node {
     }
 
     /// Answers a request that has passed the access rules, or passes it to its tablet.
-    func dispatch(_ request: Request, _ waiter: RequestWaiter, now: Instant) {
+    func dispatch(_ request: Request, _ waiter: inout RequestWaiter, now: Instant) {
         switch request.body {
         case .describe, .status, .accessReport, .keys:
             guard waiter.connection.takesAnswers else {
@@ -145,7 +145,7 @@ extension Node {
         guard let tablet = scheduleTablet(request.header.tablet) else {
             return answer(waiter, .refusal(missing(request.header.tablet)))
         }
-        perform(request, on: tablet, waiter, now: now, into: &tablet.requestOutput)
+        perform(request, on: tablet, &waiter, now: now, into: &tablet.requestOutput)
     }
 
     /// The answer to an order that injects or clears faults. A server with fault injection carries
@@ -195,16 +195,20 @@ extension Node {
     }
 
     private func perform(
-        _ request: Request, on tablet: Tablet, _ waiter: RequestWaiter, now: Instant,
+        _ request: Request, on tablet: Tablet, _ waiter: inout RequestWaiter, now: Instant,
         into output: inout TabletOutput
     ) {
         if let refusal = routingRefusal(of: request.header, for: tablet) {
             return tablet.answer(waiter, .refusal(refusal), into: &output)
         }
-        var waiter = waiter
-        guard takeTurn(for: request, on: tablet, &waiter, now: now) else { return }
+        let isLeader = tablet.raft.role == .leader
+        let staleness: Staleness = waiter.kind.isWrite ? .none : request.body.staleness
+        let isStale = if case .none = staleness { false } else { true }
+        // A request that the tablet will only redirect uses no quota.
+        if isLeader || isStale, !takeTurn(for: request, &waiter, now: now) { return }
         tablet.tally.countRequest(now: now)
-        if configuration.balanceAboveRate > 0 {
+        // Stale reads would not follow the leadership to another node.
+        if isLeader, !isStale, configuration.balanceAboveRate > 0 {
             monitor.loads.count(request.body, on: tablet, now: now)
         }
         let timeout = TimeSpan.milliseconds(Int(request.header.timeoutMilliseconds))

@@ -14,14 +14,9 @@ struct QueuedRequest {
 /// Connects the ``Admission``, the ``QuotaLedger`` and the ``SnapshotPace`` with the node.
 extension Node {
     /// Whether a request may run now. Otherwise, the request waits or has been refused.
-    ///
-    /// A request that the tablet will only redirect uses no quota.
-    func takeTurn(
-        for request: Request, on tablet: Tablet, _ waiter: inout RequestWaiter, now: Instant
-    ) -> Bool {
+    func takeTurn(for request: Request, _ waiter: inout RequestWaiter, now: Instant) -> Bool {
         let keyspace = request.header.keyspace
         guard !waiter.ticket.isHeld, !keyspace.isSystem, let cost = request.body.admissionCost,
-            tablet.raft.role == .leader || request.body.staleness != .none,
             !isPlanted(.admissionOff)
         else { return true }
         let (client, memory) = (waiter.connection, clients.memory)
@@ -65,7 +60,7 @@ extension Node {
                 continue
             }
             queued.request.header.timeoutMilliseconds -= waited
-            dispatch(queued.request, queued.waiter, now: now)
+            dispatch(queued.request, &queued.waiter, now: now)
         }
     }
 
@@ -143,7 +138,7 @@ extension Tablet {
 
 extension RequestBody {
     /// The estimated work, in units of a small put; nil for a request that never waits for a turn.
-    fileprivate var admissionCost: Int? {
+    var admissionCost: Int? {
         let extra: Int
         switch self {
         case .get, .lifetime: return 1

@@ -8,7 +8,6 @@ extension Tablet {
     /// Accepts a read. A heartbeat round or a lease confirms the read (rules C2 and C3), unless the
     /// client accepts the age of this replica's data (Rule S8).
     func read(_ read: consuming PendingRead, now: Instant, into output: inout TabletOutput) {
-        var read = read
         if read.staleness != .none, takeStale(read, now: now, into: &output) { return }
         guard problem == nil, raft.role == .leader, !refusesAsWitness else {
             return answer(read.waiter, .refusal(notServing), into: &output)

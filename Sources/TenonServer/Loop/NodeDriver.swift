@@ -308,7 +308,6 @@ final class NodeDriver: @unchecked Sendable {
     ) {
         if handleServerRequest(frame, connection) || !passFrame(on: connection) { return }
         wantTurn()
-        refreshCounters(now: now)
         node.received(frame, from: connection, signature: signature, now: now)
     }
 

@@ -141,6 +141,7 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
     private func receive(_ frame: Frame, _ socket: Socket) throws {
         switch phase {
         case .client(let connection):
+            if readAt == nil { driver.refreshCounters(now: timeRead()) }
             if frame.kind == .request, Request.mayBeSigned(frame.body), let peer,
                 driver.security?.signatures.take(frame, from: connection, peer) == true
             {

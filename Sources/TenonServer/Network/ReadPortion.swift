@@ -17,7 +17,7 @@ struct ReadPortion {
     private var frames = 0
     private var isSmall = false
 
-    mutating func countFrame() { frames += 1 }
+    mutating func count(frames count: Int) { frames += count }
 
     /// Ends a portion, and sets the size of the next one.
     mutating func end(on channel: @autoclosure () -> any Channel) {

@@ -144,11 +144,14 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     }
 
     private func postFrames() {
+        var (isFirst, requests) = (true, 0)
+        defer { portion.count(frames: requests) }
         do {
             while !dropsInput, let frame = try decoder.next() {
                 // If the owner refuses the hello, it closes the socket within a batch.
-                if direction == .incoming { decoder.admitLongFrames() }
-                if frame.kind == .request { portion.countFrame() }
+                if isFirst, direction == .incoming { decoder.admitLongFrames() }
+                isFirst = false
+                if frame.kind == .request { requests += 1 }
                 post(.frame(frame))
             }
         } catch {

@@ -58,9 +58,9 @@ extension Store {
     /// Bytes that the memtable may still grow beyond its maximum size while the previous memtable
     /// is flushed. Nil if the memtable is within its maximum size, or if no flush is due.
     private var memtableSpace: Int? {
+        guard frozen != nil else { return nil }
         let beyond = memtable.bytes - configuration.memtableBytesMax
-        guard frozen != nil, beyond >= 0 else { return nil }
-        return max(0, configuration.memtableBytesMax - beyond)
+        return beyond < 0 ? nil : max(0, configuration.memtableBytesMax - beyond)
     }
 
     /// Bytes that may still be written before level 0 has

@@ -7,7 +7,7 @@ package enum RequestKind: UInt8, CaseIterable, Sendable {
     case control
 
     /// Finds the kind of a request. Reads only the first byte of a command.
-    package init(_ body: RequestBody) {
+    package init(_ body: borrowing RequestBody) {
         switch body {
         case .write(let command): self.init(command.isEmpty ? nil : .init(rawValue: command[0]))
         case .get, .lifetime: self = .get
