@@ -138,13 +138,16 @@ struct EntryTree: ~Copyable {
             high =
                 isSingle ? slot + 1 : nodes.countBelow(head + 1, at: node + EntryTree.headsOffset)
         }
+        // Most searches want the newest version of a key, which comes first. So the many versions
+        // of a hot key, which lie far apart in memory, are not read.
+        var middle = low
         while low < high {
-            let middle = (low + high) / 2
             if entries.isBefore(entry(of: node, middle), probe, skip: skip) {
                 low = middle + 1
             } else {
                 high = middle
             }
+            middle = (low + high) / 2
         }
         return low
     }
