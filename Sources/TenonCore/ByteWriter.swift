@@ -91,7 +91,10 @@ package struct ByteWriter: Sendable {
         uint32(UInt32(value.count))
         raw(value)
     }
-    package mutating func lengthPrefixed(_ text: String) { lengthPrefixed(Array(text.utf8)) }
+    package mutating func lengthPrefixed(_ text: String) {
+        uint32(UInt32(text.utf8.count))
+        bytes.append(contentsOf: text.utf8)
+    }
 
     /// Appends a 32-bit length and at most `bound` bytes of the text, cut between two Unicode
     /// scalars. Use this only for text that people read. Names and keys must be checked instead of

@@ -19,6 +19,8 @@ package struct Effects: Sendable {
     /// Blocking work for other threads. The results come back through
     /// ``Node/jobFinished(_:_:now:)``.
     package var jobs: [BackgroundJob] = []
+    /// Clients that send only excess. The server may leave their sockets unread for this time.
+    package var clientsToPause: [(connection: ConnectionID, span: TimeSpan)] = []
     package var clientsToClose: [(connection: ConnectionID, reason: String)] = []
     package var peersToClose: [(node: NodeID, reason: String)] = []
     /// The other nodes of the cluster, to which the server keeps links. Set when the directory's

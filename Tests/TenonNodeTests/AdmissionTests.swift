@@ -1,4 +1,5 @@
 import TenonCore
+import TenonWire
 import Testing
 
 @testable import TenonNode
@@ -44,6 +45,64 @@ import Testing
         #expect((100...500).contains(longest))
         #expect(waiting.isEmpty && !admission.hasWaiting && !admission.wantsTurn)
         #expect(!running.isEmpty && admission.runningCost == 0)
+    }
+
+    private func cost(of operation: Operation) throws -> Int {
+        let body = RequestBody.write(command: Bytes(Command(operation: operation).encoded()))
+        return try #require(body.admissionCost)
+    }
+
+    private func payroll(_ count: Int) -> Operation {
+        let steps = (0..<count).map { Operation.add(Addition(key: Bytes("a/\($0)"), amount: 1)) }
+        return .transaction(Transaction(conditions: [], then: steps))
+    }
+
+    @Test func `a long transaction costs one to two puts for each step, up to a bound`() throws {
+        #expect(try cost(of: payroll(2)) == 1)
+        for count in [16, 32, 48] {
+            #expect((count...2 * count).contains(try cost(of: payroll(count))))
+        }
+        #expect(try cost(of: payroll(100)) == 65)
+    }
+
+    @Test(arguments: [(1_000, 1), (40 << 10, 11), (1 << 20, 128)])
+    func `a put costs by its size, and has no steps`(bytes: Int, expected: Int) throws {
+        let value = Bytes([UInt8](repeating: 0, count: bytes))
+        #expect(try cost(of: .put(key: "k", value: value, condition: .none)) == expected)
+    }
+
+    @Test(arguments: [(5, 4), (20, 3), (60, 1)])
+    func `a keyspace far above its rate gets the whole rate in groups`(interval: Int, size: Int) {
+        var admission = Admission<Int>(waitMax: .milliseconds(200), windowMin: 1_024)
+        admission.adopt([(.default, 1, .milliseconds(interval))], now: .zero)
+        let flow = admission.flow(of: "", on: ConnectionID(1), in: .default, isWrite: true)
+        var groups: [Int] = []
+        for step in 1_000..<2_600 {
+            let now = Instant.zero + .milliseconds(step)
+            _ = admission.enqueue(step, cost: 1, in: flow, timeout: .seconds(5), now: now)
+            guard step < 2_000 || admission.nextDeadline <= now else { continue }
+            let started = admission.takeStartable(now: now)
+            if step >= 2_000 { groups.append(started.count) }
+        }
+        #expect(groups == Array(repeating: size, count: 600 / interval / size))
+    }
+
+    /// Returns the pauses in a second of refusals, among which other requests may pass.
+    private func pauses(otherEvery period: Int = .max, wait: Int) -> [Int] {
+        var streak = ExcessStreak()
+        return (1...1_000).compactMap { step in
+            let now = Instant.zero + .milliseconds(5_000 + step)
+            streak.noteArrival()
+            guard step % period != 0 else { return nil }
+            streak.noteExcess(now: now)
+            return streak.beginPause(wait: .milliseconds(wait), now: now)?.wholeMilliseconds
+        }
+    }
+
+    @Test func `a connection pauses only while it sends nothing but excess`() {
+        #expect(pauses(wait: 900) == Array(repeating: 20, count: 40))
+        #expect(pauses(wait: 50) == Array(repeating: 5, count: 160))
+        #expect(pauses(otherEvery: 150, wait: 900).isEmpty)
     }
 
     @Test func `the window grows with the served work, and returns to its least size`() {

@@ -8,7 +8,7 @@ import Testing
 
 /// Both halves of a socket, on one thread and on two.
 @Suite struct SocketTests {
-    /// Sends each frame back, and closes the socket at a goodbye.
+    /// Sends each frame back, pauses after a hello, and closes the socket at a goodbye.
     ///
     /// `@unchecked Sendable`: only the node's loop uses the variable.
     private final class Echo: SocketOwner, @unchecked Sendable {
@@ -19,6 +19,7 @@ import Testing
             case .frame(let frame) where frame.kind == .goodbye: socket.close()
             case .frame(let frame):
                 events.append("frame")
+                if frame.kind == .clientHello { socket.pause(for: .milliseconds(50)) }
                 var writer = ByteWriter()
                 writer.frame(.answer, id: frame.id) { $0.raw(frame.body) }
                 socket.send(writer.take())
@@ -78,6 +79,23 @@ import Testing
             #expect(throws: LoopbackClient.Failure.self) { try client.nextFrame() }
         }
         #expect(events == ["frame", "closed"])
+    }
+
+    @Test(arguments: [0, 2])
+    func `a paused socket writes, and reads again after the pause`(threads: Int) async throws {
+        _ = try await withEcho(threads: threads) { port in
+            let start = NIODeadline.now()
+            let client = try LoopbackClient(port: port, preface: Preface.client) {
+                $0.frame(.clientHello) { _ in }
+            }
+            #expect(try client.nextFrame().kind == .answer)
+            var writer = ByteWriter()
+            writer.frame(.request, id: RequestID(7)) { _ in }
+            try client.send(writer.take())
+            #expect(try client.nextFrame().id == RequestID(7))
+            // A slow machine only lengthens this time.
+            #expect(NIODeadline.now() >= start + .milliseconds(50))
+        }
     }
 
     @Test(arguments: [0, 2])

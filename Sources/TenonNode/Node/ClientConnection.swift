@@ -32,6 +32,7 @@ final class ClientConnection {
     var version: UInt16 = 0
     /// Whether the client has received the cluster's time (Rule S3).
     var isTimeTold = false
+    var streak = ExcessStreak()
 
     /// Reads that wait until the client has read other answers.
     private var held = FIFO<HeldRead>()
@@ -71,6 +72,7 @@ final class ClientConnection {
     /// Adds a request, which counts `bytes` until it is answered. Returns the request's waiter.
     func began(_ request: RequestID, bytes: Int, now: Instant) -> RequestWaiter {
         waiting += 1
+        streak.noteArrival()
         memory.requestCount += 1
         requestBytes += bytes
         memory.requestBytes += bytes

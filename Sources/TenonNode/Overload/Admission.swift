@@ -24,6 +24,8 @@ struct Admission<Item> {
     /// The cost of the reads that the heaviest of several busy keyspaces starts in a turn. Tablets
     /// serve their reads in equal turns, so shares of the window alone would not weigh reads.
     private static var readsPerTurn: Int { 128 }
+    /// The refusals from which a keyspace counts as far above its rate.
+    private static var floodRefusals: Int { 64 }
 
     private let waitMax: TimeSpan
     private let period: TimeSpan
@@ -132,9 +134,15 @@ struct Admission<Item> {
         let (tenant, excess) = (flows.all[flow].tenant, excess(of: flow, now: now))
         if excess.isOverRate { tenant.demand.isUnmet = true }
         // The other half of the timeout is for the request's work, or for the way of its refusal.
-        guard excess.wait <= min(waitMax, timeout / 2) else { return excess }
+        guard excess.wait <= min(waitMax, timeout / 2) else {
+            tenant.refusedCount += 1
+            return excess
+        }
         if flows.all[flow].queue.isEmpty {
-            if tenant.turns.isEmpty { backlog.append(tenant) }
+            if tenant.turns.isEmpty {
+                backlog.append(tenant)
+                tenant.refusedCount = 0
+            }
             tenant.turns.append(flow)
             flows.all[flow].drain.begin(now: now)
         }
@@ -181,13 +189,22 @@ struct Admission<Item> {
             let reads = max(1, Self.readsPerTurn * min(tenant.weight, heaviest) / heaviest)
             tenant.readCredit = rivals.count > 1 ? min(0, tenant.readCredit) + reads : .max
             let part = window.size * tenant.weight / max(weights, tenant.weight)
-            takeTurns(of: tenant, borrowing: part / tenant.turns.count, now: now, into: &started)
-            if !tenant.turns.isEmpty, tenant.rate.nextStart > now {
-                nextDeadline = min(nextDeadline, tenant.rate.nextStart)
+            if nextStart(of: tenant) <= now {
+                let bound = part / tenant.turns.count
+                takeTurns(of: tenant, borrowing: bound, now: now, into: &started)
+            }
+            if !tenant.turns.isEmpty, case let next = nextStart(of: tenant), next > now {
+                nextDeadline = min(nextDeadline, next)
             }
         }
         backlog.removeAll { $0.turns.isEmpty }
         return started
+    }
+
+    /// A keyspace far above its rate starts requests in groups, which share an entry and a sync.
+    private func nextStart(of tenant: Tenant) -> Instant {
+        tenant.refusedCount < Self.floodRefusals
+            ? tenant.rate.nextStart : tenant.rate.nextGroup(delayMax: waitMax / 4)
     }
 
     /// Starts one request of each flow in turn, until the rate is used or no flow has space.

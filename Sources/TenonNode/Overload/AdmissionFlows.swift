@@ -20,6 +20,8 @@ final class Tenant {
     /// The flows with waiting requests, in the order of their turns.
     var turns = FIFO<Int>()
     var waitingCount = 0
+    /// The requests that were refused since the queues were last empty.
+    var refusedCount = 0
     fileprivate(set) var flowCount = 0
     /// The cost of the reads that may still start in this turn of the node.
     var readCredit = 0

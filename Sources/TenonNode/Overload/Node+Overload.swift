@@ -31,6 +31,10 @@ extension Node {
             QueuedRequest(request: request, waiter: waiter), cost: cost, in: flow,
             timeout: .milliseconds(Int(request.header.timeoutMilliseconds)), now: now)
         if let excess { refuse(waiter, excess) } else { reached(.requestQueued) }
+        client.streak.noteExcess(now: now)
+        if let excess, let pause = client.streak.beginPause(wait: excess.wait, now: now) {
+            effects.clientsToPause.append((client.id, pause))
+        }
         return false
     }
 
@@ -143,7 +147,7 @@ extension RequestBody {
         switch self {
         case .get, .lifetime: return 1
         case .write(let command):
-            // The size shows the number of steps, without decoding: an addition has about 24 bytes.
+            // The size shows the steps without decoding. An addition has 29 bytes and its key.
             let hasSteps = command.count >= 256 && RequestKind(self) == .txn
             extra = command.count / 4_096 + (hasSteps ? min(64, command.count / 24) : 0)
         // Reads cost as much as in the turn of their tablet (``PendingRead/cost``).

@@ -4,6 +4,8 @@ import TenonCore
 struct RateLimit {
     /// The quiet time whose events may later come at once.
     private static let burst = TimeSpan.milliseconds(100)
+    /// The events of a group. A larger group would delay other keyspaces.
+    private static let groupMax = 4
 
     /// The mean time between two events; nil without a limit.
     private(set) var interval: TimeSpan?
@@ -13,6 +15,13 @@ struct RateLimit {
     /// The earliest time of the next event.
     var nextStart: Instant {
         Instant(nanoseconds: usedUntil.since(.zero + Self.burst).nanoseconds)
+    }
+
+    /// Returns the time at which several events can come together. No part of the rate is lost.
+    func nextGroup(delayMax: TimeSpan) -> Instant {
+        guard let interval, interval > .zero else { return nextStart }
+        let fitting = min(delayMax, Self.burst / 2).nanoseconds / interval.nanoseconds
+        return nextStart + interval * min(Self.groupMax - 1, Int(fitting))
     }
 
     /// Changes the rate. A long wait from a lower rate does not remain.

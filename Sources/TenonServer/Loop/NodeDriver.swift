@@ -153,6 +153,7 @@ final class NodeDriver: @unchecked Sendable {
                 send(output.bytes, on: output.connection)
             }
         }
+        for (connection, span) in effects.clientsToPause { clients[connection]?.pause(for: span) }
         sockets.flush()
         for job in effects.jobs { start(job) }
         security?.perform(effects)

@@ -13,15 +13,24 @@ struct ReadPortion {
     /// The frames of a portion from which the next portions are small, and below which large again.
     private static let manyFrames = 512
     private static let fewFrames = 32
+    /// The size of a portion from which more input may wait in the socket.
+    private static let manyBytes = 32 << 10
 
     private var frames = 0
+    private var bytes = 0
     private var isSmall = false
+    /// Whether the last portion was short. After a long one, a pause would only build a backlog.
+    private(set) var allowsPause = true
 
-    mutating func count(frames count: Int) { frames += count }
+    mutating func count(frames: Int, bytes: Int) {
+        self.frames += frames
+        self.bytes += bytes
+    }
 
     /// Ends a portion, and sets the size of the next one.
     mutating func end(on channel: @autoclosure () -> any Channel) {
-        defer { frames = 0 }
+        defer { (frames, bytes) = (0, 0) }
+        allowsPause = bytes < Self.manyBytes
         guard isSmall ? frames < Self.fewFrames : frames >= Self.manyFrames else { return }
         isSmall.toggle()
         // These calls fail only on a closed channel.

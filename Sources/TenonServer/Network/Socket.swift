@@ -1,4 +1,5 @@
 internal import NIOCore
+import TenonCore
 import TenonSecurity
 import TenonWire
 
@@ -60,6 +61,9 @@ final class Socket: @unchecked Sendable {
         handedBytes += bytes.count
         order(.send(bytes))
     }
+
+    /// Lets input collect for `span`, unless the reads are large already.
+    func pause(for span: TimeSpan) { order(.pause(.nanoseconds(Int64(span.nanoseconds)))) }
 
     /// Gives an incoming connection the settings of a link between nodes.
     func becomePeerLink() { order(.becomePeerLink) }

@@ -13,6 +13,7 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     /// An order of the ``Socket``.
     enum Command: Sendable {
         case send([UInt8])
+        case pause(TimeAmount)
         case becomePeerLink
         case close(lastBytes: [UInt8]?)
     }
@@ -44,6 +45,7 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     private var decoder: FrameDecoder
     private var dropsInput = false
     private var portion = ReadPortion()
+    private var isPaused = false
 
     private var writtenBytes = 0
     private var reportedBytes = 0
@@ -118,7 +120,8 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
             let (bytes, isOpen) = try loop.buffers.content(
                 of: input, direction == .incoming ? session : nil)
             decoder.append(removingPreface(from: bytes))
-            postFrames()
+            let requests = postFrames()
+            portion.count(frames: requests, bytes: input.readableBytes)
             post(
                 .readEnded(incompleteBytes: decoder.pendingBytes),
                 bytes: bytes.count + Self.readOverheadBytes)
@@ -143,9 +146,9 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
         return Array(all[Preface.byteCount...])
     }
 
-    private func postFrames() {
+    /// Returns the number of requests among the frames.
+    private func postFrames() -> Int {
         var (isFirst, requests) = (true, 0)
-        defer { portion.count(frames: requests) }
         do {
             while !dropsInput, let frame = try decoder.next() {
                 // If the owner refuses the hello, it closes the socket within a batch.
@@ -157,6 +160,17 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
         } catch {
             dropsInput = true
             post(.malformed(error))
+        }
+        return requests
+    }
+
+    private func pause(for span: TimeAmount) {
+        guard !isPaused, portion.allowsPause else { return }
+        isPaused = true
+        updateReading()
+        loop.eventLoop.scheduleTask(in: span) {
+            self.isPaused = false
+            self.updateReading()
         }
     }
 
@@ -172,6 +186,7 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
                 outlet.writeAndFlush(wrapOutboundOut(output), promise: failureReport())
                 writtenBytes += bytes.count
                 reportProgress()
+            case .pause(let span): pause(for: span)
             case .becomePeerLink:
                 try SilenceBound.peer.apply(to: outlet.channel)
                 session?.keepBuffers()
@@ -199,7 +214,7 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
         guard context.channel.isWritable, let timer = reportTimer.take() else { return }
         timer.cancel()
         reportProgress()
-        setReading(true)
+        updateReading()
     }
 
     /// Tells the socket how many bytes have left, if the socket counts a backlog. A write buffer
@@ -218,17 +233,18 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     }
 
     private func awaitSpace() {
-        setReading(false)
         reportTimer = loop.eventLoop.scheduleTask(in: Self.reportInterval) {
             self.reportTimer.take()?.cancel()
             self.reportProgress()
-            if self.reportTimer == nil { self.setReading(true) }
+            self.updateReading()
         }
+        updateReading()
     }
 
     /// Stops or continues the reading. A client that reads no answers may send no requests.
-    private func setReading(_ isReading: Bool) {
+    private func updateReading() {
         guard direction == .incoming else { return }
+        let isReading = reportTimer == nil && !isPaused
         // This fails only on a closed channel, on which no more bytes arrive.
         try? outlet?.channel.syncOptions?.setOption(.autoRead, value: isReading)
     }
