@@ -6,7 +6,7 @@ package import TenonWire
 /// The proof that a keyspace is destroyed, as a JSON file that a reader checks with `ca.pem` alone.
 ///
 /// Each node signs its own receipt. The officer signs the whole, including the list of the nodes
-/// and of the copies that may remain. A change of white space keeps the signatures valid.
+/// and of the copies that may remain. White space and the order of fields may change.
 package struct DestructionCertificate: Sendable {
     /// A member of the cluster.
     package struct Node: Sendable {
@@ -93,12 +93,14 @@ package struct DestructionCertificate: Sendable {
         return ["certificate": json, "signature": .string(Base64.encode(signature))]
     }
 
-    /// Reads a file, and checks all its signatures.
+    /// Reads a file, and checks all its signatures. Further fields are an error, because a reader
+    /// could take them as signed.
     package static func verify(_ file: JSON, trusting authorities: [Certificate])
         throws(SecurityError) -> (certificate: DestructionCertificate, officer: Holder)
     {
-        guard let content = file["certificate"], let certificate = Self(content),
-            certificate.json == content
+        guard case .object(let parts) = file, parts.count == 2, let content = file["certificate"],
+            let certificate = Self(content),
+            certificate.json.hasContent(of: content)
         else { throw SecurityError("it is changed, or is no certificate of destruction") }
         guard let signature = file["signature"]?.asText.flatMap(Base64.decode) else {
             throw SecurityError("it has no signature, like those of clusters with --insecure")
@@ -145,6 +147,19 @@ extension DestructionReceipt {
 }
 
 extension JSON {
+    /// Whether `other` differs at most in the order of fields. This value has no repeated field,
+    /// and its depth bounds the recursion.
+    fileprivate func hasContent(of other: JSON) -> Bool {
+        switch (self, other) {
+        case (.object(let own), .object(let found)):
+            own.count == found.count
+                && own.allSatisfy { other[$0.name].map($0.value.hasContent) == true }
+        case (.array(let own), .array(let found)):
+            own.elementsEqual(found) { $0.hasContent(of: $1) }
+        default: self == other
+        }
+    }
+
     fileprivate var asText: String? { if case .string(let text) = self { text } else { nil } }
     fileprivate var asList: [JSON] { if case .array(let items) = self { items } else { [] } }
 }

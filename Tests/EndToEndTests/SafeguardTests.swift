@@ -51,7 +51,8 @@ struct SafeguardTests {
             try FileManager.default.removeItem(atPath: data + "/rules")
             let plan = try await cluster.succeed(
                 "recover", "--dir", folder, "--lost", "n1,n3", "--json")
-            try plan.write(toFile: folder + "/plan", atomically: true, encoding: .utf8)
+            try ("\u{FEFF}\r\n" + plan).write(
+                toFile: folder + "/plan", atomically: true, encoding: .utf8)
             let confirmation = try #require(plan.firstMatch(of: /recover \w+ losing n1,n3/)).0
             var apply: [String] = [
                 "recover", "apply", folder + "/plan", "--data", data, "--node-certs",

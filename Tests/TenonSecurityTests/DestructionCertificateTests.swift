@@ -42,6 +42,23 @@ import Testing
         }
     }
 
+    @Test func `fields may change their order, but none may be added`() throws {
+        let (file, trusted) = (try JSONParser.parse(file()[...]), try authority.folder.trusted())
+        guard case .object(let fields)? = file["certificate"], let signature = file["signature"]
+        else {
+            throw SecurityError("no certificate")
+        }
+        func isValid(_ fields: [JSON.Member], beside others: [JSON.Member] = []) -> Bool {
+            let parts = [
+                JSON.Member("signature", signature), JSON.Member("certificate", .object(fields)),
+            ]
+            return officer(of: JSON.object(parts + others).bytes, trusted) != nil
+        }
+        let note = [JSON.Member("note", "no copy remains")]
+        #expect(isValid(fields.reversed()))
+        #expect(!isValid(fields + note) && !isValid(fields, beside: note))
+    }
+
     @Test func `a receipt counts only for its node, its cluster and its keyspace`() throws {
         let other = EncryptionPlan.Deed(KeyspaceID(3), name: "cards", generation: 1_000)
         for forged in try [file(signer: 2), file(cluster: "d"), file(deed: other)] {

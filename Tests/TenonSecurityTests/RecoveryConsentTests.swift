@@ -29,6 +29,9 @@ import Testing
                 != nil
         }
         #expect(try suffices(approval(bob)))
+        var wrapped = try approval(bob).array
+        wrapped.insert(contentsOf: "\r\n".utf8, at: 76)
+        #expect(try suffices(Bytes(wrapped)))
         var changed = try #require(approval(bob).text.flatMap(Base64.decode)).array
         changed[changed.count - 1] ^= 1
         let wrong: [Bytes] = try [

@@ -39,9 +39,10 @@ package struct RecoveryConsent: Sendable, WireValue {
         return Base64.encode(try SignedBytes.sign(Bytes(writer.take()), as: person))
     }
 
-    /// Adds the content of a file with an approval.
+    /// Adds the content of a file with an approval. A mail program may have wrapped its line.
     package mutating func add(_ file: Bytes) throws(SecurityError) {
-        guard let bytes = file.withoutTextMarks.text.flatMap(Base64.decode),
+        let text = file.withoutTextMarks.text?.filter { !$0.isWhitespace }
+        guard let bytes = text.flatMap(Base64.decode),
             (try? SignedBytes(bytes)) != nil
         else {
             throw SecurityError("it is no approval: give the output of `tenon recover approve`")
