@@ -13,6 +13,10 @@ package struct Restore {
         package var version: Timestamp?
         /// One keyspace, and its name in the cluster; nil for all keyspaces and the access rules.
         package var keyspace: (name: String, newName: String)?
+        /// The names of keyspaces to leave out, for example because their keys are destroyed.
+        package var omitted: [String] = []
+        /// Whether a cluster without encryption may get the data of an encrypted backup.
+        package var allowsPlain = false
         /// Whether keyspaces may contain the records of an interrupted restore.
         package var resumes = false
         /// Whether keyspaces get their placement policies and numbers of replicas.
@@ -60,6 +64,7 @@ package struct Restore {
         catalog = try await Catalog.existing(.outline, in: target)
         version = options.version ?? catalog.newest ?? .zero
         try await plan()
+        try await requireEncryption()
         progress("checking the files")
         let files = keyspaces.flatMap(\.loader.plan.files)
         let problems = try await Catalog.problems(of: files, in: target)
@@ -95,7 +100,14 @@ package struct Restore {
                 "\(target)/\(NewestRound.name) is damaged; the last round in the list is of "
                     + "\(version.text): give --at \(version)")
         }
-        let wanted = catalog.keyspaces(at: version).filter { $0.name == name ?? $0.name }
+        if let unknown = options.omitted.first(where: { !catalog.keyspaceNames.contains($0) }) {
+            throw BackupError(
+                .refused,
+                "--without: the backup has no keyspace \(unknown): see `tenon backup list`")
+        }
+        let wanted = catalog.keyspaces(at: version).filter {
+            $0.name == name ?? $0.name && !options.omitted.contains($0.name)
+        }
         var rounds = try await catalog.excerpt(for: wanted.map(\.id), at: version, in: target)
         if !rounds.damaged.isEmpty {
             // The index promises too much. Only all manifests tell which versions are left.
@@ -148,7 +160,27 @@ package struct Restore {
             through < first && windows.contains { $0.contains(through) }
         }
         let offer = earlier.map { "; the last round before it is of \($0.text): give --at \($0)" }
-        return BackupError(.damaged, problems[0] + (offer ?? "") + "; see `tenon backup verify`")
+        let owner = keyspaces.first { keyspace in
+            options.keyspace == nil
+                && keyspace.loader.plan.files.contains { $0.name == bad.first?.name }
+        }
+        let rest = owner.map {
+            "; to restore the other keyspaces, give --without \($0.settings.record.name)"
+        }
+        return BackupError(
+            .damaged, "\(problems[0])\(offer ?? "")\(rest ?? ""); see `tenon backup verify`")
+    }
+
+    /// Refuses to decrypt a backup onto plain disks by accident: their free blocks would keep the data.
+    private func requireEncryption() async throws {
+        guard target is EncryptedTarget, !options.allowsPlain else { return }
+        let directory = try await client.describeAtLeader()
+        // The builder refuses a principal that sees only a part of the directory.
+        guard directory.encryption == nil, !directory.isClipped else { return }
+        throw BackupError(
+            .refused,
+            "the backup is encrypted, but this cluster is not: run `tenon key enable` first, or "
+                + "give --allow-plain")
     }
 
     /// Refuses a cluster or a keyspace that is in use.

@@ -31,6 +31,12 @@ struct RestoreCommand: AsyncParsableCommand {
     var at: String?
     @Option(help: "Restore only this keyspace.") var keyspace: String?
     @Option(help: "The name of the restored keyspace (default: its old name).") var into: String?
+    @Option(
+        parsing: .singleValue,
+        help: ArgumentHelp("Leave out this keyspace. May be repeated.", valueName: "keyspace"))
+    var without: [String] = []
+    @Flag(help: "Restore an encrypted backup into a cluster without encryption.")
+    var allowPlain = false
     @Flag(help: "Continue an interrupted restore.") var resume = false
     @Flag(help: "Use the default placement, if the cluster lacks the cities of a policy.")
     var withoutPolicies = false
@@ -47,6 +53,9 @@ struct RestoreCommand: AsyncParsableCommand {
         guard into == nil || keyspace != nil else {
             throw ValidationError("--into needs --keyspace.")
         }
+        guard without.isEmpty || keyspace == nil else {
+            throw ValidationError("Give either --keyspace or --without.")
+        }
         guard into.map(Limits.isName) ?? true else {
             throw ValidationError("--into needs a name of letters, digits, - and _.")
         }
@@ -57,6 +66,7 @@ struct RestoreCommand: AsyncParsableCommand {
         options.version = at.flatMap(Timestamp.init(moment:))
         options.keyspace = keyspace.map { ($0, into ?? $0) }
         (options.resumes, options.keepsPolicies) = (resume, !withoutPolicies)
+        (options.omitted, options.allowsPlain) = (without, allowPlain)
         options.credential = try credential()
         return options
     }
