@@ -7,7 +7,9 @@ extension TenonClient {
     /// if the cluster is not encrypted.
     package func backupKeys() async throws(TenonError) -> [KeyRecord] {
         // A node of an older release cannot read the request.
-        try await describeAtLeader().encryption == nil ? [] : keys(.forBackup)
+        guard try await describeAtLeader().encryption != nil else { return [] }
+        try await direct(.key(.enrolAgent))
+        return try await keys(.forBackup)
     }
 
     /// Sends a request to the directory's leader. Call it only if the cluster is encrypted.

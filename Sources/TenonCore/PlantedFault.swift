@@ -240,6 +240,10 @@ package enum PlantedFault: Sendable {
     case expiryIgnoresRulesFloor
     /// A person's own approval counts as that of a second person (Rule H2).
     case ownApprovalCounts
+    /// An approval also fits another keyspace of the same name (Rule H2).
+    case approvalFitsNamesake
+    /// One person's approval gives an agent the keys of backups (Rule H2).
+    case agentApprovedByOne
     /// A keyspace that requires signatures takes a write without one (Rule H3).
     case unsignedWritePasses
     /// A node leaves garbage to the compactions that new writes cause (Rule S13).
@@ -345,6 +349,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
                 .remoteSizesIgnored, .snapshotsUnpaced:
                 true
             case .loadIgnoresPolicy: true
+            case .approvalFitsNamesake, .agentApprovedByOne: true
             case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
                 true
             case .waitingAmountsNotFlushed, .readInsidePool: true

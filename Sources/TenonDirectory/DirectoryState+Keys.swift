@@ -21,9 +21,14 @@ extension DirectoryState {
         case .rewrap: plan.masterGeneration = plan.revision
         case .export:
             plan.exports.remember(.init(.directory, name: "\(holder)", generation: plan.revision))
+        case .enrolAgent:
+            guard !plan.hasAgent(holder) else { return }
+            plan.agents.remember(.init(.directory, name: "\(holder)", generation: plan.revision))
         case .destroy(let name, let id):
             guard !plan.isDestroyed(id) else { return }
-            try dropIfListed(name, id, &change)
+            try requireKeyspace(id, mayBeNamed: name)
+            // A keyspace that was dropped earlier still has keys, which open its backups.
+            if directory.keyspace(id) != nil { try dropKeyspace(name, &change) }
             plan.destructions.remember(.init(id, name: name, generation: plan.revision))
         }
         change.put(plan)
@@ -37,15 +42,12 @@ extension DirectoryState {
         return EncryptionPlan(cipher: cipher)
     }
 
-    /// A keyspace that was dropped earlier still has keys, which open its backups.
-    private func dropIfListed(_ name: String, _ id: KeyspaceID, _ change: inout DirectoryChange)
-        throws(Refusal)
-    {
+    /// Refuses a number that no keyspace of users has had, or whose keyspace has another name.
+    func requireKeyspace(_ id: KeyspaceID, mayBeNamed name: String) throws(Refusal) {
         let listed = directory.keyspace(id)
         guard let numbers, id < numbers.keyspace, !id.isSystem, listed?.name ?? name == name else {
             throw invalid("\(name) is not keyspace \(id) of users: see `tenon keyspace list`")
         }
-        if listed != nil { try dropKeyspace(name, &change) }
     }
 }
 

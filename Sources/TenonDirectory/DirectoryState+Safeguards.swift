@@ -25,8 +25,8 @@ extension DirectoryState {
                 throw invalid("no two-person rule names \(holder): see `tenon approval list`")
             }
             guard span <= Approval.lifetimeMax else { throw invalid("--for: give at most 7d") }
-            try add(Approval(action, by: person, until: time.later(by: span)), &next)
-        case .withdraw(let action): next.approvals.removeAll { $0.action == action }
+            try add(Approval(bind(action), by: person, until: time.later(by: span)), &next)
+        case .withdraw(let action): next.approvals.removeAll { action.covers($0.action) }
         }
     }
 
@@ -59,24 +59,53 @@ extension DirectoryState {
         (next.persons, next.approvals) = (persons, [])
     }
 
+    /// Checks the subject of an action, and returns the action with the number of its keyspace.
+    private func bind(_ action: GuardedAction) throws(Refusal) -> GuardedAction {
+        for argument in action.arguments { try requireName(argument, of: "subject") }
+        guard let name = action.keyspace else { return action }
+        // A dropped keyspace still has keys to destroy.
+        if action.kind == .destroy, let id = action.number {
+            try requireKeyspace(id, mayBeNamed: name)
+            return action
+        }
+        guard action.kind != .destroy || directory.keyspace(named: name) != nil else {
+            throw invalid(
+                "there is no keyspace \(name): for a dropped one, give the --number that `tenon "
+                    + "keyspace destroy --dry-run` shows")
+        }
+        let listed = try keyspace(named: name)
+        guard action.kind == .destroy || !listed.isDropped else {
+            throw invalid("\(name) is being dropped")
+        }
+        guard action.number ?? listed.id == listed.id else {
+            throw invalid("--number: \(name) has the number \(listed.id)")
+        }
+        return action.bound(to: listed.id)
+    }
+
     private func add(_ approval: Approval, _ next: inout Safeguards) throws(Refusal) {
         let action = approval.action
-        for argument in action.arguments { try requireName(argument, of: "subject") }
-        // A dropped keyspace still has keys to destroy.
-        if let name = action.keyspace, action.kind != .destroy { _ = try keyspace(named: name) }
+        guard !next.approvals.contains(where: { $0.action == action && $0.isStanding }) else {
+            return
+        }
         next.approvals.removeAll { $0.action == action && $0.person == approval.person }
         guard next.approvals.count < Safeguards.approvalsMax else {
             throw invalid("\(next.approvals.count) approvals are unused: withdraw one first")
         }
         next.approvals.append(approval)
+        let places = next.approvals.indices.filter { next.approvals[$0].action == action }
+        guard action.kind == .backup, places.count >= 2 else { return }
+        for place in places { next.approvals[place].until = .never }
     }
 
-    /// Deletes the approvals of persons who have lost their certificates or their duties.
+    /// Deletes the approvals of persons who have lost their certificates or their duties. Standing
+    /// approvals stay, so that no backup stops when a person leaves.
     func endApprovals(in next: inout AccessRules, after order: AccessOrder, at time: WallTime) {
         var revoked: Holder?
         if case .revokeCertificates(let revocation) = order { revoked = revocation.holder }
         next.safeguards.approvals.removeAll { [next] in
-            revoked == .client($0.person)
+            guard !$0.isStanding else { return false }
+            return revoked == .client($0.person)
                 || Rights(of: $0.person, in: next, at: time).duties.isEmpty
         }
     }
@@ -96,10 +125,13 @@ extension DirectoryState {
             let approval = try rules.safeguards.approval(of: action, for: actor, at: time)
         else { return nil }
         var next = change.rules ?? rules
-        // No approval may pass to a later keyspace of the same name.
-        let endsKeyspace = action.kind == .drop || action.kind == .destroy
-        next.safeguards.approvals.removeAll {
-            $0.action == action || endsKeyspace && $0.action.keyspace == action.keyspace
+        next.safeguards.approvals.removeAll { $0.action == action }
+        if action.kind.endsKeyspace {
+            // The keyspace's other approvals end, too. Those of releases have only its name.
+            next.safeguards.approvals.removeAll {
+                $0.action.keyspace == action.keyspace
+                    && ($0.action.number == nil || $0.action.number == action.number)
+            }
         }
         change.put(next, at: time)
         return approval.person
@@ -122,11 +154,12 @@ extension DirectoryState {
     /// Returns the action that an order takes; nil if the order is harmless, or only a repetition.
     private func guardedAction(of order: DirectoryOrder) -> GuardedAction? {
         switch order {
-        case .dropKeyspace(let name): return GuardedAction(.drop, name)
+        case .dropKeyspace(let name):
+            return GuardedAction(.drop, name).bound(to: directory.keyspace(named: name)?.id)
         case .key(.export): return GuardedAction(.exportKey)
         case .key(.destroy(let name, let id)):
             return directory.encryption?.isDestroyed(id) == true
-                ? nil : GuardedAction(.destroy, name)
+                ? nil : GuardedAction(.destroy, name).bound(to: id)
         case .access(.trimAudit(let number)):
             return number > rules.auditStart ? GuardedAction(.trim, "\(number)") : nil
         case .access(.safeguard(.setPersons([]))): return GuardedAction(.switchOff)

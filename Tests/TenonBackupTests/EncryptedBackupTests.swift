@@ -93,12 +93,25 @@ import Testing
         _ = try await agent()
         let other = ModelCluster(seed: 2)
         await other.rotateKeys()
-        for keys in [[], await other.backupKeys()] {
+        for keys in [[], try await other.backupKeys()] {
             let error = await #expect(throws: BackupError.self) {
                 try await target.unlocked(with: keys)
             }
             #expect(error?.kind == .refused && error?.description.contains("key export") == true)
         }
+    }
+
+    @Test func `a running agent outlasts the start of the two-person rule`() async throws {
+        await cluster.rotateKeys()
+        var agent = try await agent()
+        await cluster.requireApproval()
+        // Only a round that the agent would repeat reaches the observer.
+        var observed = ""
+        try? await agent.run {
+            observed = "\($0)"
+            return false
+        }
+        #expect(observed.contains("no approval"))
     }
 
     @Test func `a plain backup ends with the encryption, and still opens`() async throws {

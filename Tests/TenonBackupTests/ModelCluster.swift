@@ -37,6 +37,7 @@ actor ModelCluster: BackupSource {
     private var skipsItem = false
     private var encryption: EncryptionPlan?
     private var keys: [KeyRecord] = []
+    private var awaitsApproval = false
     private(set) var audit: [AuditLog.Stored] = []
 
     init(seed: UInt64) {
@@ -203,6 +204,7 @@ actor ModelCluster: BackupSource {
             spaces[id]?.droppedAt.map { KeyspaceDrop(of: id, at: $0) }
         }
         directory.encryption = encryption
+        if awaitsApproval { directory.safeguards.persons = ["alice", "bob"] }
         directory.keyspaces.append(Directory.Keyspace(id: .audit, name: AuditKeys.keyspace))
         directory.tablets.append(
             TabletDescriptor(
@@ -221,7 +223,11 @@ actor ModelCluster: BackupSource {
     }
 
     func accessRules() -> AccessRules? { .founding }
-    func backupKeys() -> [KeyRecord] { keys }
+    func backupKeys() throws -> [KeyRecord] {
+        guard !awaitsApproval else { throw TenonError(.denied, .notApplied, "no approval") }
+        return keys
+    }
+    func requireApproval() { awaitsApproval = true }
     func lastAuditNumber() -> UInt64? { audit.last?.number }
 
     func auditRecords(from number: UInt64) -> [AuditLog.Stored] {

@@ -77,7 +77,7 @@ final class SafeguardOrderTests {
         try give(approval(action), by: "bob")
         #expect(isRefused(order, by: "admin") && isRefused(order, token: "t"))
         try give(order)
-        #expect(try !records.state.rules.safeguards.approvals.contains { $0.action == action })
+        #expect(try !records.state.rules.safeguards.approvals.contains { action.covers($0.action) })
         // The client repeats an order whose answer was lost. A second export is a new action.
         #expect(isRefused(order) == (action.kind == .exportKey))
     }
@@ -110,6 +110,15 @@ final class SafeguardOrderTests {
         #expect(isRefused(.key(.destroy(keyspace: "default", .default))))
     }
 
+    @Test func `a keyspace that is being dropped takes no approval for its successor`() throws {
+        #expect(isRefused(approval(GuardedAction(.drop, "default").bound(to: KeyspaceID(2)))))
+        try give(approval(), by: "bob")
+        try give(drop)
+        #expect(
+            isRefused(approval()) && isRefused(approval(GuardedAction(.release, "default", "case")))
+        )
+    }
+
     @Test func `safeguards wait for the end of an upgrade`() {
         records = DirectoryRecords()
         #expect(isRefused(hold))
@@ -131,5 +140,7 @@ final class SafeguardOrderTests {
                 == golden.joined().filter { $0 != " " })
         #expect((0..<bytes.count).allSatisfy { (try? Safeguards(decoding: bytes[0..<$0])) == nil })
         #expect(try Directory(decoding: directory.encoded()) == directory)
+        let bound: [UInt8] = [2, 1, 0, 0, 0, 0x61, 1, 7, 0, 0, 0]
+        #expect(try GuardedAction(decoding: Bytes(bound)).description == "destroy a --number 7")
     }
 }

@@ -50,6 +50,7 @@ import Testing
             (.accessReport, ["security", "auditor"]),
             (.direct(.key(.rewrap)), ["security"]), (.keys(.export), ["security"]),
             (.keys(.list), Self.duties), (.keys(.forBackup), ["all-data"]),
+            (.direct(.key(.enrolAgent)), ["all-data"]),
             (.security(.receipt(ofDestroyed: .default)), Self.duties),
             (.transferLeadership(to: NodeID(9)), ["operator"]), (.contentDigest, ["operator"]),
             (.acceptClock, ["operator"]),

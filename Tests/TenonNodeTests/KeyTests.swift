@@ -192,6 +192,8 @@ import Testing
                     (.keyDeletedInUse, "no start", { try KeyTests.rotate(failing: "/tablets/2-") }),
                     (.destructionKeepsLogKey, "still opens", DestructionTests.destroy),
                     (.backupKeyOnOneNode, "only one node", DestructionTests.askWithFullDisks),
+                    (.agentApprovedByOne, "one person", { try KeyApprovalTests().approveAgent() }),
+                    (.approvalFitsNamesake, "namesake", { try KeyApprovalTests().reuseName() }),
                 ]
                 for (fault, finding, scenario) in cases {
                     unsafe plantedFault = fault

@@ -135,7 +135,14 @@ package struct BackupAgent {
     /// Fetches the keys again, because keyspaces come and go, and keys rotate.
     private mutating func refreshKeys(for directory: Directory) async throws {
         if let encrypted = target as? EncryptedTarget {
-            target = EncryptedTarget(encrypted.base, keys: try await source.backupKeys())
+            do {
+                target = EncryptedTarget(encrypted.base, keys: try await source.backupKeys())
+            } catch let error as TenonError
+                where error.kind == .denied && !directory.safeguards.persons.isEmpty
+            {
+                // The two-person rule may have begun just now. The agent waits for its approvals.
+                throw BackupError(.target, "\(error)")
+            }
         } else if directory.encryption != nil {
             throw BackupAgent.mismatch(target, name: record.name)
         }

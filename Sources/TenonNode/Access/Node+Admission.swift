@@ -111,7 +111,12 @@ extension Node {
         if keyspace == .audit, request.body.isForData {
             return Permission.denialInAudit(of: operation, for: caller, accessRules)
         }
-        return Permission.denial(of: request.body, operation, in: keyspace, for: caller)
+        let reason = Permission.denial(of: request.body, operation, in: keyspace, for: caller)
+        switch request.body {
+        case .keys(.forBackup), .direct(.key(.enrolAgent)):
+            return reason ?? Permission.denial(ofAgent: caller, accessRules.safeguards)
+        default: return reason
+        }
     }
 
     /// Records a denial, and returns its refusal.

@@ -32,7 +32,8 @@ enum Permission {
             caller.rights.allows(
                 .export, from: backup.keys.lower, to: backup.keys.upper, in: keyspace)
                 ? nil : lacks(.export)
-        case .direct(.backup(.begin)), .direct(.backup(.progress)), .keys(.forBackup):
+        case .direct(.backup(.begin)), .direct(.backup(.progress)), .keys(.forBackup),
+            .direct(.key(.enrolAgent)):
             caller.rights.allowsEverywhere(.export)
                 ? nil : "may not export all keyspaces: see `tenon access test`"
         case .direct(.backup(.end)) where caller.rights.allowsEverywhere(.export): nil
@@ -54,6 +55,13 @@ enum Permission {
             .clearFaults:
             needs([.operator], caller)
         }
+    }
+
+    /// Checks a request for the keys of backups against the two-person rule (Rule H2).
+    static func denial(ofAgent caller: Caller, _ safeguards: Safeguards) -> String? {
+        guard !safeguards.admitsAgent(caller.credential) else { return nil }
+        return "gets the keys of backups only with its certificate, and after two persons have run "
+            + "`tenon approval give \(GuardedAction(.backup, caller.principal.name))`"
     }
 
     /// A watch returns the same data as scans do. No scan limit could count its changes.

@@ -39,7 +39,8 @@ extension RequestBody {
         case .accessReport: ("access list", "")
         case .security(.authorize): ("gateway login", "")
         case .keys(.list), .security(.receipt): ("key status", "")
-        case .keys: ("key export", "")
+        case .keys(.export): ("key export", "")
+        case .keys(.forBackup): ("key export", "to a backup agent")
         case .security(.showCertificate): ("cert show", "")
         case .security(.createKey): ("cert renew", "new key")
         case .security(.installCertificate): ("cert renew", "new certificate")
@@ -108,6 +109,7 @@ extension DirectoryOrder {
         case .key(.rotate(let keyspace)): ("key rotate", keyspace ?? "all keys")
         case .key(.rewrap): ("key rewrap", "")
         case .key(.export): ("key export", "")
+        case .key(.enrolAgent): ("key export", "to a backup agent")
         case .key(.destroy(let name, _)): ("keyspace destroy", name)
         case .raiseLogic(let version): ("upgrade finish", "logic version \(version)")
         case .backup(.begin(let record)), .backup(.progress(let record)):

@@ -43,6 +43,10 @@ extension Node {
             if let refusal = refusalUnlessDirectoryIsLed(tablet) { throw refusal }
             guard let plan = cluster.directory.encryption else { return document([]) }
             if request == .export { try requireExportOrder(of: caller, in: plan) }
+            // A certificate of destruction must not miss an agent.
+            guard request != .forBackup || plan.hasAgent(caller.credential.holder) else {
+                throw Refusal(.denied, "the agent is not enrolled: run `tenon backup run` again")
+            }
             runKeyRound(now: now)
             var records = try durableBackupKeys(tablet)
             if request == .list {

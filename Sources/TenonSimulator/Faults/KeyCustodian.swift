@@ -23,9 +23,13 @@ final class KeyCustodian {
         continueLater()
     }
 
-    private var revision: UInt64? {
-        cluster.hosts.compactMap { $0.node?.cluster.directory.encryption?.revision }.max()
+    private var plan: EncryptionPlan? {
+        cluster.hosts.compactMap { $0.node?.cluster.directory.encryption }.max {
+            $0.revision < $1.revision
+        }
     }
+
+    private var revision: UInt64? { plan?.revision }
 
     private func continueLater() {
         let pause = TimeSpan.milliseconds(1 + Int(draws.below(UInt64(pauseMax) + 1)))
@@ -37,7 +41,8 @@ final class KeyCustodian {
         let choices: [RequestBody] = [
             .direct(.key(.enable(draws.pick(Cipher.allCases)))),
             .direct(.key(.rotate(keyspace: nil))), .direct(.key(.rotate(keyspace: "default"))),
-            .direct(.key(.rewrap)), .keys(.forBackup),
+            .direct(.key(.rewrap)),
+            plan?.agents.isEmpty == false ? .keys(.forBackup) : .direct(.key(.enrolAgent)),
         ]
         let body = revision == nil ? choices[0] : draws.pick(choices)
         client.start(body, tablet: .directory, within: .seconds(2)) { [weak self] _ in

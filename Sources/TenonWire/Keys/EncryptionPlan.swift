@@ -7,9 +7,9 @@ package import TenonCore
 package struct EncryptionPlan: Hashable, Sendable {
     /// An order with its subject.
     package struct Deed: Hashable, Sendable {
-        /// The keyspace; ``KeyspaceID/directory`` for an export.
+        /// The keyspace; ``KeyspaceID/directory`` for an export or an agent.
         package var keyspace: KeyspaceID
-        /// The name of the keyspace, or the principal of an export.
+        /// The name of the keyspace, or the receiver of keys.
         package var name: String
         package var generation: UInt64
 
@@ -20,7 +20,7 @@ package struct EncryptionPlan: Hashable, Sendable {
         package var time: WallTime { WallTime(milliseconds: generation) }
     }
 
-    /// The number of destructions, and of exports, that the plan remembers.
+    /// The number of destructions, of exports, and of agents that the plan remembers.
     package static let deedsMax = 1_000
 
     /// The cipher of new keys.
@@ -36,6 +36,8 @@ package struct EncryptionPlan: Hashable, Sendable {
     package var rotations: [Deed] = []
     package var destructions: [Deed] = []
     package var exports: [Deed] = []
+    /// The first request of each client that has fetched keys as the agent of a backup.
+    package var agents: [Deed] = []
 
     package init(cipher: Cipher) { self.cipher = cipher }
 
@@ -44,17 +46,20 @@ package struct EncryptionPlan: Hashable, Sendable {
         rotations.last { $0.keyspace == keyspace }?.generation ?? generation
     }
 
+    package func hasAgent(_ holder: Holder) -> Bool { agents.contains { $0.name == "\(holder)" } }
+
     package func isDestroyed(_ keyspace: KeyspaceID) -> Bool {
         destructions.contains { $0.keyspace == keyspace }
     }
 }
 
 extension EncryptionPlan: WireValue {
-    /// Layout: cipher 1 · revision 8 · two generations 16 · rotations · destructions · exports.
+    /// Layout: cipher 1 · revision 8 · two generations 16 · rotations · destructions · exports ·
+    /// agents.
     package func encode(to writer: inout ByteWriter) {
         writer.uint8(cipher.rawValue)
         for number in [revision, generation, masterGeneration] { writer.uint64(number) }
-        for deeds in [rotations, destructions, exports] { writer.list(deeds) }
+        for deeds in [rotations, destructions, exports, agents] { writer.list(deeds) }
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
@@ -65,6 +70,7 @@ extension EncryptionPlan: WireValue {
         rotations = try reader.list("rotations", atMost: Directory.keyspacesMax)
         destructions = try reader.list("destructions", atMost: Self.deedsMax)
         exports = try reader.list("exports", atMost: Self.deedsMax)
+        agents = try reader.list("agents", atMost: Self.deedsMax)
     }
 }
 

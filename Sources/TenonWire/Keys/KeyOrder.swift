@@ -13,6 +13,9 @@ package enum KeyOrder: Hashable, Sendable {
     /// Drops a keyspace and destroys its keys. Because of the number, a repeated order never hits
     /// a new keyspace of the same name.
     case destroy(keyspace: String, KeyspaceID)
+    /// Allows the sender each later ``KeyRequest/forBackup``, and records this once. The order needs
+    /// the rights of that request instead of a duty.
+    case enrolAgent
 }
 
 extension KeyOrder: WireValue {
@@ -31,6 +34,7 @@ extension KeyOrder: WireValue {
             writer.uint8(5)
             writer.lengthPrefixed(name)
             writer.identifier(keyspace)
+        case .enrolAgent: writer.uint8(6)
         }
     }
 
@@ -43,6 +47,7 @@ extension KeyOrder: WireValue {
         case 4: self = .export
         case 5:
             self = .destroy(keyspace: try reader.name(), try reader.identifier(KeyspaceID.self))
+        case 6: self = .enrolAgent
         default: throw .unknownKind(field: "key order", value: UInt64(kind))
         }
     }
@@ -54,6 +59,6 @@ package enum KeyRequest: UInt8, Hashable, Sendable {
     case list = 1
     /// The keys for a custodian, directly after its ``KeyOrder/export``.
     case export = 2
-    /// The keys for the agent of a backup.
+    /// The keys for the agent of a backup, after its ``KeyOrder/enrolAgent``.
     case forBackup = 3
 }

@@ -9,6 +9,8 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
         case trim = 4
         case exportKey = 5
         case switchOff = 6
+        /// Lets a principal fetch the keys of backups. An agent is no person, so two persons approve.
+        case backup = 7
 
         /// The name on the command line.
         package var name: String {
@@ -19,6 +21,7 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
             case .trim: "trim"
             case .exportKey: "export-key"
             case .switchOff: "off"
+            case .backup: "backup"
             }
         }
 
@@ -28,14 +31,20 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
             case .drop, .destroy: ["KEYSPACE"]
             case .release: ["KEYSPACE", "HOLD"]
             case .trim: ["RECORD"]
+            case .backup: ["PRINCIPAL"]
             case .exportKey, .switchOff: []
             }
         }
+
+        package var endsKeyspace: Bool { self == .drop || self == .destroy }
     }
 
     package let kind: Kind
     /// One name or number for each of the kind's parameters.
     package let arguments: [String]
+    /// The keyspace that the action ends, because a name can pass to a later keyspace. In an order,
+    /// nil stands for the keyspace that has the name now.
+    package private(set) var number: KeyspaceID?
 
     package init(_ kind: Kind, _ arguments: String...) { self.init(kind, arguments: arguments) }
 
@@ -46,15 +55,31 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
     }
 
     /// The name of the keyspace that the action concerns; nil if there is none.
-    package var keyspace: String? { kind == .trim ? nil : arguments.first }
+    package var keyspace: String? { kind.endsKeyspace || kind == .release ? arguments.first : nil }
+
+    /// Returns the action with this ``number``, if it ends a keyspace and has no number yet.
+    package func bound(to id: KeyspaceID?) -> GuardedAction {
+        var copy = self
+        if kind.endsKeyspace, !isPlanted(.approvalFitsNamesake) { copy.number = number ?? id }
+        return copy
+    }
+
+    /// Whether `other` is this action. Without a ``number``, all keyspaces of the name match.
+    package func covers(_ other: GuardedAction) -> Bool { bound(to: other.number) == other }
 
     /// The action as `tenon approval give` takes it.
-    package var description: String { ([kind.name] + arguments).joined(separator: " ") }
+    package var description: String {
+        let words = ([kind.name] + arguments).joined(separator: " ")
+        return number.map { "\(words) --number \($0)" } ?? words
+    }
 
-    /// Layout: kind 1 · arguments.
+    /// Layout: kind 1 · arguments · (flag 1, number 4) if the action ends a keyspace.
     package func encode(to writer: inout ByteWriter) {
         writer.uint8(kind.rawValue)
         for argument in arguments { writer.lengthPrefixed(argument) }
+        guard kind.endsKeyspace else { return }
+        writer.flag(number != nil)
+        if let number { writer.identifier(number) }
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
@@ -62,6 +87,9 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
         var arguments: [String] = []
         for _ in kind.parameters { arguments.append(try reader.name()) }
         self.init(kind, arguments: arguments)
+        if kind.endsKeyspace, try reader.flag("number") {
+            number = try reader.identifier(KeyspaceID.self)
+        }
     }
 }
 
@@ -80,6 +108,9 @@ package struct Approval: Hashable, Sendable, WireValue {
         self.person = person
         self.until = until
     }
+
+    /// Whether this is one of the two approvals of an agent, which count until their withdrawal.
+    package var isStanding: Bool { until == .never }
 
     /// Layout: action · person · until 8.
     package func encode(to writer: inout ByteWriter) {
@@ -109,6 +140,19 @@ extension Safeguards {
                     + "without a token; see `tenon approval list`")
         }
         return name
+    }
+
+    /// Whether the two-person rule lets a credential fetch the keys of backups. As for persons,
+    /// only a certificate counts.
+    package func admitsAgent(_ credential: Credential) -> Bool {
+        guard !persons.isEmpty else { return true }
+        guard case .client(let name) = credential.holder, credential.token == nil,
+            !credential.isInsecure
+        else { return false }
+        return approvals.contains {
+            $0.action == GuardedAction(.backup, name)
+                && ($0.isStanding || isPlanted(.agentApprovedByOne))
+        }
     }
 
     /// Returns the approval that lets `actor` take an action; nil if the rule is off.

@@ -7,7 +7,7 @@ package struct Safeguards: Hashable, Sendable, WireValue {
     package var keyspaces: [KeyspaceSafeguards] = []
     /// The principals of whom two must agree to a ``GuardedAction``; empty if the rule is off.
     package var persons: [String] = []
-    /// The approvals that no action has used yet.
+    /// The approvals that no action has used yet, and those of agents.
     package var approvals: [Approval] = []
 
     /// The largest numbers of persons and of unused approvals.

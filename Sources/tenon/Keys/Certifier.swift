@@ -34,7 +34,8 @@ struct Certifier {
         certificate.backupKeys = keys.map { "\($0.id)" }
         for node in report.nodes { certificate.nodes.append(await evidence(of: node, deed)) }
         certificate.mayRemain =
-            copiesOnDisks(certificate) + copiesInBackups(keys, deed, directory) + Self.otherCopies
+            copiesOnDisks(certificate) + copiesInBackups(keys, deed, directory)
+            + copiesOfAgents(keys, deed) + Self.otherCopies
         let content = try certificate.file(signedBy: officer).text
         try file.write(Bytes(content + "\n"))
         let kind = officer == nil ? "unsigned (--insecure)" : "signed"
@@ -82,12 +83,20 @@ struct Certifier {
         }
         let backups = directory.backups.map { "the backup \($0.name) by \($0.agent)" }
         return (backups + ["ended backups"]).map {
-            "encrypted files in \($0): only an exported key opens them"
+            "encrypted files in \($0): only the key of an export or an agent opens them"
         }
             + (keys.contains(where: \.isExported) ? exports : []).map {
                 "keys of its backups in the export by \($0.name) at \($0.time.secondsText): "
                     + "delete the lines of \(deed.name)"
             }
+    }
+
+    private func copiesOfAgents(_ keys: [KeyRecord], _ deed: EncryptionPlan.Deed) -> [String] {
+        guard !keys.isEmpty, let agents = report.plan?.agents else { return [] }
+        return agents.filter { $0.generation < deed.generation }.map {
+            "keys of its backups with the agent \($0.name), since \($0.time.secondsText): "
+                + "`tenon backup run` keeps them only in memory, so restart it"
+        }
     }
 
     private static let otherCopies = [

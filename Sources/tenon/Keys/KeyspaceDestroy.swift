@@ -46,13 +46,7 @@ extension KeyspaceCommand {
             try await change.connection.withClient { client in
                 let id = try await find(in: client.encryptedDirectory(), client)
                 let file = try PrivateFile(new: out ?? "\(name).destroyed.json")
-                guard !change.dryRun else {
-                    change.showIntention(
-                        "delete keyspace \(name) (number \(id)), and destroy the keys of its files "
-                            + "and backups")
-                    return try await change.connection.rehearse(
-                        GuardedAction(.destroy, name), client)
-                }
+                guard !change.dryRun else { return try await rehearse(id, client) }
                 let report = try await change.follow(.destroy(keyspace: name, id), client)
                 do {
                     try await Certifier(change.connection, client, report)
@@ -64,6 +58,23 @@ extension KeyspaceCommand {
                     throw Exit.negative
                 }
             }
+        }
+
+        private func rehearse(_ id: KeyspaceID, _ client: TenonClient) async throws {
+            let action = GuardedAction(.destroy, name).bound(to: id)
+            let intention =
+                "delete keyspace \(name) (number \(id)), and destroy the keys of its files and backups"
+            guard change.json else {
+                change.showIntention(intention)
+                return try await change.connection.rehearse(action, client)
+            }
+            let verdict = try await change.connection.verdict(on: action, client)
+            let answer: JSON = [
+                "dryRun": true, "would": .string(intention), "allowed": .bool(verdict.isAllowed),
+                "reason": verdict.text.map(JSON.string) ?? .null,
+            ]
+            print(answer.text)
+            guard verdict.isAllowed else { throw Exit.negative }
         }
 
         private func find(in directory: Directory, _ client: TenonClient) async throws -> KeyspaceID

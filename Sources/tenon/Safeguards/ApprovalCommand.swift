@@ -12,7 +12,7 @@ struct ApprovalCommand: AsyncParsableCommand {
         discussion: """
             One person approves, and another person acts. The rule covers `keyspace drop`, \
             `keyspace destroy`, `keyspace release`, `audit trim`, `key export`, `approval off` and \
-            `recover`. Each of them has --dry-run.
+            `recover`. Each of them has --dry-run. The agent of an encrypted backup needs two approvals.
 
             EXAMPLES
               tenon approval on alice bob carol
@@ -44,9 +44,17 @@ extension ApprovalCommand {
         }
 
         func run() async throws {
-            try await change.carryOut(
-                .safeguard(.setPersons(persons.map(\.description))),
-                saying: "the two-person rule is on")
+            try await change.connection.withClient { client in
+                try await change.carryOut(
+                    .safeguard(.setPersons(persons.map(\.description))), client,
+                    saying: "the two-person rule is on")
+                let agents = try await client.describeAtLeader().encryption?.agents ?? []
+                for case .client(let name)? in agents.map({ Holder($0.name) }) {
+                    Console.note(
+                        "note: backups by \(name) need `tenon approval give backup \(name)` from two persons"
+                    )
+                }
+            }
         }
     }
 
@@ -74,11 +82,13 @@ extension ApprovalCommand {
         static let configuration = CommandConfiguration(
             abstract: "Let another person take an action once.",
             discussion: """
-                For a recovery, see `tenon recover approve`.
+                If two persons approve `backup PRINCIPAL`, that agent gets the keys of backups until \
+                a person withdraws the approval. For a recovery, see `tenon recover approve`.
 
                 EXAMPLES
                   tenon approval give drop accounts
                   tenon approval give trim 100000 --for 8h
+                  tenon approval give backup agent
                 """)
 
         @OptionGroup var connection: ConnectionOptions
@@ -91,10 +101,27 @@ extension ApprovalCommand {
 
         func run() async throws {
             let (action, span) = (try words.parsed(), lifetime?.span ?? .seconds(3_600))
-            try await connection.withClient {
-                try await $0.direct(.access(.safeguard(.approve(action, span))))
+            try await connection.withClient { client in
+                try await requireTrueName(in: action, client)
+                try await client.direct(.access(.safeguard(.approve(action, span))))
+                guard action.kind == .backup else {
+                    return print("approved for \(span.text): \(action)")
+                }
+                let known = try await client.describeAtLeader().safeguards.approvals
+                print(
+                    known.contains { $0.action == action && $0.isStanding }
+                        ? "approved until withdrawn: \(action)"
+                        : "a second person must approve within \(span.text): \(action)")
             }
-            print("approved for \(span.text): \(action)")
+        }
+
+        /// The directory forgets the name of a dropped keyspace, but the keys of its backups have it.
+        private func requireTrueName(in action: GuardedAction, _ client: TenonClient) async throws {
+            guard let id = action.number, try await client.describeAtLeader().encryption != nil,
+                let key = try await client.keys(.list).first(where: { $0.keyspace == id }),
+                key.name != action.keyspace
+            else { return }
+            throw InputError("--number: keyspace \(id) has the name \(key.name)")
         }
     }
 
@@ -111,7 +138,7 @@ extension ApprovalCommand {
             try await connection.withClient { client in
                 let known = try await client.safeguards().all.approvals
                 try await client.direct(.access(.safeguard(.withdraw(action))))
-                guard known.contains(where: { $0.action == action }) else {
+                guard known.contains(where: { action.covers($0.action) }) else {
                     throw InputError("\"\(action)\" had no approval: see `tenon approval list`")
                 }
             }
@@ -121,7 +148,7 @@ extension ApprovalCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show the persons of the rule, and the unused approvals.",
+            abstract: "Show the persons of the rule, and the approvals that count.",
             discussion: "EXAMPLE\n  tenon approval list --json")
 
         @OptionGroup var connection: ConnectionOptions
@@ -134,7 +161,7 @@ extension ApprovalCommand {
         private func present(_ safeguards: Safeguards) {
             let header = ["action", "person", "until"]
             let rows: [[String]] = safeguards.approvals.filter { $0.until > .now }.map {
-                ["\($0.action)", $0.person, $0.until.secondsText]
+                ["\($0.action)", $0.person, $0.isStanding ? "withdrawn" : $0.until.secondsText]
             }
             if json {
                 let approvals = rows.map {
@@ -158,6 +185,8 @@ struct ActionArguments: ParsableArguments {
         .map { ([$0.name] + $0.parameters).joined(separator: " ") }.joined(separator: ", ")
 
     @Argument(help: "One of: \(ActionArguments.forms).") var action: [String]
+    @Option(help: "For drop and destroy: the number of the keyspace. A dropped keyspace needs it.")
+    var number: UInt32?
 
     func validate() throws { _ = try parsed() }
 
@@ -165,12 +194,16 @@ struct ActionArguments: ParsableArguments {
         guard let kind = GuardedAction.Kind.allCases.first(where: { $0.name == action.first }),
             action.count == 1 + kind.parameters.count
         else { throw ValidationError("Name one of these actions: \(Self.forms).") }
-        guard kind == .trim else {
-            return GuardedAction(kind, arguments: Array(action.dropFirst()))
+        guard number == nil || kind.endsKeyspace else {
+            throw ValidationError("--number is only for drop and destroy.")
         }
-        guard let number = UInt64(action[1]) else {
+        guard kind == .trim else {
+            return GuardedAction(kind, arguments: Array(action.dropFirst())).bound(
+                to: number.map { KeyspaceID($0) })
+        }
+        guard let record = UInt64(action[1]) else {
             throw ValidationError("Give the number of `tenon audit trim --before`.")
         }
-        return GuardedAction(.trim, "\(number)")
+        return GuardedAction(.trim, "\(record)")
     }
 }

@@ -55,7 +55,9 @@ extension KeyspaceCommand {
         func run() async throws {
             try await change.carryOut(
                 .safeguard(.hold(keyspace: name, name: "\(hold)")),
-                saying: "\(name) is under the legal hold \(hold)")
+                saying: "\(name) is under the legal hold \(hold)\n"
+                    + "puts can still replace values: a backup without --keep preserves the old ones"
+            )
         }
     }
 

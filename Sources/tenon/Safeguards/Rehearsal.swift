@@ -9,6 +9,15 @@ extension ConnectionOptions {
     ///
     /// - Throws: ``Exit/negative`` if one of them forbids the action.
     func rehearse(_ action: GuardedAction, _ client: TenonClient) async throws {
+        let verdict = try await verdict(on: action, client)
+        if let text = verdict.text { print(text) }
+        guard verdict.isAllowed else { throw Exit.negative }
+    }
+
+    /// Returns whether holds and the two-person rule allow an action, with the reason if one applies.
+    func verdict(on action: GuardedAction, _ client: TenonClient) async throws -> (
+        isAllowed: Bool, text: String?
+    ) {
         var actor = Credential.insecure
         if let own = try foundCertificates?.load(), identity.token == .empty {
             actor = Credential(
@@ -16,17 +25,16 @@ extension ConnectionOptions {
         }
         do {
             let (all, keyspaces) = try await client.safeguards()
-            for keyspace in keyspaces
-            where keyspace.name == action.keyspace && action.kind != .release {
+            let action = action.bound(to: keyspaces.first { $0.name == action.keyspace }?.id)
+            for keyspace in keyspaces where keyspace.id == action.number {
                 try all[keyspace.id].requireNoHold(on: keyspace.name)
             }
             let approval = try all.approval(of: action, for: actor, at: .now)
-            if let approval {
-                print("\(approval.person) has approved it until \(approval.until.secondsText)")
-            }
+            return (
+                true, approval.map { "\($0.person) has approved it until \($0.until.secondsText)" }
+            )
         } catch let refusal as Refusal {
-            print("the nodes would refuse, because \(refusal.message)")
-            throw Exit.negative
+            return (false, "the nodes would refuse, because \(refusal.message)")
         }
     }
 }
