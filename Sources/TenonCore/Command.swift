@@ -93,6 +93,9 @@ package struct Transaction: Hashable, Sendable {
 
     /// The number of conditions and operations, at most ``Limits/transactionOperationsMax``.
     package var operationCount: Int { conditions.count + then.count + `else`.count }
+
+    /// The steps of `then`, followed by those of `else`. Without the latter, nothing is copied.
+    package var allSteps: [Operation] { `else`.isEmpty ? then : then + `else` }
 }
 
 /// A condition of a transaction on one key.

@@ -58,7 +58,7 @@ extension Command {
 
 extension Operation {
     /// The steps of `then` and of `else`, or the operation itself if it is no transaction.
-    package var allSteps: [Operation] { steps.map { $0.then + $0.else } ?? [self] }
+    package var allSteps: [Operation] { steps?.allSteps ?? [self] }
 
     /// The key and the value of a put; nil for any other operation.
     package var pair: (key: Bytes, value: Bytes)? {

@@ -77,7 +77,7 @@ extension StateMachine {
         }
         if let steps = operation.steps {
             if !steps.scanned.isEmpty { checked.logicVersion = .aging }
-            for case .add(let addition) in steps.then + steps.else {
+            for case .add(let addition) in steps.allSteps {
                 if addition.mayExpire || addition.isShared { checked.logicVersion = .aging }
                 if addition.keepsLifetime { checked.keepsLifetime = true }
             }

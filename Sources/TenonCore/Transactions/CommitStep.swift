@@ -81,7 +81,8 @@ package struct Prepare: Hashable, Sendable {
         participants = try [Participant](from: &reader)
         part = try Transaction(from: &reader)
         places = []
-        for step in part.then + part.else {
+        places.reserveCapacity(part.then.count + part.else.count)
+        for step in part.allSteps {
             guard step.key != nil else { throw .malformed("a range in a vote") }
             places.append(try reader.uint16())
         }
@@ -110,7 +111,8 @@ extension CommitStep {
         }
     }
 
-    init(kind: CommandKind, from reader: inout ByteReader) throws(DecodingError) {
+    /// Reads the body of a command of this kind.
+    package init(kind: CommandKind, from reader: inout ByteReader) throws(DecodingError) {
         switch kind {
         case .prepare: self = .prepare(try Prepare(from: &reader))
         case .commit:

@@ -101,6 +101,7 @@ extension [Participant] {
         let count = try reader.count(
             "list of tablets", itemBytes: 16, atMost: Limits.transactionTabletsMax)
         guard count >= 2 else { throw .malformed("a vote among \(count) tablets") }
+        reserveCapacity(count)
         for _ in 0..<count {
             let tablet = try reader.identifier(TabletID.self)
             guard last.map({ $0.tablet < tablet }) ?? true else {

@@ -50,11 +50,15 @@ package struct Vote: Hashable, Sendable {
 
     /// Returns the results, in which the transaction's own writes have their final `version`.
     package func results(at version: Timestamp) -> [Result] {
-        mapResults { result in
-            result.mapValue {
-                $0.version == decision.version ? StoredValue(bytes: $0.bytes, version: version) : $0
-            }
+        mapValues {
+            $0.version == decision.version ? StoredValue(bytes: $0.bytes, version: version) : $0
         }.results
+    }
+
+    /// Returns the vote with `change` applied to each value. A vote without values is not copied.
+    package func mapValues(_ change: (StoredValue) -> StoredValue) -> Vote {
+        guard results.contains(where: { $0.result.storedValue != nil }) else { return self }
+        return mapResults { $0.mapValue(change) }
     }
 
     /// Returns the vote with `change` applied to each result.

@@ -74,8 +74,9 @@ package struct KeyRead: Hashable, Sendable {
     private static func all(of transaction: Transaction, _ read: (Operation) -> KeyRead?)
         -> [KeyRead]
     {
-        transaction.conditions.map { KeyRead($0.key, for: .version, if: $0.condition) }
-            + transaction.then.compactMap(read) + transaction.else.compactMap(read)
+        var reads = transaction.conditions.map { KeyRead($0.key, for: .version, if: $0.condition) }
+        for step in transaction.allSteps { if let found = read(step) { reads.append(found) } }
+        return reads
     }
 
     private init?(step: Operation) {

@@ -28,6 +28,7 @@ struct PlannedAnswers {
     }
 
     mutating func append(contentsOf other: PlannedAnswers) {
+        guard other.count > 0 else { return }
         answers += other.answers
         bytes += other.bytes
     }

@@ -142,7 +142,7 @@ extension Outcome {
         case .transaction(let version, let succeeded, let results):
             .transaction(
                 version: version, succeeded: succeeded, results: results.map { $0.compacted() })
-        case .voted(let vote): .voted(vote.mapResults { $0.compacted() })
+        case .voted(let vote): .voted(vote.mapValues { $0.compacted() })
         case .written, .deleted, .conditionFailed, .sessionExpired, .duplicate, .upkeep, .refused,
             .notRun, .declined:
             self

@@ -93,9 +93,12 @@ package struct LockRequest: Hashable, Sendable {
 /// The locks of transactions on keys. Many transactions may read a key, or many may adjust it. A
 /// writer excludes all other transactions.
 package struct LockTable {
+    /// The bytes that take as long to write as the visit of one lock.
+    private static let visitBytes = 16
+
     private var writers: [Bytes: TransactionID] = [:]
-    private var readers: [Bytes: Set<TransactionID>] = [:]
-    private var sharers: [Bytes: Set<TransactionID>] = [:]
+    private var readers: [Bytes: LockHolders] = [:]
+    private var sharers: [Bytes: LockHolders] = [:]
     private var scanners = RangeLocks()
 
     /// The number of locks on ranges.
@@ -104,8 +107,8 @@ package struct LockTable {
     /// Locks the keys and the scanned ranges of `request`, against which there are no holders.
     mutating func lock(_ request: LockRequest, for id: TransactionID) {
         for key in request.writes { writers[key] = id }
-        for key in request.reads { readers[key, default: []].insert(id) }
-        for share in request.shares { sharers[share.key, default: []].insert(id) }
+        for key in request.reads { readers[key, default: LockHolders()].insert(id) }
+        for share in request.shares { sharers[share.key, default: LockHolders()].insert(id) }
         if !request.scanned.isEmpty { scanners.lock(request.scanned, for: id) }
     }
 
@@ -115,14 +118,8 @@ package struct LockTable {
             let holder = writers.removeValue(forKey: key)
             precondition(holder == id, "a transaction releases a lock that it does not hold")
         }
-        for key in request.reads {
-            readers[key]?.remove(id)
-            if readers[key]?.isEmpty == true { readers[key] = nil }
-        }
-        for share in request.shares {
-            sharers[share.key]?.remove(id)
-            if sharers[share.key]?.isEmpty == true { sharers[share.key] = nil }
-        }
+        for key in request.reads { LockHolders.remove(id, from: &readers[key]) }
+        for share in request.shares { LockHolders.remove(id, from: &sharers[share.key]) }
     }
 
     /// Returns the transactions whose locks stand in the way of `request`.
@@ -132,22 +129,22 @@ package struct LockTable {
         var holders: Set<TransactionID> = []
         for key in request.reads {
             if let id = writers[key] { holders.insert(id) }
-            if let ids = sharers[key] { holders.formUnion(ids) }
+            if let ids = sharers[key] { ids.add(to: &holders) }
         }
         for share in request.shares {
             if let id = writers[share.key] { holders.insert(id) }
-            if let ids = readers[share.key] { holders.formUnion(ids) }
+            if let ids = readers[share.key] { ids.add(to: &holders) }
         }
         for key in request.writes {
-            if let ids = sharers[key] { holders.formUnion(ids) }
+            if let ids = sharers[key] { ids.add(to: &holders) }
             if let id = writers[key] { holders.insert(id) }
-            if let ids = readers[key] { holders.formUnion(ids) }
+            if let ids = readers[key] { ids.add(to: &holders) }
         }
         if scanners.count > 0 { holders.formUnion(scanners.holders(against: request)) }
         guard request.hasRanges else { return holders }
         // Tidy: the result is a set.
         for (key, ids) in sharers where request.scanned.covers(key) || request.ranges.covers(key) {
-            holders.formUnion(ids)
+            ids.add(to: &holders)
         }
         if !request.scanned.isEmpty {
             // Tidy: the result is a set.
@@ -157,7 +154,7 @@ package struct LockTable {
         // Tidy: the result is a set.
         for (key, id) in writers where request.ranges.covers(key) { holders.insert(id) }
         // Tidy: the result is a set.
-        for (key, ids) in readers where request.ranges.covers(key) { holders.formUnion(ids) }
+        for (key, ids) in readers where request.ranges.covers(key) { ids.add(to: &holders) }
         return holders
     }
 
@@ -165,16 +162,44 @@ package struct LockTable {
     func workBytes(of operation: Operation) -> Int {
         let count = writers.count + readers.count + sharers.count + scanners.count
         guard count > 0 else { return 0 }
-        let steps = operation.steps.map { $0.then + $0.else } ?? [operation]
-        let hasRanges =
-            operation.steps?.scanned.isEmpty == false
-            || steps.contains { if case .deleteRange = $0 { true } else { false } }
-        return 16 * (hasRanges ? count : scanners.count)
+        func deletesRange(_ step: Operation) -> Bool {
+            if case .deleteRange = step { true } else { false }
+        }
+        let hasRanges = operation.steps.map {
+            !$0.scanned.isEmpty || $0.allSteps.contains(where: deletesRange)
+        }
+        return hasRanges ?? deletesRange(operation) ? LockTable.visitBytes * count : leastWorkBytes
     }
+
+    /// The same work for a command without ranges.
+    var leastWorkBytes: Int { LockTable.visitBytes * scanners.count }
 
     func isLocked(_ key: Bytes) -> Bool {
         writers[key] != nil || readers[key] != nil || sharers[key] != nil || scanners.contains(key)
     }
 
     func writer(of key: Bytes) -> TransactionID? { writers[key] }
+}
+
+/// The transactions that hold the same lock. Most locks have one holder, which needs no allocation.
+private struct LockHolders {
+    private var first: TransactionID?
+    private var others: Set<TransactionID> = []
+
+    /// Adds a transaction that does not hold the lock yet.
+    mutating func insert(_ id: TransactionID) {
+        if first == nil { first = id } else { others.insert(id) }
+    }
+
+    /// Removes a holder, and leaves nil after the last holder.
+    static func remove(_ id: TransactionID, from slot: inout LockHolders?) {
+        guard var holders = slot.take() else { return }
+        if holders.first == id { holders.first = nil } else { holders.others.remove(id) }
+        if holders.first != nil || !holders.others.isEmpty { slot = holders }
+    }
+
+    func add(to all: inout Set<TransactionID>) {
+        if let first { all.insert(first) }
+        all.formUnion(others)
+    }
 }

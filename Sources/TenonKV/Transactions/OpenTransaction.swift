@@ -25,6 +25,8 @@ struct PlannedWrite: Hashable {
     /// Whether the write removes the key's old expiry. A plain put reads nothing, so it cannot.
     var replacesExpiry: Bool { value == nil || lifetime != nil }
 
+    fileprivate var byteCount: Int { key.count + (value?.count ?? 0) }
+
     /// A copy that does not keep its log entry in memory.
     var compacted: PlannedWrite {
         PlannedWrite(key: key.compacted(), value: value?.compacted(), lifetime: lifetime)
@@ -62,7 +64,9 @@ struct PlannedWrite: Hashable {
 }
 
 /// A transaction for which this tablet has voted yes, and whose outcome the log does not have yet.
-struct OpenTransaction: Hashable {
+///
+/// It is a class, because each look-up of a struct would retain eight arrays.
+final class OpenTransaction {
     let header: TransactionHeader
     let vote: Decision
     /// The locked keys, which are sorted.
@@ -86,7 +90,6 @@ struct OpenTransaction: Hashable {
         let scanned = locks.scanned.map {
             KeyInterval(lower: $0.lower.compacted(), upper: $0.upper?.compacted())
         }
-        let keys = locks.reads + locks.writes + scanned.map(\.lower) + scanned.compactMap(\.upper)
         var kept = LockRequest(
             reads: locks.reads.map { $0.compacted() }, writes: locks.writes.map { $0.compacted() },
             scanned: scanned)
@@ -94,10 +97,17 @@ struct OpenTransaction: Hashable {
         self.locks = kept
         self.then = then.map(\.compacted)
         self.otherwise = otherwise.map(\.compacted)
-        byteCount =
-            keys.reduce(0) { $0 + Self.keyOverheadBytes + $1.count }
-            + locks.shares.reduce(0) { $0 + Self.shareOverheadBytes + $1.key.count }
-            + (then + otherwise).reduce(0) { $0 + $1.key.count + ($1.value?.count ?? 0) }
+        var bytes = 0
+        for key in locks.reads { bytes += Self.keyOverheadBytes + key.count }
+        for key in locks.writes { bytes += Self.keyOverheadBytes + key.count }
+        for range in scanned {
+            bytes += Self.keyOverheadBytes + range.lower.count
+            if let upper = range.upper { bytes += Self.keyOverheadBytes + upper.count }
+        }
+        for share in locks.shares { bytes += Self.shareOverheadBytes + share.key.count }
+        for write in then { bytes += write.byteCount }
+        for write in otherwise { bytes += write.byteCount }
+        byteCount = bytes
     }
 
     /// Layout: header · vote · read keys · written keys · two lists of writes. Each list begins
@@ -116,7 +126,9 @@ struct OpenTransaction: Hashable {
         if !locks.scanned.isEmpty { locks.scanned.encodeScanned(to: &writer) }
     }
 
-    init(from reader: inout ByteReader, shares: [Share]) throws(DecodingError) {
+    static func read(from reader: inout ByteReader, shares: [Share]) throws(DecodingError)
+        -> OpenTransaction
+    {
         let header = try TransactionHeader(from: &reader)
         let vote = try Decision(from: &reader)
         let (reads, writes) = (try reader.keys(), try reader.keys())
@@ -124,7 +136,7 @@ struct OpenTransaction: Hashable {
         let scanned = reader.remaining == 0 ? [] : try reader.scannedRanges()
         var locks = LockRequest(reads: reads, writes: writes, scanned: scanned)
         locks.shares = shares
-        self.init(header, vote: vote, locks: locks, then: then, otherwise: otherwise)
+        return OpenTransaction(header, vote: vote, locks: locks, then: then, otherwise: otherwise)
     }
 }
 

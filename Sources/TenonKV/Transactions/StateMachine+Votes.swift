@@ -69,11 +69,11 @@ extension StateMachine {
                 header, vote: decision, locks: locks, then: then?.finalWrites ?? [],
                 otherwise: otherwise.finalWrites), sharing: verdict)
         events.append(.voted(header, decision))
-        let results =
-            zip(prepare.places, found.dropLast(otherwise.answers.count)).map(Vote.Result.init)
-            + zip(prepare.places.dropFirst(part.then.count), found.suffix(otherwise.answers.count))
-            .map(
-                Vote.Result.init)
+        let thenCount = found.count - otherwise.answers.count
+        let results = found.indices.map { index in
+            let step = index < thenCount ? index : part.then.count + index - thenCount
+            return Vote.Result(place: prepare.places[step], result: found[index])
+        }
         return .voted(Vote(tablet: tablet, among: header.participants, decision, results: results))
     }
 

@@ -173,7 +173,7 @@ struct TransactionTable {
             amounts = ByteReader(
                 try reader.lengthPrefixedBytes("amounts", atMost: reader.remaining))
         }
-        let transaction = try OpenTransaction(from: &reader, shares: shares)
+        let transaction = try OpenTransaction.read(from: &reader, shares: shares)
         guard transaction.header.id == id, locks.holders(against: transaction.locks).isEmpty
         else { throw .malformed("locks of write \(id.sequence) of client \(id.client)") }
         add(transaction, sharing: ShareVerdict())
