@@ -27,8 +27,8 @@ struct TransactionTable {
     private(set) var locks = LockTable()
     private(set) var sums = SharedSums()
     private var openBytes = 0
-    /// The transactions whose rows the next flush writes or deletes.
-    private var changed: Set<TransactionID> = []
+    /// The transactions whose rows in the store the next flush replaces or deletes.
+    private var outdated: Set<TransactionID> = []
     /// The transactions that have a row in the store.
     private var stored: Set<TransactionID> = []
     /// Rows that came with a copy of another tablet's store, at a split.
@@ -47,8 +47,10 @@ struct TransactionTable {
 
     mutating func add(_ transaction: OpenTransaction, sharing verdict: ShareVerdict) {
         let id = transaction.header.id
-        precondition(!contains(id), "tablet \(tablet) votes twice for write \(id.sequence)")
-        open[id] = transaction
+        let earlier = open.updateValue(transaction, forKey: id)
+        precondition(
+            earlier == nil && commits[id] == nil,
+            "tablet \(tablet) votes twice for write \(id.sequence)")
         openBytes += transaction.byteCount
         locks.lock(transaction.locks, for: id)
         sums.hold(verdict, for: id, vote: transaction.vote.version)
@@ -76,7 +78,8 @@ struct TransactionTable {
         -> [SharedSums.Write]
     {
         let writes = sums.end(shares, of: id, at: version)
-        for share in shares { if let first = sums[share.key]?.first { changed.insert(first.id) } }
+        guard !stored.isEmpty else { return writes }
+        for share in shares { if let first = sums[share.key]?.first { noteChange(of: first.id) } }
         return writes
     }
 
@@ -86,7 +89,7 @@ struct TransactionTable {
 
     /// Most transactions are gone before the next flush, and never get a row.
     private mutating func noteChange(of id: TransactionID) {
-        if contains(id) || stored.contains(id) { changed.insert(id) } else { changed.remove(id) }
+        if stored.contains(id) { outdated.insert(id) }
     }
 
     // MARK: Rows
@@ -107,9 +110,13 @@ struct TransactionTable {
     }
 
     /// Writes the changes since the last call into the memtable.
+    ///
+    /// - Complexity: O(transactions), besides the sort of the changes.
     mutating func writeChanges(to store: Store, at version: Timestamp) {
         for key in foreignRows { store.delete(.system(key), at: version) }
-        for id in changed.sorted() {
+        // Tidy: the result is a set.
+        let unstored = Set(open.keys).union(commits.keys).subtracting(stored)
+        for id in unstored.union(outdated).sorted() {
             if let row = row(of: id) {
                 store.put(key(of: id), row, at: version)
                 stored.insert(id)
@@ -118,7 +125,7 @@ struct TransactionTable {
                 stored.remove(id)
             }
         }
-        (foreignRows, changed) = ([], [])
+        (foreignRows, outdated) = ([], [])
     }
 
     private func row(of id: TransactionID) -> Bytes? {
@@ -159,7 +166,6 @@ struct TransactionTable {
         }
         try reader.finish()
         stored.insert(id)
-        changed.remove(id)
     }
 
     private mutating func restoreOpen(
