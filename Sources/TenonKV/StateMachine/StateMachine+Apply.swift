@@ -192,6 +192,13 @@ extension StateMachine {
         case .merge:
             apply(try MergeStep(from: &reader), at: version, run)
             outcome = .upkeep(version: version)
+        case .commit, .abort, .forget:
+            guard run.hasRoom() else { return nil }
+            // These steps name no key, so no bound, lock or due value can stop them.
+            let step = try CommitStep(kind: header.kind, from: &reader)
+            let before = store.memtableBytes
+            outcome = try runStep(step, of: header.session, at: version, run)
+            run.workBytes += store.memtableBytes - before + locks.leastWorkBytes
         default:
             guard run.hasRoom() else { return nil }
             let operation = try Operation(kind: header.kind, from: &reader)
@@ -280,7 +287,8 @@ extension StateMachine {
     private func runRare(
         _ operation: Operation, of session: Session?, at version: Timestamp, _ run: inout EntryRun
     ) throws(DecodingError) -> Outcome? {
-        if isLocked(operation) || meetsDueValue(operation, at: version, run) {
+        let wanted = hasOpenTransactions ? LockRequest(operation) : nil
+        if wanted.map(meetsLock) == true || meetsDueValue(operation, at: version, run) {
             return .notRun(.locked)
         }
         if let steps = operation.steps, !steps.scanned.isEmpty,
@@ -309,7 +317,7 @@ extension StateMachine {
             expire(expiries, at: version, run)
             return .written(version: version)
         case .step(let step):
-            return try runStep(step, of: session, at: version, run)
+            return try runStep(step, of: session, wanting: wanted, at: version, run)
         case .get, .put, .delete, .putExpiring, .add:
             throw .malformed("a step of a transaction is no command of its own")
         }

@@ -15,12 +15,16 @@ package enum TransactionEvent: Hashable, Sendable {
 extension StateMachine {
     /// Runs a step of the commit protocol. The session table has admitted `session`. Returns nil if
     /// the command pauses.
+    ///
+    /// - Parameter wanted: the locks of a prepare, if the caller has collected them already.
     func runStep(
-        _ step: CommitStep, of session: Session?, at version: Timestamp, _ run: EntryRun
+        _ step: CommitStep, of session: Session?, wanting wanted: LockRequest? = nil,
+        at version: Timestamp, _ run: EntryRun
     ) throws(DecodingError) -> Outcome? {
         switch (step, session) {
         case (.prepare(let prepare), let session?):
-            return vote(for: prepare, prepare.header(session), at: version, run)
+            let locks = wanted ?? LockRequest(.transaction(prepare.part))
+            return vote(for: prepare, prepare.header(session), wanting: locks, at: version, run)
         case (.commit(let id, let decision), nil): return try commit(id, decision, at: version, run)
         case (.abort(let id), nil): return abort(id, at: version)
         case (.refuse(let header), nil): refuse(header, at: version)
@@ -32,7 +36,8 @@ extension StateMachine {
 
     /// Votes for a transaction whose keys are not locked.
     private func vote(
-        for prepare: Prepare, _ header: TransactionHeader, at version: Timestamp, _ run: EntryRun
+        for prepare: Prepare, _ header: TransactionHeader, wanting wanted: LockRequest,
+        at version: Timestamp, _ run: EntryRun
     ) -> Outcome? {
         guard prepare.participants.contains(Participant(tablet: tablet, generation: generation))
         else { return .notRun(.outsideTablet) }
@@ -41,7 +46,7 @@ extension StateMachine {
             return .notRun(.locked)
         }
         let part = prepare.part
-        var locks = LockRequest(.transaction(part))
+        var locks = wanted
         let verdict = transactions.sums.decide(locks.shares) { key in
             // A value without its bytes is too long for a number.
             let text: Bytes? =
@@ -142,9 +147,12 @@ extension StateMachine {
 
     /// Whether an open transaction locks a key of `operation`.
     func isLocked(_ operation: @autoclosure () -> Operation) -> Bool {
-        guard hasOpenTransactions, !locks.holders(against: LockRequest(operation())).isEmpty else {
-            return false
-        }
+        hasOpenTransactions && meetsLock(LockRequest(operation()))
+    }
+
+    /// Whether the lock of an open transaction stands in the way of `request`.
+    func meetsLock(_ request: LockRequest) -> Bool {
+        guard !locks.holders(against: request).isEmpty else { return false }
         reached(.commandMetLock)
         return true
     }
