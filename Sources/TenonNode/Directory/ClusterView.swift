@@ -86,6 +86,11 @@ package struct ClusterView {
         places.index(of: tablet, in: directory).map { directory.tablets[$0] }
     }
 
+    /// Returns the keyspace of a tablet without a copy of its record; nil for an unknown tablet.
+    mutating func keyspace(of tablet: TabletID) -> KeyspaceID? {
+        places.index(of: tablet, in: directory).map { directory.tablets[$0].keyspace }
+    }
+
     /// Replaces the copy of the directory by a newer copy.
     /// - Returns: false if `newer` is not newer.
     mutating func update(_ newer: Directory) -> Bool {

@@ -15,7 +15,7 @@ extension Node {
         message.origin = id
         if deliver(message, now: now) { return }
         if message.demand != .none, logicInForce >= .aging,
-            cluster.descriptor(of: message.to) == nil
+            cluster.keyspace(of: message.to) == nil
         {
             guard !answerForDeletedTablet(message, now: now) else { return }
             peers.send(.transaction(message), to: cluster.leader)
@@ -76,8 +76,8 @@ extension Node {
     func participantRefusal(of participants: [Participant], on tablet: Tablet) -> Refusal? {
         guard participants.contains(Participant(tablet: tablet.id, generation: tablet.generation))
         else { return Refusal(.invalid, "the transaction does not name tablet \(tablet.id)") }
-        for other in participants.map(\.tablet) {
-            guard let keyspace = cluster.descriptor(of: other)?.keyspace else {
+        for other in participants.lazy.map(\.tablet) {
+            guard let keyspace = cluster.keyspace(of: other) else {
                 return Refusal(
                     .unavailable, "this node does not know tablet \(other) yet",
                     retryAfterMilliseconds: 50)

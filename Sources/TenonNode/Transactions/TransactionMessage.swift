@@ -71,7 +71,7 @@ extension TransactionMessage {
         case 4: standing = .gone
         case let kind: throw .unknownKind(field: "standing", value: UInt64(kind))
         }
-        let tablets = header.participants.map(\.tablet)
+        let tablets = header.participants.lazy.map(\.tablet)
         guard from != to, tablets.contains(from), tablets.contains(to) else {
             throw .malformed("a vote between tablets \(from) and \(to), which take no part")
         }

@@ -44,6 +44,34 @@ struct VoteExchange {
         var isDecided = false
 
         var standing: TransactionMessage.Standing { isCommitted ? .committed(own) : .yes(own) }
+
+        /// Takes the statement of another participant. Returns the step that it decides.
+        mutating func take(_ standing: TransactionMessage.Standing, from sender: TabletID)
+            -> CommitStep?
+        {
+            switch (standing, isCommitted) {
+            case (.committed, true), (.gone, true): missing.removeAll { $0 == sender }
+            case (.committed(let decision), false):
+                if !confirmed.contains(sender) { confirmed.append(sender) }
+                return decide(.commit(header.id, decision.joined(with: own)))
+            case (.yes(let vote), false):
+                votes = votes.joined(with: vote)
+                return count(sender)
+            case (.no, false): return decide(.abort(header.id))
+            case (.yes, true), (.no, true), (.gone, false): break
+            }
+            return nil
+        }
+
+        private mutating func count(_ voter: TabletID) -> CommitStep? {
+            missing.removeAll { $0 == voter }
+            guard missing.isEmpty else { return nil }
+            return decide(.commit(header.id, votes))
+        }
+
+        private mutating func decide(_ step: CommitStep) -> CommitStep? {
+            exchange(&isDecided, with: true) ? nil : step
+        }
     }
 
     private let tablet: TabletID
@@ -74,7 +102,7 @@ struct VoteExchange {
     mutating func note(_ event: TransactionEvent, now: Instant) {
         switch event {
         case .voted(let header, let vote):
-            refusing.remove(header.id)
+            if !refusing.isEmpty { refusing.remove(header.id) }
             let entry = makeEntry(header, vote, now: now)
             entries[header.id] = entry
             send(entry.standing, header, to: entry.missing, demand: .answer)
@@ -101,7 +129,7 @@ struct VoteExchange {
     }
 
     private func others(in header: TransactionHeader) -> [TabletID] {
-        header.participants.map(\.tablet).filter { $0 != tablet }
+        header.participants.compactMap { $0.tablet == tablet ? nil : $0.tablet }
     }
 
     // MARK: Other participants
@@ -115,14 +143,16 @@ struct VoteExchange {
         _ message: TransactionMessage, lastVersion: Timestamp, isPastVoting: @autoclosure () -> Bool
     ) {
         precondition(message.to == tablet, "a message for tablet \(message.to) reaches \(tablet)")
-        silent.remove(message.from)
-        let known = entries[message.header.id]
-        if var entry = known, entry.header.participants == message.header.participants {
-            take(message, &entry)
-            entries[message.header.id] = entry
+        if !silent.isEmpty { silent.remove(message.from) }
+        let known = entries.index(forKey: message.header.id)
+        if let known, entries.values[known].header.participants == message.header.participants {
+            if let step = entries.values[known].take(message.standing, from: message.from) {
+                steps.append(step)
+            }
+            let own = entries.values[known].standing
             // A sender that has the commit does not need this tablet's vote.
-            if case .committed = message.standing, !entry.isCommitted { return }
-            return answer(message, entry.standing)
+            if case .committed = message.standing, case .yes = own { return }
+            return answer(message, own)
         }
         switch message.standing {
         case .yes where known != nil || isPastVoting(): answer(message, .no)
@@ -134,27 +164,6 @@ struct VoteExchange {
             answer(message, .gone)
         case .yes, .committed, .no, .gone: break
         }
-    }
-
-    private mutating func take(_ message: TransactionMessage, _ entry: inout Entry) {
-        switch (message.standing, entry.isCommitted) {
-        case (.committed, true), (.gone, true): entry.missing.removeAll { $0 == message.from }
-        case (.committed(let decision), false):
-            if !entry.confirmed.contains(message.from) { entry.confirmed.append(message.from) }
-            decide(.commit(entry.header.id, decision.joined(with: entry.own)), &entry)
-        case (.yes(let vote), false):
-            entry.votes = entry.votes.joined(with: vote)
-            entry.missing.removeAll { $0 == message.from }
-            if entry.missing.isEmpty { decide(.commit(entry.header.id, entry.votes), &entry) }
-        case (.no, false): decide(.abort(entry.header.id), &entry)
-        case (.yes, true), (.no, true), (.gone, false): break
-        }
-    }
-
-    private mutating func decide(_ step: CommitStep, _ entry: inout Entry) {
-        guard !entry.isDecided else { return }
-        entry.isDecided = true
-        steps.append(step)
     }
 
     private mutating func refuse(_ message: TransactionMessage) {
@@ -223,9 +232,9 @@ struct VoteExchange {
 
     /// Forgets the commits that all other participants have.
     mutating func forgetConfirmed() {
-        for id in entries.filter({ $1.isCommitted && $1.missing.isEmpty }).keys.sorted() {
-            forget(id)
-        }
+        // Tidy: the result is sorted.
+        let confirmed = entries.compactMap { $1.isCommitted && $1.missing.isEmpty ? $0 : nil }
+        for id in confirmed.sorted() { forget(id) }
     }
 
     private mutating func repeatMessage(of id: TransactionID, now: Instant) {
@@ -255,6 +264,9 @@ struct VoteExchange {
     /// - Parameter latest: the highest version at which the tablet may commit now (Rule S2). Later
     ///   commits wait.
     mutating func takeSteps(notAfter latest: Timestamp, countMax: Int) -> [CommitStep] {
+        if steps.count <= countMax, steps.allSatisfy({ $0.version ?? .zero <= latest }) {
+            return exchange(&steps, with: [])
+        }
         var (taken, left): ([CommitStep], [CommitStep]) = ([], [])
         for step in steps {
             let isEarly = step.version.map { $0 > latest } ?? false
