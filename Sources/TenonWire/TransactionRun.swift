@@ -29,7 +29,7 @@ package struct TransactionRun: Sendable {
     package private(set) var prepares: [(participant: Participant, prepare: Prepare)] = []
     private let stepCounts: (then: Int, otherwise: Int)
     private var votes: [Vote] = []
-    private var unanswered: Set<TabletID>
+    private var unanswered: [TabletID] = []
 
     /// Divides a transaction whose keys lie in at least two tablets. The caller has cut the scanned
     /// ranges at the borders of tablets.
@@ -38,40 +38,57 @@ package struct TransactionRun: Sendable {
     package init(
         _ transaction: Transaction, age: Timestamp, holder: (Bytes) -> Participant?
     ) throws(Obstacle) {
-        var parts: [Participant: Prepare] = [:]
-        let empty = Prepare(
-            age: age, participants: [], part: Transaction(conditions: [], then: []), places: [])
+        stepCounts = (transaction.then.count, transaction.else.count)
+        prepares.reserveCapacity(2)
         for condition in transaction.conditions {
-            guard let participant = holder(condition.key) else { throw .noTablet }
-            parts[participant, default: empty].part.conditions.append(condition)
+            let index = try findOrAddPart(of: holder(condition.key), age: age)
+            prepares[index].prepare.part.conditions.append(condition)
         }
         for range in transaction.scanned {
-            guard let participant = holder(range.lower) else { throw .noTablet }
-            parts[participant, default: empty].part.scanned.append(range)
+            let index = try findOrAddPart(of: holder(range.lower), age: age)
+            prepares[index].prepare.part.scanned.append(range)
         }
-        for (place, step) in (transaction.then + transaction.else).enumerated() {
+        for (place, step) in transaction.allSteps.enumerated() {
             guard let key = step.key else { throw .deletesRange }
-            let list = place < transaction.then.count ? \Prepare.part.then : \Prepare.part.else
-            guard let participant = holder(key) else { throw .noTablet }
-            parts[participant, default: empty][keyPath: list].append(step)
-            parts[participant, default: empty].places.append(UInt16(place))
+            let index = try findOrAddPart(of: holder(key), age: age)
+            if place < stepCounts.then {
+                prepares[index].prepare.part.then.append(step)
+            } else {
+                prepares[index].prepare.part.else.append(step)
+            }
+            prepares[index].prepare.places.append(UInt16(place))
         }
-        guard parts.count <= Limits.transactionTabletsMax else {
-            throw .tooManyTablets(parts.count)
+        guard prepares.count <= Limits.transactionTabletsMax else {
+            throw .tooManyTablets(prepares.count)
         }
-        guard parts.count >= 2 else { throw .noTablet }
-        prepares = parts.sorted { $0.key.tablet < $1.key.tablet }.map { ($0.key, $0.value) }
+        guard prepares.count >= 2 else { throw .noTablet }
         let participants = prepares.map(\.participant)
         for place in prepares.indices { prepares[place].prepare.participants = participants }
-        stepCounts = (transaction.then.count, transaction.else.count)
-        unanswered = Set(participants.map(\.tablet))
+        unanswered = participants.map(\.tablet)
+    }
+
+    /// Returns the index of a participant in ``prepares``. A new participant gets an empty part.
+    private mutating func findOrAddPart(of participant: Participant?, age: Timestamp)
+        throws(Obstacle) -> Int
+    {
+        guard let participant else { throw .noTablet }
+        var index = 0
+        while index < prepares.count, prepares[index].participant.tablet < participant.tablet {
+            index += 1
+        }
+        if index < prepares.count, prepares[index].participant == participant { return index }
+        let empty = Prepare(
+            age: age, participants: [], part: Transaction(conditions: [], then: []), places: [])
+        prepares.insert((participant, empty), at: index)
+        return index
     }
 
     /// Takes the outcome of the prepare for `tablet`.
     ///
     /// - Returns: the end of the attempt; nil while it depends on other tablets.
     package mutating func take(_ outcome: Outcome, from tablet: TabletID) -> Ending? {
-        guard unanswered.remove(tablet) != nil else { return nil }
+        guard let index = unanswered.firstIndex(of: tablet) else { return nil }
+        unanswered.remove(at: index)
         switch outcome {
         case .declined: return .lost
         case .refused(let reason): return .refused(reason: reason)
@@ -113,13 +130,13 @@ package struct TransactionRun: Sendable {
         let places =
             decision.succeeded
             ? 0..<stepCounts.then : stepCounts.then..<stepCounts.then + stepCounts.otherwise
-        var results: [Int: OperationResult] = [:]
+        var results = [OperationResult?](repeating: nil, count: places.count)
         for vote in votes {
-            for item in vote.results(at: decision.version) {
-                results[Int(item.place)] = item.result
+            for item in vote.results(at: decision.version) where places.contains(Int(item.place)) {
+                results[Int(item.place) - places.lowerBound] = item.result
             }
         }
-        let ordered = places.compactMap { results[$0] }
+        let ordered = results.compactMap { $0 }
         // Results are missing only if the session belongs to another transaction.
         guard ordered.count == places.count else { return .unknown }
         return .committed(

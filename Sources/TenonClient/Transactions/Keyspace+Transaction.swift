@@ -52,7 +52,7 @@ extension Keyspace {
             transaction = wanted.withoutAdjustments
         }
         let (outcome, point) = try await following { () async throws(TenonError) in
-            if let tablet = try onlyTablet(of: transaction, among: await tablets(deadline)),
+            if let tablet = try await tabletMap(deadline).onlyHolder(of: transaction),
                 let result = try await attempt(transaction, on: tablet, deadline)
             {
                 return result
@@ -65,16 +65,6 @@ extension Keyspace {
         return TransactionResult(
             succeeded: succeeded, results: wanted.hidingSums(in: results, succeeded: succeeded),
             at: Point(tablet: point.tablet, version: version))
-    }
-
-    /// Returns the tablet that has all keys of a transaction; nil if there is none.
-    func onlyTablet(of transaction: Transaction, among tablets: [TabletDescriptor])
-        throws(TenonError) -> TabletDescriptor?
-    {
-        let ranges = transaction.ranges
-        guard let first = ranges.first, let tablet = tablets.first(where: { $0.holds(first.from) })
-        else { throw noTablet }
-        return ranges.allSatisfy { tablet.holds(from: $0.from, to: $0.to) } ? tablet : nil
     }
 
     // MARK: Expiry and sums
@@ -177,7 +167,7 @@ extension Keyspace {
             try check(item.key)
             try check(item.condition)
         }
-        for operation in transaction.then + transaction.else { try check(operation) }
+        for operation in transaction.allSteps { try check(operation) }
     }
 
     private static func check(lifetime: TimeSpan) throws(TenonError) {
@@ -214,19 +204,5 @@ extension TransactionResult {
         TenonError(
             .conditionFailed, .notApplied, message,
             current: results.first?.storedValue?.compacted(), at: at)
-    }
-}
-
-extension Transaction {
-    /// The key ranges of all conditions, scans and steps. The range of a single key ends at the
-    /// key's successor.
-    var ranges: [(from: Bytes, to: Bytes?)] {
-        let read: [(from: Bytes, to: Bytes?)] =
-            conditions.map { ($0.key, $0.key.successor) } + scanned.map { ($0.lower, $0.upper) }
-        return read
-            + (then + `else`).compactMap { step in
-                if case .deleteRange(let from, let to) = step { return (from, to) }
-                return step.key.map { ($0, $0.successor) }
-            }
     }
 }

@@ -13,7 +13,7 @@ extension Keyspace {
         -> (Outcome, Point)
     {
         var given = context?.session == nil ? nil : context
-        if given != nil, (transaction.then + transaction.else).contains(where: { $0.key == nil }) {
+        if given != nil, transaction.allSteps.contains(where: { $0.key == nil }) {
             return try await outcomeBeforeSplit(of: transaction, deadline)
         }
         let age = try await clusterTime(deadline)
@@ -51,7 +51,9 @@ extension Keyspace {
     private func outcomeBeforeSplit(of transaction: Transaction, _ deadline: Instant)
         async throws(TenonError) -> (Outcome, Point)
     {
-        let key = transaction.ranges.map(\.from).first { !$0.isEmpty } ?? Bytes("\0")
+        let read = transaction.conditions.map(\.key) + transaction.scanned.map(\.lower)
+        let keys = read + transaction.allSteps.compactMap(\.lowestKey)
+        let key = keys.first { !$0.isEmpty } ?? Bytes("\0")
         do {
             return try await commit(
                 .delete(key: key, condition: .version(.newest)), .key(keyspace: name, key), deadline
@@ -71,7 +73,7 @@ extension Keyspace {
     {
         let deadline = client.deadline(after: nil)
         let run = try divide(
-            transaction, among: await tablets(deadline), age: await clusterTime(deadline))
+            transaction, among: await tabletMap(deadline), age: await clusterTime(deadline))
         guard let part = run.prepares.first(where: { $1.part.then.contains { $0.key == key } })
         else { throw TenonError(.invalid, .notApplied, "the transaction does not write the key") }
         let session = try openSession()
@@ -127,14 +129,14 @@ extension Keyspace {
         var asked: [TabletID] = []
         while true {
             do throws(TenonError) {
-                let tablets = try await tablets(deadline)
+                let tablets = try await tabletMap(deadline)
                 // A merge can hide that a vote is missing, so a new session is the safer way.
                 if !mayHaveRun, !mayBeRepeated,
-                    asked.contains(where: { id in !tablets.contains { $0.id == id } })
+                    !asked.allSatisfy(tablets.contains)
                 {
                     return nil
                 }
-                if let tablet = try onlyTablet(of: transaction, among: tablets) {
+                if let tablet = tablets.onlyHolder(of: transaction) {
                     return try await attempt(transaction, on: tablet, deadline)
                 }
                 let run = try divide(
@@ -165,11 +167,11 @@ extension Keyspace {
 
     /// Runs an attempt on the tablet that has all keys. Returns nil if the same session was lost by
     /// votes, before a merge of its tablets.
-    func attempt(_ transaction: Transaction, on tablet: TabletDescriptor, _ deadline: Instant)
+    func attempt(_ transaction: Transaction, on holder: Participant, _ deadline: Instant)
         async throws(TenonError) -> (Outcome, Point)?
     {
         let (outcome, point) = try await commit(
-            .transaction(transaction), .part(tablet.id, tablet.generation), deadline)
+            .transaction(transaction), .part(holder.tablet, holder.generation), deadline)
         switch TransactionRun.ending(of: transaction, answeredBy: outcome) {
         case .committed(let outcome): return (outcome, point)
         case .lost: return nil
@@ -178,20 +180,13 @@ extension Keyspace {
     }
 
     private func divide(
-        _ transaction: Transaction, among tablets: [TabletDescriptor], age: Timestamp,
+        _ transaction: Transaction, among tablets: TabletMap, age: Timestamp,
         mayBeRepeated: Bool = false
     ) throws(TenonError) -> TransactionRun {
-        guard let first = tablets.first else { throw noTablet }
         var transaction = transaction
-        transaction.scanned = transaction.scanned.flatMap { range in
-            tablets.map { range.clipped(to: KeyInterval(lower: $0.lower, upper: $0.upper)) }
-                .filter { !$0.isEmpty }
-        }
+        transaction.scanned = transaction.scanned.flatMap(tablets.parts)
         do {
-            return try TransactionRun(transaction, age: age) { key in
-                let tablet = tablets.index(in: first.keyspace, holding: key).map { tablets[$0] }
-                return tablet.map { Participant(tablet: $0.id, generation: $0.generation) }
-            }
+            return try TransactionRun(transaction, age: age) { tablets.holder(of: $0) }
         } catch {
             throw switch error {
             case .noTablet: noTablet

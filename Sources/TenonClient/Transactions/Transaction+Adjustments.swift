@@ -20,6 +20,7 @@ extension Transaction {
 
     /// Returns `results` without the sums that ``withoutAdjustments`` returns for adjustments.
     func hidingSums(in results: [OperationResult], succeeded: Bool) -> [OperationResult] {
+        guard results.contains(where: { $0.storedValue != nil }) else { return results }
         var results = results
         for (place, step) in zip(results.indices, succeeded ? then : `else`) {
             if step.isAdjustment, case .value = results[place] { results[place] = .written }
