@@ -97,6 +97,29 @@ final class ClientLoop: @unchecked Sendable {
         }
     }
 
+    /// Performs the call of each prepare, and waits for the end of the attempt. The calls share a
+    /// token, so one cancellation ends all of them.
+    func collectVotes(of run: TransactionRun, by call: (Participant, Prepare) -> Call) async
+        -> VoteCollector.End
+    {
+        let token = inbox.nextToken()
+        return await withTaskCancellationHandler {
+            await withCheckedContinuation { continuation in
+                let collector = VoteCollector(
+                    run, cancel: { self.cancel(token) },
+                    finish: { continuation.resume(returning: $0) })
+                for (participant, prepare) in run.prepares {
+                    let waiter = Waiter(collector, voter: participant.tablet)
+                    submit(call(participant, prepare), Inbox.Ticket(token: token, waiter: waiter))
+                }
+                // An earlier cancellation has missed the calls that were submitted after it.
+                if Task.isCancelled || collector.hasNeedlessCalls { cancel(token) }
+            }
+        } onCancel: {
+            cancel(token)
+        }
+    }
+
     private func submit(_ call: consuming Call, _ ticket: Inbox.Ticket) {
         switch inbox.submit(call, ticket) {
         case .taken: break

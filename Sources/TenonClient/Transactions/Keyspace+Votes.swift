@@ -205,26 +205,6 @@ extension Keyspace {
     private func collectVotes(_ run: TransactionRun, _ deadline: Instant) async
         -> Result<TransactionRun.Ending, TenonError>
     {
-        await withTaskGroup(of: (TabletID, CallResult).self) { group in
-            for (participant, prepare) in run.prepares {
-                let call = call(prepare, to: participant, deadline)
-                group.addTask { [client] in (participant.tablet, await client.loop.perform(call)) }
-            }
-            defer { group.cancelAll() }
-            var run = run
-            var failure: TenonError?
-            for await (tablet, result) in group {
-                switch result {
-                case .success(.outcome(let outcome, _)):
-                    if let ending = run.take(outcome, from: tablet) { return .success(ending) }
-                case .success(let other): failure = other.unexpectedAnswer
-                // Without this tablet's vote, the attempt is never committed.
-                case .failure(let error) where error.outcome == .notApplied || error.kind == .moved:
-                    return .failure(error)
-                case .failure(let error): failure = error
-                }
-            }
-            return failure.map { .failure($0) } ?? .success(.unknown)
-        }
+        await client.loop.collectVotes(of: run) { call($1, to: $0, deadline) }
     }
 }
