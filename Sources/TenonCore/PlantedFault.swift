@@ -260,6 +260,8 @@ package enum PlantedFault: Sendable {
     case mergeWhileOpen
     /// No node answers the question for the vote of a merged tablet (Rule M4).
     case mergedTabletSilent
+    /// A transaction aborts as soon as one of its tablets is abandoned (Rule C10).
+    case lostVoteCountsAsNo
     /// A scan continues into the keys of another former tablet at its old version (Rule M5).
     case scanCrossesSeam
     /// The receiver's history floor also applies to the readers of the source (Rule M5).
@@ -352,7 +354,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .approvalFitsNamesake, .agentApprovedByOne: true
             case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
                 true
-            case .waitingAmountsNotFlushed, .readInsidePool: true
+            case .waitingAmountsNotFlushed, .readInsidePool, .lostVoteCountsAsNo: true
             case .keyUsedBeforeSaved, .keyDeletedInUse, .destructionKeepsLogKey,
                 .backupKeyOnOneNode:
                 true

@@ -48,15 +48,18 @@ extension Node {
     /// Answers a question to a tablet that has vanished, if this node's replica of the directory
     /// proves that. Returns whether it has answered.
     ///
-    /// The source of a merge has no open transaction, and all participants have its commits (Rule
-    /// M4). So a transaction that is still open elsewhere has not got its yes vote.
+    /// The source of a merge has left no commit unfinished (Rule M4). But the vote of an abandoned
+    /// tablet may have let another participant commit, so the answer is not a no (Rule C10).
     private func answerForDeletedTablet(_ question: TransactionMessage, now: Instant) -> Bool {
         guard question.demand != .none, controller.state.isDeleted(question.to),
             !isPlanted(.mergedTabletSilent)
         else { return false }
         var answer = question
         (answer.from, answer.to, answer.demand) = (question.to, question.from, .none)
-        answer.standing = if case .committed = question.standing { .gone } else { .no }
+        // Below logic version 4, tablets vanish only with their whole keyspace.
+        let vote: TransactionMessage.Standing =
+            controller.state.directory.logic.inForce >= .aging ? .deleted : .no
+        answer.standing = if case .committed = question.standing { .gone } else { vote }
         send(answer, now: now)
         return true
     }

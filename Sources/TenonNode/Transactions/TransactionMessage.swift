@@ -14,6 +14,8 @@ package struct TransactionMessage: Hashable, Sendable {
         case committed(Decision)
         /// The sender has committed, and has forgotten the transaction.
         case gone
+        /// The sender no longer exists, and its vote is unknown. Needs ``LogicVersion/aging``.
+        case deleted
     }
 
     /// The reaction that the sender wants.
@@ -52,6 +54,7 @@ package struct TransactionMessage: Hashable, Sendable {
             writer.uint8(3)
             decision.encode(to: &writer)
         case .gone: writer.uint8(4)
+        case .deleted: writer.uint8(5)
         }
     }
 }
@@ -69,6 +72,7 @@ extension TransactionMessage {
         case 2: standing = .no
         case 3: standing = .committed(try Decision(from: &reader))
         case 4: standing = .gone
+        case 5: standing = .deleted
         case let kind: throw .unknownKind(field: "standing", value: UInt64(kind))
         }
         let tablets = header.participants.lazy.map(\.tablet)

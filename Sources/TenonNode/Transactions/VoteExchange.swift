@@ -40,6 +40,9 @@ struct VoteExchange {
         var sentAt: Instant
         var repetition: UInt8 = 0
         var isDemanded = false
+        /// Whether a participant was deleted before its vote arrived. The transaction then aborts,
+        /// but only when all others have answered without a commit (Rule C10).
+        var hasLostVote = false
         /// Whether the step that ends the present stage is on its way to the log.
         var isDecided = false
 
@@ -57,8 +60,12 @@ struct VoteExchange {
             case (.yes(let vote), false):
                 votes = votes.joined(with: vote)
                 return count(sender)
+            case (.deleted, false):
+                if isPlanted(.lostVoteCountsAsNo) { return decide(.abort(header.id)) }
+                hasLostVote = hasLostVote || missing.contains(sender)
+                return count(sender)
             case (.no, false): return decide(.abort(header.id))
-            case (.yes, true), (.no, true), (.gone, false): break
+            case (.yes, true), (.no, true), (.gone, false), (.deleted, true): break
             }
             return nil
         }
@@ -66,7 +73,7 @@ struct VoteExchange {
         private mutating func count(_ voter: TabletID) -> CommitStep? {
             missing.removeAll { $0 == voter }
             guard missing.isEmpty else { return nil }
-            return decide(.commit(header.id, votes))
+            return decide(hasLostVote ? .abort(header.id) : .commit(header.id, votes))
         }
 
         private mutating func decide(_ step: CommitStep) -> CommitStep? {
@@ -162,7 +169,7 @@ struct VoteExchange {
         case .committed(let decision) where lastVersion >= decision.version:
             reached(.commitReportedGone)
             answer(message, .gone)
-        case .yes, .committed, .no, .gone: break
+        case .yes, .committed, .no, .gone, .deleted: break
         }
     }
 

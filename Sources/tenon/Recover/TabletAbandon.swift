@@ -14,6 +14,10 @@ extension TabletCommand {
                 copy before their split, the keys get their values in that copy instead. A lost \
                 audit log begins again. Abandon neighbours in the order of their keys.
 
+                An open transaction with this tablet commits if a surviving tablet has its commit. \
+                Otherwise it aborts, even if its client was told of a commit. Its writes in this \
+                tablet are lost in both cases, so check the rules that span tablets.
+
                 EXAMPLE
                   tenon tablet abandon 7 --yes
                 """)
