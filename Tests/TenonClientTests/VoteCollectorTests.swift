@@ -9,7 +9,7 @@ struct VoteCollectorTests {
     private let participants = (1...3).map { Participant(tablet: TabletID($0), generation: .first) }
 
     private func answer(_ outcome: Outcome) -> CallResult {
-        .success(.outcome(outcome, Point(tablet: TabletID(1), version: .zero)))
+        .success(.outcome(outcome, at: ReadPoint(tablet: TabletID(1), version: .zero)))
     }
 
     private func yes(_ place: Int) -> CallResult {

@@ -8,7 +8,9 @@ import Testing
 
 /// A transaction over three tablets, of which an operator abandons one (Rule C10).
 struct LostVoteTests {
-    private let (slow, open, lost) = (TabletID(2), TabletID(3), TabletID(4))
+    private let slow = TabletID(2)
+    private let open = TabletID(3)
+    private let lost = TabletID(4)
 
     /// Leaves only n3, without a copy of `lost`. Its copy of `open` has voted, and has no outcome.
     private func loseMajority(_ stage: MergeStage, isCommitted: Bool) throws {
