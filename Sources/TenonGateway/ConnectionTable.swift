@@ -7,9 +7,10 @@ import TenonEtcd
 final class ConnectionTable: Sendable {
     private struct Account {
         let line: ClientLine
-        var bytes = 0
         /// Whether the connection belongs to the current role, or still waits for one.
         var isAssigned = false
+
+        var bytes: Int { line.heldBytes.load(ordering: .relaxed) }
     }
 
     private struct State {
@@ -18,7 +19,9 @@ final class ConnectionTable: Sendable {
         var shed = 0
 
         mutating func remove(_ line: ClientLine) {
-            bytes -= accounts.removeValue(forKey: ObjectIdentifier(line))?.bytes ?? 0
+            guard accounts.removeValue(forKey: ObjectIdentifier(line)) != nil else { return }
+            bytes -= line.heldBytes.load(ordering: .relaxed)
+            line.isCounted.store(false, ordering: .relaxed)
         }
     }
 
@@ -44,6 +47,7 @@ final class ConnectionTable: Sendable {
                 return false
             }
             state.accounts[ObjectIdentifier(line)] = Account(line: line)
+            line.isCounted.store(true, ordering: .relaxed)
             return true
         }
         channel.closeFuture.whenComplete { [state] _ in state.withLock { $0.remove(line) } }
@@ -63,8 +67,8 @@ final class ConnectionTable: Sendable {
     /// Above the bound, the connection with the most memory closes.
     fileprivate func hold(_ bytes: Int, for line: ClientLine) {
         state.withLock { state in
-            guard let index = state.accounts.index(forKey: ObjectIdentifier(line)) else { return }
-            state.accounts.values[index].bytes += bytes
+            guard line.isCounted.load(ordering: .relaxed) else { return }
+            line.heldBytes.add(bytes, ordering: .relaxed)
             state.bytes += bytes
             guard state.bytes > bytesMax,
                 let largest = state.accounts.values.max(by: { $0.bytes < $1.bytes })
@@ -87,6 +91,9 @@ final class ClientLine: Sendable {
     private let table: ConnectionTable
     private let replies = Locked<[Reply]>([])
     private let closing = Atomic(false)
+    /// The table changes these two under its lock. Here, they cost a call no look-up.
+    fileprivate let heldBytes = Atomic<Int>(0)
+    fileprivate let isCounted = Atomic<Bool>(false)
 
     fileprivate init(_ channel: any Channel, _ table: ConnectionTable) {
         (self.channel, self.table) = (channel, table)

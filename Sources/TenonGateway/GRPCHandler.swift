@@ -36,6 +36,8 @@ final class GRPCHandler: ChannelInboundHandler {
     private static let streamsMax = 4_096
     /// The window of the connection and of each stream. ``ConnectionTable`` bounds the memory.
     private static let windowBytes = 8 << 20
+    /// The default of HTTP/2.
+    private static let frameBytesMax: Int = 16 << 10
     private static let headers: HPACKHeaders = [
         ":status": "200", "content-type": "application/grpc",
     ]
@@ -45,6 +47,9 @@ final class GRPCHandler: ChannelInboundHandler {
     private var streams: [HTTP2StreamID: Stream] = [:]
     /// Whether an update of the connection's window waits. Events show the old size meanwhile.
     private var isWidening = false
+    /// The window events that need no look, because their frames cannot use up the window.
+    private var windowEventsToSkip: Int = 0
+    private var newestStream = HTTP2StreamID.rootStream
 
     init(_ reception: Reception) { self.reception = reception }
 
@@ -59,6 +64,8 @@ final class GRPCHandler: ChannelInboundHandler {
         ]
         // gRPC has lengths of its own.
         connection.contentLengthValidation = .disabled
+        // `open` checks the few fields that count, and no field is passed on.
+        connection.headerBlockValidation = .disabled
         // Go's client sends a ping with each round trip, and may cancel all its calls at once.
         connection.controlFrameRateLimit.windowLength = .milliseconds(1)
         stream.streamResetFrameRateLimit.maximumCount = Self.streamsMax
@@ -72,8 +79,10 @@ final class GRPCHandler: ChannelInboundHandler {
         let frame = unwrapInboundIn(data)
         switch frame.payload {
         case .headers(let block):
-            if let path = block.headers.first(name: ":path") {
-                open(frame.streamID, path, block.headers, context)
+            // Further blocks of a stream are trailers.
+            if frame.streamID > newestStream {
+                newestStream = frame.streamID
+                open(frame.streamID, block.headers, context)
             }
             if block.endStream { endRequests(of: frame.streamID, context) }
         case .data(let payload):
@@ -93,10 +102,12 @@ final class GRPCHandler: ChannelInboundHandler {
         // Each call has several events, and a cast that fails is slow.
         let kind = type(of: event)
         if kind == NIOHTTP2WindowUpdatedEvent.self {
+            guard windowEventsToSkip == 0 else { return windowEventsToSkip -= 1 }
             guard let update = event as? NIOHTTP2WindowUpdatedEvent, update.streamID == .rootStream,
-                let size = update.inboundWindowSize, size < Self.windowBytes / 2
+                let size = update.inboundWindowSize
             else { return }
-            widenWindow(from: size, context)
+            guard size >= Self.windowBytes / 2 else { return widenWindow(from: size, context) }
+            windowEventsToSkip = Self.windowBytes / 8 / Self.frameBytesMax
         } else if kind == StreamClosedEvent.self, let closed = event as? StreamClosedEvent {
             forget(closed.streamID)
         } else if kind == ClientLine.RepliesWait.self {
@@ -128,13 +139,18 @@ final class GRPCHandler: ChannelInboundHandler {
     // MARK: Requests
 
     private func open(
-        _ id: HTTP2StreamID, _ path: String, _ headers: HPACKHeaders,
+        _ id: HTTP2StreamID, _ headers: HPACKHeaders,
         _ context: ChannelHandlerContext
     ) {
-        var (token, isGRPC) = ("", false)
+        var (path, token, isGRPC) = ("", "", false)
         for (name, value, _) in headers {
-            if name == "token" || name == "authorization" { token = value }
-            if name == "content-type" { isGRPC = value.hasPrefix("application/grpc") }
+            // The length saves most comparisons of texts, which are slow.
+            switch name.utf8.count {
+            case 5 where name == ":path": path = value
+            case 5 where name == "token", 13 where name == "authorization": token = value
+            case 12 where name == "content-type": isGRPC = value.hasPrefix("application/grpc")
+            default: break
+            }
         }
         // With this code, curl and browsers repeat the request in HTTP/1.1.
         guard isGRPC else { return write(.rstStream(.http11Required), id, context) }
