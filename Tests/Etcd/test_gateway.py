@@ -2,6 +2,7 @@
 
 import http.client
 import json
+import random
 import socket
 import struct
 
@@ -52,6 +53,20 @@ class Serving(ClusterTest):
             f"{server.url}/etcdserverpb.{method}", status=None).stdout
         return head.split("grpc-status: ")[1].split()[0]
 
+    def test_a_keyspace_at_its_quota_fails_over_and_can_be_emptied(self) -> None:
+        first = Gateway(self).ready()
+        for number in range(24):
+            first.call("kv/put", key=b"k%d" % number, value=random.Random(number).randbytes(1 << 19))
+        self.tenon("keyspace", "alter", "etcd", "--max-bytes", "4MiB")
+        eventually("puts are refused", lambda: "database space exceeded" in run(
+            "etcdctl", "--endpoints", first.url, "put", "a", "1", status=None).stderr)
+        second = Gateway(self).ready()
+        first.kill()
+        active([second])
+        self.assertEqual(second.call("kv/deleterange", key=b"k", range_end=b"l")["deleted"], "24")
+        second.call("kv/compaction", revision=second.revision())
+        eventually("puts work again", lambda: second.call("kv/put", key=b"a"))
+
     def test_bad_input_gets_the_errors_of_etcd(self) -> None:
         etcd, gateway = Etcd(self).ready(), Gateway(self).ready()
         for method, body in [
@@ -71,6 +86,12 @@ class Serving(ClusterTest):
             with socket.create_connection(("127.0.0.1", gateway.port), 120) as peer:
                 peer.sendall(garbage)
                 peer.makefile("rb").read()
+        with socket.create_connection(("127.0.0.1", gateway.port), 120) as peer:
+            # The headers of a call come again as its trailers. The second call has no path.
+            block = get_frames(1)[9:-17]
+            peer.sendall(PREFACE + frame(1, 4, 1, block) + frame(1, 5, 1, block)
+                         + frame(1, 5, 3, block.replace(b":path", b":none")) + b"\xff" * 99)
+            peer.makefile("rb").read()
         self.assertEqual(gateway.revision(), 1)
         eventually("all memory is free", lambda: metric(gateway, "buffered_bytes") == 0)
 

@@ -2,6 +2,7 @@ import FoundationEssentials
 import SwiftProtobuf
 import TenonCore
 import TenonEtcdMessages
+import TenonWire
 import Testing
 
 @testable import TenonEtcd
@@ -17,6 +18,8 @@ final class MemoryRows: RowStore {
         var writesLeft = Int.max
         /// Whether the outage is a lack of space.
         var lacksSpace = false
+        /// The kinds of space that are used up.
+        var exhausted: Set<QuotaReserve.Need> = []
         var pageRowsMax = 7
         var rowsRead = 0
 
@@ -58,6 +61,9 @@ final class MemoryRows: RowStore {
         #expect(transaction.operationCount <= Limits.transactionOperationsMax)
         return try state.withLock { state in
             if state.writesLeft == 0, state.lacksSpace { throw SpaceRefusal(description: "full") }
+            if state.exhausted.contains(QuotaReserve.need(of: .transaction(transaction))) {
+                throw SpaceRefusal(description: "over the quota")
+            }
             guard state.writesLeft > 0 else { throw Outage() }
             state.writesLeft -= 1
             var rows = state[nil]

@@ -116,6 +116,58 @@ struct RevisionTests {
         #expect(gateway.rows.state.withLock { $0.rowsRead } < 20)
     }
 
+    @Test func `a counted range needs no scan at other revisions`() async throws {
+        let gateway = try await MemoryGateway()
+        for key in 100..<200 { try gateway.submit(.set("a\(key)")) }
+        try await gateway.call(.get("a", to: "b", limit: 5))
+        let changes: [EtcdRequest] = [
+            .set("b"), .set("a199"), .remove("a15", to: "a16"), .set("a150"),
+        ]
+        for request in changes { try await gateway.call(request) }
+        for (revision, count): (Int64, Int64) in [(104, 90), (0, 91), (103, 100), (51, 50)] {
+            gateway.rows.state.withLock { $0.rowsRead = 0 }
+            let page = try await gateway.call(.get("a", to: "b", at: revision, limit: 5))
+            #expect(try page.answer(EtcdRangeResponse.self).count == count)
+            #expect(gateway.rows.state.withLock { $0.rowsRead } < 20)
+        }
+    }
+
+    @Test func `no count rests on forgotten changes`() {
+        let (counts, span) = (RangeCounts(after: 0, shiftBytesMax: 1_000), KeySpan.all())
+        counts.remember(total: 0, in: span, at: 0)
+        for revision: Int64 in 1...40 {
+            var record = KeyRecord()
+            (record.modified, record.version) = (revision, 1)
+            counts.note(
+                ["a", "b"].map { KeyChange(key: Bytes($0 + "\(revision)"), record: record) })
+            #expect(counts.count(in: span, at: revision) == 2 * revision)
+            for past in 0..<revision {
+                let found = counts.count(in: span, at: past)
+                #expect(found == nil || found == 2 * past)
+            }
+        }
+        #expect(counts.count(in: span, at: 1) == nil)
+    }
+
+    @Test func `new keys need no read, and the filter hides no stored key`() async throws {
+        let old = try await MemoryGateway()
+        for key in 0..<40 { try await old.call(.set("k\(key)")) }
+        let gateway = try await MemoryGateway(old.rows)
+        var count = 40
+        // The filter first knows a part of the keys, then all, and at last it is crowded.
+        for added in [0, 30, 600, 0] {
+            try await gateway.pass(seconds: 1)
+            gateway.rows.state.withLock { $0.rowsRead = 0 }
+            for key in count..<count + added { try gateway.submit(.set("k\(key)")) }
+            try await gateway.call(.status)
+            if added == 30 { #expect(gateway.rows.state.withLock { $0.rowsRead } < 15) }
+            count += added
+            let gets = try (0..<count).map { try gateway.submit(.get("k\($0)")) }
+            try await gateway.call(.status)
+            #expect(try gets.allSatisfy { try $0.answer(EtcdRangeResponse.self).count == 1 })
+        }
+    }
+
     @Test func `a lease ends with its keys, but not through an outage or a failover`() async throws
     {
         let first = try await MemoryGateway()

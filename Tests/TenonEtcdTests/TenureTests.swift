@@ -1,6 +1,7 @@
 import SwiftProtobuf
 import TenonCore
 import TenonEtcdMessages
+import TenonWire
 import Testing
 
 @testable import TenonEtcd
@@ -41,6 +42,30 @@ struct TenureTests {
         try await gateway.call(.set("b", "new"))
         #expect(try await gateway.contents() == ["b": "new"])
         #expect(try await gateway.events(of: stream).map(\.kv.modRevision) == [3, 4])
+    }
+
+    @Test func `a keyspace at its quota can be emptied, also by the next gateway`() async throws {
+        let old = try await MemoryGateway()
+        try await old.call(.lease(1, seconds: 2))
+        for key in ["a", "b", "c", "d"] {
+            try await old.call(
+                .set(key, String(repeating: "v", count: 999), lease: key == "a" ? 1 : 0))
+        }
+        old.rows.state.withLock { $0.exhausted = [.quota] }
+        let gateway = try await MemoryGateway(old.rows)
+        let put = try gateway.submit(.set("e"))
+        try await gateway.call(.remove("b", to: "d"))
+        #expect(throws: EtcdError.noSpace) { try put.answer(EtcdPutResponse.self) }
+        try await gateway.pass(seconds: 4)
+        #expect(try await gateway.contents().keys.sorted() == ["d"])
+
+        old.rows.state.withLock { $0.exhausted = [.quota, .reserve] }
+        let last = try await MemoryGateway(old.rows)
+        await #expect(throws: EtcdError.noSpace) { try await last.call(.remove("d")) }
+        try await last.call(.compact(.with { $0.revision = 7 }))
+        try await last.pass(seconds: 2)
+        #expect([.record, .log, .value].map(old.rows.count) == [1, 0, 1])
+        #expect(try await last.call(.watchAll(from: 7)).watched.last?.compactRevision == 8)
     }
 
     @Test func `a journal takes effect wholly or not at all`() async throws {

@@ -39,11 +39,13 @@ struct KeyUse {
     private(set) var records: [(row: Bytes, needsValue: Bool)] = []
     /// The number of comparisons and operations.
     private(set) var spanCount = 0
-    private(set) var writes = false
+    private(set) var writeKind = WriteKind.nothing
     /// Whether the request reads a range or the past, which can take long.
     private(set) var isLong = false
     private var isPermitted = true
     private let permit: Permit
+
+    var writes: Bool { writeKind != .nothing }
 
     /// Checks all that needs no data, in the order of etcd.
     init(checking request: EtcdRequest, byteCount: Int, _ permit: Permit) throws(EtcdError) {
@@ -56,8 +58,9 @@ struct KeyUse {
             try add(transaction, operationsMax: EtcdLimits.operationsMax)
             _ = try WrittenKeys(transaction.success)
             _ = try WrittenKeys(transaction.failure)
-        case .compact: (isPermitted, writes) = (permit.mayCompact, true)
-        case .grant, .revoke: (isPermitted, writes) = (permit.mayLease, true)
+        case .compact: (isPermitted, writeKind) = (permit.mayCompact, .compaction)
+        case .grant: (isPermitted, writeKind) = (permit.mayLease, .addition)
+        case .revoke: (isPermitted, writeKind) = (permit.mayLease, .deletion)
         case .renew, .leases: isPermitted = permit.mayLease
         case .watch, .timeToLive, .status, .members, .alarms, .defragment: break
         }
@@ -76,6 +79,7 @@ struct KeyUse {
 
     private mutating func add(_ put: EtcdPutRequest) throws(EtcdError) {
         try add(KeySpan(put.key), reads: put.prevKv, writes: true, needsValue: put.prevKv)
+        writeKind = .addition
         if put.ignoreValue, !put.value.isEmpty { throw .valueProvided }
         if put.ignoreLease, put.lease != 0 { throw .leaseProvided }
         if put.key.count > EtcdLimits.keyBytesMax { throw .tooLarge }
@@ -85,6 +89,7 @@ struct KeyUse {
         try add(
             KeySpan(delete.key, delete.rangeEnd), reads: delete.prevKv, writes: true,
             needsValue: delete.prevKv)
+        writeKind = max(writeKind, .deletion)
     }
 
     /// The decoder of messages bounds the depth of this recursion.
@@ -116,7 +121,6 @@ struct KeyUse {
         if reads && !permit.mayRead(span) || writes && !permit.mayWrite(span) {
             isPermitted = false
         }
-        if writes { self.writes = true }
         spanCount += 1
         guard span.isSingle else { return isLong = true }
         records.append((RowKey.record.key(name: span.lower), needsValue))

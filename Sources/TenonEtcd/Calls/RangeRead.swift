@@ -33,28 +33,6 @@ final class AnswerMeter {
     }
 }
 
-/// The number of keys in the rest of a range. Without it, each page of a list would scan that rest.
-final class RangeCounts: Sendable {
-    private struct Rest: Hashable {
-        var span: KeySpan
-        var revision: Int64
-    }
-
-    private static let countsMax = 256
-    private let counts = Locked<[Rest: Int64]>([:])
-
-    func take(_ span: KeySpan, at revision: Int64) -> Int64? {
-        counts.withLock { $0.removeValue(forKey: Rest(span: span, revision: revision)) }
-    }
-
-    func remember(_ count: Int64, in span: KeySpan, at revision: Int64) {
-        counts.withLock { counts in
-            if counts.count == Self.countsMax { counts = [:] }
-            counts[Rest(span: span, revision: revision)] = count
-        }
-    }
-}
-
 /// The call `Range`.
 struct RangeRead {
     let request: EtcdRangeRequest
@@ -88,7 +66,7 @@ struct RangeRead {
         response.header.revision = store.head.revision
         if response.more, isInKeyOrder, !isFiltered, let last = kept.last {
             span.lower = last.key.successor
-            counts?.remember(response.count - Int64(kept.count), in: span, at: revision)
+            counts?.remember(rest: response.count - Int64(kept.count), in: span, at: revision)
         }
         return response
     }
@@ -98,7 +76,7 @@ struct RangeRead {
         // Without an order and a filter, etcd sorts only the first keys.
         let takesFirst = isInKeyOrder || request.sortOrder == .none && !isFiltered
         let wanted = request.countOnly ? 0 : takesFirst ? limit + 1 : .max
-        let knownCount = counts?.take(span, at: revision)
+        let knownCount = counts?.count(in: span, at: revision)
         let pageRows = knownCount == nil ? 2_000 : min(max(wanted, 100), 2_000)
         var (kept, count): ([KeyState], Int64) = ([], 0)
         try await store.visit(span, at: revision, pageRows: pageRows) { states in
@@ -113,6 +91,9 @@ struct RangeRead {
                 try meter.add(-AnswerMeter.size(of: Array(all[(limit + 1)...]), withValues: false))
             }
             return knownCount == nil || kept.count < wanted
+        }
+        if knownCount == nil, !span.isSingle {
+            counts?.remember(total: count, in: span, at: revision)
         }
         if needsValues {
             try meter.add(

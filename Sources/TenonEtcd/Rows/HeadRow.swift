@@ -16,7 +16,8 @@ struct HeadRow: Hashable {
     var revision: Int64 = 1
     /// The oldest readable revision; -1 before the first compaction, as in etcd.
     var compacted: Int64 = -1
-    /// The revision of a loaded snapshot. The log has only later changes.
+    /// The revision of a loaded snapshot, or of a compaction in a full keyspace. The log has only
+    /// later changes.
     var loaded: Int64 = -1
     /// The last number of a value's row or of a row of the log.
     var serial: Int64 = 0

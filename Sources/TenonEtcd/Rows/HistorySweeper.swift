@@ -11,12 +11,12 @@ struct HistorySweeper {
     /// Past revisions, ten for each length of the history.
     private var samples: [(time: Duration, revision: Int64)] = []
     private var position = RowKey.log.prefix
-    /// The compacted revision for which no work is left.
-    private var swept: Int64 = -1
+    /// The first watchable revision for which no work is left.
+    private var swept: Int64 = 0
 
     init(history: Duration?) { self.history = history }
 
-    func hasWork(_ head: HeadRow) -> Bool { swept < head.compacted }
+    func hasWork(_ head: HeadRow) -> Bool { swept < head.firstWatchable }
 
     /// Compacts the revisions that were replaced longer ago than the history.
     mutating func compactOld(_ head: inout HeadRow, now: Duration) {
@@ -31,15 +31,15 @@ struct HistorySweeper {
 
     /// Stages the next deletions, and returns how many changes go. None may wait for its commit.
     mutating func step(_ store: RevisionStore) async throws -> Int {
-        let (view, compacted) = (store.view, store.head.compacted)
+        let (view, kept) = (store.view, store.head.firstWatchable)
         let page = try await view.store.scan(
             from: position, to: RowKey.log.end, limit: Self.stepRows, at: view.version)
-        if page.next == nil { swept = compacted }
+        if page.next == nil { swept = kept }
         var (deletions, count): ([KeyChange], Int) = ([], 0)
         for (key, row) in page.rows {
             let changes = try KeyChange.list(in: row)
-            guard changes.allSatisfy({ $0.revision < compacted }) else {
-                swept = compacted
+            guard changes.allSatisfy({ $0.revision < kept }) else {
+                swept = kept
                 break
             }
             for value in changes.compactMap({ $0.previous?.valueRow }) {

@@ -182,7 +182,9 @@ final class RevisionStore {
 
     /// Commits all writes, and returns their changes.
     @discardableResult
-    func commit(through tenure: inout Tenure) async throws -> [KeyChange] {
+    func commit(through tenure: inout Tenure, usingReserve: Bool = false) async throws
+        -> [KeyChange]
+    {
         var rest = changes[...]
         while let place = rest.first?.place {
             var writer = ByteWriter(capacity: min(changeBytes, Self.logRowBytes))
@@ -191,7 +193,7 @@ final class RevisionStore {
             }
             view.stage(place.row, Bytes(writer.take()))
         }
-        try await tenure.commit(view.staged, head)
+        try await tenure.commit(view.staged, head, usingReserve: usingReserve)
         view.committed(at: tenure.version)
         defer { (changes, changeBytes) = ([], 0) }
         return changes

@@ -4,6 +4,7 @@ import TenonCore
 /// The keys of the gateway's rows. Numbers are big-endian, and no row has an empty value.
 ///
 /// All keys begin with 0xFF, so an access rule for a prefix of etcd's keys covers no row.
+/// ``QuotaReserve/request`` deletes the key `R`.
 enum RowKey: Unicode.Scalar {
     /// The gateway that may write: an ``OwnerRow``.
     case owner = "O"

@@ -12,16 +12,30 @@ final class RowView {
     /// The staged values that later writes have replaced, the newest last.
     private var undo: [(key: Bytes, value: Bytes?)] = []
     private var cache: RowCache
+    private var filter: RecordFilter
 
     init(_ store: any RowStore, at version: Timestamp, cacheBytesMax: Int = 0) {
         self.store = store
         self.version = version
         cache = RowCache(bytesMax: cacheBytesMax)
+        filter = RecordFilter(bytes: min(cacheBytesMax / 32, 256 << 20))
+    }
+
+    /// Lets the filter learn a few more of the stored records, if it lacks some.
+    func extendFilter() async throws {
+        filter.clearIfCrowded()
+        guard let from = filter.unknownFrom else { return }
+        let page = try await store.scan(from: from, to: RowKey.record.end, limit: 500, at: version)
+        filter.learn(page)
+    }
+
+    private func remembered(_ key: Bytes) -> Bytes? {
+        staged[key] ?? (filter.excludes(key) ? Bytes() : cache.use(key))
     }
 
     /// Returns one row.
     func row(_ key: Bytes) async throws -> Bytes {
-        if let known = staged[key] ?? cache.use(key) { return known }
+        if let known = remembered(key) { return known }
         return try await rows([key])[0]
     }
 
@@ -32,7 +46,7 @@ final class RowView {
         var values: [Bytes] = []
         values.reserveCapacity(keys.count)
         for key in keys {
-            let known = staged[key] ?? cache.use(key)
+            let known = remembered(key)
             if known == nil { missing.append(values.count) }
             values.append(known ?? Bytes())
         }
@@ -87,7 +101,10 @@ final class RowView {
     /// Notes that the cluster has all staged rows.
     func committed(at version: Timestamp) {
         self.version = version
-        for (key, value) in staged { cache.insert(key, value) }
+        for (key, value) in staged {
+            cache.insert(key, value)
+            filter.insert(key)
+        }
         // The next batch is likely to be as large, and each growth hashes all keys again.
         (staged, undo, stagedBytes) = (.init(minimumCapacity: min(staged.count, 4_096)), [], 0)
     }

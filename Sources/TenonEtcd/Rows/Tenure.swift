@@ -11,6 +11,8 @@ struct Tenure: Sendable {
     /// The bounds of one transaction. A part of the journal must also fit into one value.
     private static let partStepsMax = 4_000
     static let partBytesMax = Limits.valueBytesMax - (256 << 10)
+    private static let journalRemoval = Operation.deleteRange(
+        from: RowKey.journal.prefix, to: RowKey.journal.end)
 
     let rows: any RowStore
     private(set) var head = HeadRow()
@@ -32,7 +34,7 @@ struct Tenure: Sendable {
         try await applyJournal()
         var next = head
         next.beginTerm(in: try await rows.origin())
-        try await write([.deleteRange(from: RowKey.journal.prefix, to: RowKey.journal.end)], next)
+        try await write([Self.journalRemoval], next)
     }
 
     /// Proves that no other process has written. Returns a recent version of the keyspace.
@@ -47,9 +49,14 @@ struct Tenure: Sendable {
     }
 
     /// Writes rows atomically. An empty value deletes its row.
-    mutating func commit(_ writes: [Bytes: Bytes], _ next: HeadRow) async throws {
+    mutating func commit(_ writes: [Bytes: Bytes], _ next: HeadRow, usingReserve: Bool = false)
+        async throws
+    {
         let parts = Self.parts(of: writes)
-        guard parts.count > 1 else { return try await write(parts[0].map(Self.step), next) }
+        let request = usingReserve ? [QuotaReserve.request] : []
+        guard parts.count > 1 else {
+            return try await write(parts[0].map(Self.step) + request, next)
+        }
         for (number, part) in parts.enumerated() {
             var writer = ByteWriter()
             for (key, value) in part {
@@ -57,7 +64,12 @@ struct Tenure: Sendable {
                 writer.lengthPrefixed(value)
             }
             let row = RowKey.journal.key(Int64(number))
-            try await write([Self.step(row, Bytes(writer.take()))], head)
+            do {
+                try await write([Self.step(row, Bytes(writer.take()))] + request, head)
+            } catch let refusal as SpaceRefusal where number > 0 {
+                _ = try await writeAsOwner([Self.journalRemoval])
+                throw refusal
+            }
         }
         var committed = next
         committed.journalParts = Int64(parts.count)
@@ -123,7 +135,7 @@ struct Tenure: Sendable {
             next.journalParts -= 1
             let part = try await Self.journalPart(next.journalParts, in: rows, at: version)
             let removal = Self.step(RowKey.journal.key(next.journalParts), Bytes())
-            try await write(part.map(Self.step) + [removal], next)
+            try await write(part.map(Self.step) + [removal, QuotaReserve.request], next)
         }
     }
 

@@ -30,8 +30,6 @@ final class BatchExecutor {
     private static let timeMax = Duration.milliseconds(100)
     /// The most that one turn ages the leases. During an outage, no client can renew them.
     private static let agingMax = Duration.milliseconds(750)
-    /// The time without writes after a lack of space. It exceeds `agingMax`, so reads get a turn.
-    private static let writePause = Duration.seconds(1)
 
     private let service: EtcdService
     private let settings: ExecutorSettings
@@ -44,7 +42,7 @@ final class BatchExecutor {
     /// The requests without an answer, the oldest first.
     private var backlog: [Submission] = []
     private var (lastTick, lastProgress) = (Duration.zero, Duration.zero)
-    private var writesResume = Duration.zero
+    private var space = SpaceGate()
     private var lastChangeCount: Int = 0
     private var figures = EtcdService.Figures()
 
@@ -55,7 +53,8 @@ final class BatchExecutor {
         let view = RowView(tenure.rows, at: tenure.version, cacheBytesMax: settings.cacheBytesMax)
         store = RevisionStore(view, tenure.head)
         leases = try await LeaseTable(store)
-        sideReads = SideReads(service, memberID: EtcdMember(url: url).id)
+        sideReads = SideReads(
+            service, memberID: EtcdMember(url: url).id, revision: tenure.head.revision)
         watches = WatchHub(store, sideReads)
         sweeper = HistorySweeper(history: settings.history)
         publishFigures()
@@ -105,12 +104,14 @@ final class BatchExecutor {
         if let version = try await early { store.view.version = version }
         if store.view.writeCount > 0 || store.head != tenure.head {
             do {
-                changes = try await store.commit(through: &tenure)
+                changes = try await store.commit(
+                    through: &tenure, usingReserve: allowed == .deletion)
             } catch is SpaceRefusal where tenure.head.journalParts == 0 {
                 // The reads have seen the refused writes, so the whole batch runs again.
                 store.revert(to: tenure.head)
                 leases.revert()
-                (sweeper, writesResume) = (oldSweeper, leases.now + Self.writePause)
+                (sweeper, lastChangeCount) = (oldSweeper, 0)
+                space.noteRefusal(at: leases.now)
                 return service.wake()
             }
             leases.committed()
@@ -126,24 +127,28 @@ final class BatchExecutor {
         if isTick {
             lastTick = leases.now
             watches.forgetGone()
+            try await store.view.extendFilter()
         }
-        guard mayWrite else { return }
+        guard allowed >= .compaction else { return }
         if isTick {
             leases.findExpired()
             sweeper.compactOld(&store.head, now: leases.now)
         }
+        // The events of the compacted revision keep all that it has deleted, and no put can follow.
+        if allowed < .addition { store.head.loaded = max(store.head.loaded, store.head.compacted) }
         // More changes go than the last batch has added, so that no load outruns a compaction.
         var due = lastChangeCount
         while due >= 0, sweeper.hasWork(store.head), !isFull {
             due -= try await sweeper.step(store)
         }
         let end = ContinuousClock.now + Self.timeMax / 4
-        while leases.hasExpired, !isFull, ContinuousClock.now < end {
+        while mayRevoke, !isFull, ContinuousClock.now < end {
             try await leases.revokeNextExpired()
         }
     }
 
-    private var mayWrite: Bool { leases.now >= writesResume }
+    private var allowed: WriteKind { space.allowed(at: leases.now) }
+    private var mayRevoke: Bool { leases.hasExpired && allowed >= .deletion }
 
     private var isFull: Bool {
         store.view.writeCount >= Self.writesMax || store.pendingBytes >= Self.writeBytesMax
@@ -191,7 +196,7 @@ final class BatchExecutor {
     /// Returns nil if the request continues in the next batch.
     private func run(_ submission: Submission, _ meter: AnswerMeter) async throws -> Verdict? {
         guard !submission.isSideRead, !submission.caller.isGone else { return .later }
-        guard !submission.use.writes || mayWrite else { throw EtcdError.noSpace }
+        guard submission.use.writeKind <= allowed else { throw EtcdError.noSpace }
         let call = KeyCall(store, meter, leases: leases)
         var response: any HeadedResponse
         switch submission.request {
@@ -236,7 +241,7 @@ final class BatchExecutor {
             }
         }
         backlog.removeFirst(verdicts.count)
-        sideReads.advance(on: store)
+        sideReads.advance(on: store, after: changes)
         try await watches.publish(changes)
         for submission in batch.prefix(verdicts.count) {
             guard case .watch(let request) = submission.request else { continue }
@@ -249,8 +254,8 @@ final class BatchExecutor {
         }
         figures.requests += verdicts.count
         publishFigures()
-        let hasChores = leases.hasExpired || sweeper.hasWork(store.head)
-        if !backlog.isEmpty || hasChores && mayWrite { service.wake() }
+        let hasChores = mayRevoke || sweeper.hasWork(store.head) && allowed >= .compaction
+        if !backlog.isEmpty || hasChores { service.wake() }
     }
 
     private func publishFigures() {

@@ -121,7 +121,10 @@ package final class Candidate: Sendable {
     private func announce() async throws {
         let key = RowKey.member.key(name: Bytes(url))
         _ = try await rows.write(
-            [.putExpiring(key: key, value: RowKey.present, lifetime: Self.memberLifetime)], if: [])
+            [
+                .putExpiring(key: key, value: RowKey.present, lifetime: Self.memberLifetime),
+                QuotaReserve.request,
+            ], if: [])
     }
 
     private func listMembers(for service: EtcdService) async throws {

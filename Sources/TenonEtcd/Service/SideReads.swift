@@ -12,17 +12,19 @@ final class SideReads {
     private var running: [(caller: any EtcdCaller, task: Task<Void, Never>, isDone: Locked<Bool>)] =
         []
     private let answerBytes = Locked(0)
-    private let counts = RangeCounts()
+    private let counts: RangeCounts
 
-    init(_ service: EtcdService, memberID: UInt64) {
+    init(_ service: EtcdService, memberID: UInt64, revision: Int64) {
         (self.service, self.memberID) = (service, memberID)
+        counts = RangeCounts(after: revision)
     }
 
     /// Adds a request after whose arrival the tenure was confirmed.
     func enqueue(_ submission: Submission) { waiting.append(submission) }
 
     /// Begins waiting reads, and stops those whose client has left.
-    func advance(on store: RevisionStore) {
+    func advance(on store: RevisionStore, after changes: [KeyChange]) {
+        counts.note(changes)
         running.removeAll { $0.isDone.withLock { $0 } }
         for read in running where read.caller.isGone { read.task.cancel() }
         while running.count < Self.runningMax, let next = waiting.popFirst() {

@@ -74,7 +74,12 @@ extension Node {
             let refusal = clients.quotas.refusal(in: tablet.record.keyspace)
         else { return nil }
         var reader = ByteReader(command)
-        return (try? Command(from: &reader))?.operation.storesValue == true ? refusal : nil
+        guard let operation = (try? Command(from: &reader))?.operation else { return nil }
+        return switch QuotaReserve.need(of: operation) {
+        case .nothing: nil
+        case .reserve: clients.quotas.hasReserve(in: tablet.record.keyspace) ? nil : refusal
+        case .quota: refusal
+        }
     }
 
     // MARK: Upkeep
@@ -156,17 +161,5 @@ extension RequestBody {
         default: return nil
         }
         return min(AdmissionTicket.costMax, 1 + extra)
-    }
-}
-
-extension Operation {
-    /// Whether the operation can write a value.
-    fileprivate var storesValue: Bool {
-        (steps.map { $0.then + $0.else } ?? [self]).contains {
-            switch $0 {
-            case .put, .putExpiring, .add: true
-            default: false
-            }
-        }
     }
 }

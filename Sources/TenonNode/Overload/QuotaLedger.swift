@@ -87,6 +87,13 @@ struct QuotaLedger {
                 + "data, or raise --max-bytes with `tenon keyspace alter`")
     }
 
+    /// Whether a keyspace has not used up the reserve beyond its quota.
+    func hasReserve(in keyspace: KeyspaceID) -> Bool {
+        guard let account = accounts[keyspace], let bound = account.quota.bytesMax, account.isFull
+        else { return true }
+        return account.bytes - bound < QuotaReserve.bytes(beyond: bound)
+    }
+
     /// Returns the tablets of full keyspaces, if their flush is due. A small memtable has no
     /// samples, so its deleted data would count for good.
     mutating func takeTabletsToFlush(now: Instant) -> [TabletID] {
