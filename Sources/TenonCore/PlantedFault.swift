@@ -64,6 +64,8 @@ package enum PlantedFault: Sendable {
     case namedSegmentWiped
     /// The log takes a segment for wiped after it has cleared only the header (Rule L8).
     case onlyHeaderWiped
+    /// An encrypted log does not check the free space of its segments (Rule L8).
+    case freeSpaceTrusted
 
     // TenonStore and TenonKV
 
@@ -352,6 +354,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
                 true
             case .loadIgnoresPolicy: true
             case .approvalFitsNamesake, .agentApprovedByOne: true
+            case .freeSpaceTrusted: true
             case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
                 true
             case .waitingAmountsNotFlushed, .readInsidePool, .lostVoteCountsAsNo: true

@@ -108,6 +108,10 @@ package struct LogRecoveryReport: Hashable, Sendable {
     /// The number of batches and segment headers with a valid checksum, but a wrong tag. Somebody
     /// has changed them on purpose. Recovery treats them as damaged (Rule L8).
     package var tamperedBatches = 0
+    /// The encrypted files in which durable bytes have changed, even if no record is affected.
+    package var changedSegments: [String] = []
+    /// The other encrypted files that differ from the log's writes. A torn write can be the cause.
+    package var tornSegments: [String] = []
     /// The number of undamaged batches.
     package var wholeBatches = 0
 

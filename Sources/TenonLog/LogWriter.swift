@@ -18,6 +18,10 @@ struct LogWriter: Sendable {
     private(set) var use: SegmentUse
     /// The key of the active segment; nil if the segment is not encrypted.
     private var key: FileKey?
+    /// The content that the file of the active segment had before this use.
+    private var remains = BlockSums()
+    /// The sum of ``remains`` from ``offset`` on.
+    private var restSum: UInt64 = 0
     /// The position of the next batch in the active segment, in bytes.
     private(set) var offset: Int
     /// The number of the next batch.
@@ -65,21 +69,23 @@ struct LogWriter: Sendable {
     var overheadBytes: Int { headerBytes + (key == nil ? 0 : KeyStamp.tagBytes) }
 
     /// Bytes of a header after its record list.
-    private var trailerBytes: Int { key == nil ? 4 : BatchHeader.saltAndTagBytes + 4 }
+    private var trailerBytes: Int { key == nil ? 4 : BatchHeader.keyFieldsBytes + 4 }
 
     /// Continues in a new use of a segment file.
     ///
     /// - Returns: the segment header to write.
     mutating func startSegment(
-        use: SegmentUse, previousUse: SegmentUse, oldestUse: SegmentUse, key: FileKey? = nil
+        use: SegmentUse, previousUse: SegmentUse, oldestUse: SegmentUse, key: FileKey? = nil,
+        remains: BlockSums = BlockSums()
     ) -> PlannedWrite {
         precondition(use > self.use, "segment use \(use) after \(self.use)")
         self.use = use
         self.key = key
         offset = Block.bytes
+        (self.remains, restSum) = (remains, remains.sum(from: Block.bytes))
         let header = SegmentHeader(
             cell: cell, use: use, previousUse: previousUse, oldestUse: oldestUse,
-            firstBatch: nextBatch, segmentBytes: segmentBytes)
+            firstBatch: nextBatch, segmentBytes: segmentBytes, restSum: restSum)
         return PlannedWrite(offset: 0, bytes: header.encoded(key: key))
     }
 
@@ -158,12 +164,16 @@ struct LogWriter: Sendable {
         algorithm: BatchHeader.Algorithm, bodyBytes: Int, recordCount: Int
     ) -> PlannedWrite {
         encryptBody()
+        if key != nil {
+            restSum &-= remains.sum(from: offset, to: offset + Block.roundedUp(buffer.count))
+        }
         let header = BatchHeader(
             cell: cell, algorithm: algorithm, use: use, number: nextBatch,
             storedBytes: buffer.count - headerBytes, bodyBytes: bodyBytes,
             recordCount: recordCount, previousChecksum: previousChecksum,
             bodyChecksum: CRC32C(buffer.bytes, in: headerBytes..<buffer.count).rawValue,
-            previousDirectory: previousDirectory, checksum: 0, keyStamp: key?.stamp)
+            previousDirectory: previousDirectory, checksum: 0, keyStamp: key?.stamp,
+            restSum: restSum)
         previousChecksum = header.stamp(&buffer, key: key)
         buffer.raw(Bytes(sharing: Block.zeros, in: 0..<header.batchBytes - buffer.count))
         precondition(

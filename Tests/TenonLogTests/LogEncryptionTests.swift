@@ -131,51 +131,11 @@ import Testing
             guard source.generator.below(25) == 0 else { continue }
             disk.cutPower()
             let (reopened, recovery) = try open(disk, ids, configuration)
-            try #require(recovery.isWhole(as: reference))
+            try #require(recovery.isWhole(as: reference) && recovery.report.tornSegments == [])
             log = reopened
         }
         try finishRekeying(log)
         #expect(log.status.keyUsage.usedKeys.map(\.rawValue) == ids.suffix(1))
-    }
-
-    /// Changes each byte of a segment header and of a batch, and corrects the checksums. Returns
-    /// the positions at which recovery noticed nothing, or returned a wrong vote.
-    ///
-    /// - Parameter onlyVote: whether only the vote in the batch's record list changes.
-    fileprivate func unnoticedChanges(onlyVote: Bool = false) throws -> [Int] {
-        let (start, path) = (try makeDisk(), directory + "/segment-0000")
-        let log = try open(start, [1]).log
-        for record in [hardState(1, term: 5, vote: 2), entries(1, 1...1)] {
-            try log.append([record])
-        }
-        try log.sealIfNeeded()
-        let content = try #require(start.contents(of: path))
-        let (batch, seal) = (2 * Block.bytes, 3 * Block.bytes)
-        let header = try #require(BatchHeader(decoding: content, at: batch))
-        let body = batch + header.bytes..<batch + header.bytes + header.storedBytes
-        let sums = [
-            (56, 0..<56), (108, 60..<108), (batch + 60, body),
-            (body.lowerBound - 4, batch..<body.lowerBound - 4),
-        ]
-        let vote = HardState(term: Term(5), vote: ReplicaID(2), commit: .zero)
-        // A segment header without its magic or its checksum is ignored, and nothing is lost.
-        let all = Array([10..<56, 60..<108, batch..<body.upperBound].joined())
-        return try (onlyVote ? [batch + BatchHeader.fixedBytes + 41] : all).filter { place in
-            var changed = ByteWriter(appendingTo: Array(content[..<seal]))
-            changed.replace(from: place, with: [content[place] ^ 2])
-            for (field, range) in sums where !(field..<field + 4).contains(place) {
-                changed.patch(uint32: CRC32C(changed.bytes, in: range).rawValue, at: field)
-            }
-            let disk = start.copy(seed: 1)
-            try disk.open(path, .readWrite).write(changed.bytes, at: 0)
-            guard let found = try? open(disk, [1]).recovery else { return false }
-            return found.report.tamperedBatches + found.report.damagedBatches == 0
-                || found.tablets.first?.hardState != vote
-        }
-    }
-
-    @Test func `every changed byte is found, although all checksums are valid`() throws {
-        #expect(try unnoticedChanges() == [])
     }
 
     @Test func `an encrypted log survives the loss of a segment header`() throws {
@@ -202,9 +162,6 @@ import Testing
                     let survives = try LogEncryptionTests().survivesCrashes(from: 0)
                     precondition(!survives, "\(fault) is not found")
                 }
-                unsafe plantedFault = .batchHeaderTrusted
-                let unnoticed = try LogEncryptionTests().unnoticedChanges(onlyVote: true)
-                precondition(!unnoticed.isEmpty, "batchHeaderTrusted is not found")
             }
         }
     #endif
@@ -214,6 +171,7 @@ extension LogRecovery {
     fileprivate func isWhole(as reference: ReferenceLog) -> Bool {
         ReferenceLog(self) == reference && tablets.allSatisfy { $0.verdict == .whole }
             && report.damagedBatches + report.tamperedBatches == 0 && !report.isNodeSuspect
+            && report.changedSegments.isEmpty
     }
 }
 

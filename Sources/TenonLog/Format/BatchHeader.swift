@@ -14,7 +14,7 @@ internal import TenonCore
 ///      12     1     compression of the body (0: none, 1: an LZ4 block)
 ///      13     3     zeros
 ///      16     4     key ID (0: not encrypted)
-///      20     4     bytes of this header: 68 (encrypted: 116) + 53 for each listed record
+///      20     4     bytes of this header: 68 (encrypted: 124) + 53 for each listed record
 ///      24     8     use number of the segment
 ///      32     8     batch number
 ///      40     4     bytes of the body as stored
@@ -25,6 +25,7 @@ internal import TenonCore
 ///      60     4     CRC-32C of the body as stored
 ///      64           record list of the previous batch (RecordSummary, 53 bytes each)
 ///       …    32     if encrypted: the salt of the segment use
+///       …     8     if encrypted: the rest sum (``BlockSums``)
 ///       …    16     if encrypted: the tag of all header bytes before this field
 ///       …     4     CRC-32C of all header bytes before this field
 ///
@@ -56,15 +57,17 @@ struct BatchHeader: Hashable, Sendable {
     var checksum: UInt32
     /// The key of the segment use; nil if the batch is not encrypted.
     var keyStamp: KeyStamp?
+    /// The ``BlockSums`` of the file after this batch; 0 if the batch is not encrypted.
+    var restSum: UInt64 = 0
 
     static let magic: UInt64 = 0x5441_424E_4F4E_4554  // "TENONBAT" in byte order
     static let formatVersion: UInt16 = 1
     static let encryptedVersion: UInt16 = 2
     static let fixedBytes = 64
-    /// Bytes that encryption adds to a header.
-    static let saltAndTagBytes = KeyStamp.saltBytes + KeyStamp.tagBytes
+    /// Bytes that encryption adds to a header: the salt, the rest sum and the tag.
+    static let keyFieldsBytes = KeyStamp.saltBytes + 8 + KeyStamp.tagBytes
     /// Bytes that encryption adds to a batch.
-    static let encryptionBytes = saltAndTagBytes + KeyStamp.tagBytes
+    static let encryptionBytes = keyFieldsBytes + KeyStamp.tagBytes
     /// The largest body in bytes, and so the bound of ``LogConfiguration/batchBytesMax``. Headers
     /// with a larger value are invalid.
     static let bodyBytesMax = Limits.frameBytesMax * 2
@@ -77,7 +80,7 @@ struct BatchHeader: Hashable, Sendable {
     /// Bytes of this header.
     var bytes: Int {
         BatchHeader.fixedBytes + previousDirectory.count + 4
-            + (keyStamp == nil ? 0 : BatchHeader.saltAndTagBytes)
+            + (keyStamp == nil ? 0 : BatchHeader.keyFieldsBytes)
     }
     /// Bytes of the batch on disk, including the padding.
     var batchBytes: Int { Block.roundedUp(bytes + storedBytes) }
@@ -90,7 +93,8 @@ struct BatchHeader: Hashable, Sendable {
         writer.replace(from: 0, with: fixedFields())
         if let key {
             let end = bytes - 4 - KeyStamp.tagBytes
-            writer.replace(from: end - KeyStamp.saltBytes, with: key.stamp.salt)
+            writer.replace(from: end - 8 - KeyStamp.saltBytes, with: key.stamp.salt)
+            writer.patch(uint64: restSum, at: end - 8)
             let tag = key.sealer.tag(of: Bytes(writer.bytes)[0..<end], nonce: number.headerNonce)
             writer.replace(from: end, with: tag)
         }
@@ -153,13 +157,15 @@ struct BatchHeader: Hashable, Sendable {
         let bodyChecksum = try reader.uint32()
         guard
             headerBytes == bytes(directoryCount: directoryCount)
-                + (isEncrypted ? saltAndTagBytes : 0), bodyBytes <= bodyBytesMax,
+                + (isEncrypted ? keyFieldsBytes : 0), bodyBytes <= bodyBytesMax,
             storedBytes <= bodyBytes + (isEncrypted ? KeyStamp.tagBytes : 0)
         else { throw .malformed("lengths") }
         let directory = try reader.bytes(directoryCount * RecordSummary.encodedBytes)
         var keyStamp: KeyStamp?
+        var restSum: UInt64 = 0
         if isEncrypted {
             keyStamp = KeyStamp(key: key, salt: try reader.bytes(KeyStamp.saltBytes).array)
+            restSum = try reader.uint64()
             try reader.skip(KeyStamp.tagBytes)
         }
         let checksum = try reader.uint32()
@@ -171,7 +177,7 @@ struct BatchHeader: Hashable, Sendable {
             cell: cell, algorithm: algorithm, use: use, number: number, storedBytes: storedBytes,
             bodyBytes: bodyBytes, recordCount: recordCount, previousChecksum: previousChecksum,
             bodyChecksum: bodyChecksum, previousDirectory: directory.compacted(),
-            checksum: checksum, keyStamp: keyStamp)
+            checksum: checksum, keyStamp: keyStamp, restSum: restSum)
     }
 
     /// Whether a holder of `key` wrote this header, which begins at `offset` of `piece`. Without a

@@ -42,8 +42,9 @@ struct BatchNumber: NumericIdentifier {
 ///      48     8     bytes of the segment file
 ///      56     4     CRC-32C of the 56 bytes before this field
 ///      60    32     if encrypted: the salt of this use
-///      92    16     if encrypted: the tag of all bytes before this field
-///     108     4     if encrypted: CRC-32C of the salt and the tag
+///      92     8     if encrypted: the rest sum (``BlockSums``)
+///     100    16     if encrypted: the tag of all bytes before this field
+///     116     4     if encrypted: CRC-32C of the salt, the rest sum and the tag
 ///       …           zeros up to 4,096
 ///
 /// All integers are little-endian.
@@ -56,6 +57,8 @@ struct SegmentHeader: Hashable, Sendable {
     var segmentBytes: Int
     /// The key of this use; nil if the segment is not encrypted.
     var keyStamp: KeyStamp?
+    /// The ``BlockSums`` of the file after this block; 0 if the segment is not encrypted.
+    var restSum: UInt64 = 0
 
     /// Whether the recovery that began this segment found lost batches whose records no header
     /// lists, and no replica that is newer than the loss. Every replica with older records is then
@@ -67,7 +70,9 @@ struct SegmentHeader: Hashable, Sendable {
     static let encryptedVersion: UInt16 = 2
     /// Bytes of the fields that all versions share.
     static let bytes = 60
-    private static let taggedBytes = bytes + BatchHeader.saltAndTagBytes
+    private static let taggedBytes = bytes + BatchHeader.keyFieldsBytes
+    /// Bytes of an encrypted header, without its padding.
+    static let encryptedBytes = taggedBytes + 4
 
     /// Whether a holder of `key` wrote the encrypted header in `block`.
     static func isAuthentic(_ block: [UInt8], key: FileKey) -> Bool {
@@ -89,6 +94,7 @@ struct SegmentHeader: Hashable, Sendable {
         writer.uint32(CRC32C(writer.bytes).rawValue)
         if let key {
             writer.raw(key.stamp.salt)
+            writer.uint64(restSum)
             writer.raw(key.sealer.tag(of: Bytes(writer.bytes), nonce: 0))
             writer.uint32(CRC32C(writer.bytes, in: SegmentHeader.bytes..<writer.count).rawValue)
         }
@@ -137,9 +143,11 @@ extension SegmentHeader {
             throw .malformed("checksum")
         }
         if version == encryptedVersion {
-            let rest = try reader.bytes(BatchHeader.saltAndTagBytes)
+            let rest = try reader.bytes(BatchHeader.keyFieldsBytes)
             guard try reader.uint32() == CRC32C(rest).rawValue else { throw .malformed("checksum") }
-            header.keyStamp = KeyStamp(key: key, salt: rest[0..<KeyStamp.saltBytes].array)
+            var fields = ByteReader(rest)
+            header.keyStamp = KeyStamp(key: key, salt: try fields.bytes(KeyStamp.saltBytes).array)
+            header.restSum = try fields.uint64()
         } else if version == formatVersion, key != .plain {
             throw .malformed("key")
         }

@@ -59,7 +59,11 @@ extension Log {
 
     /// Performs one write and one sync of the active segment.
     func performWrite(_ planned: PlannedWrite, isSynced: Bool = true) throws(LogError) {
-        let file = used[used.count - 1].file.file
+        let active = used.count - 1
+        let file = used[active].file.file
+        if used[active].key != nil {
+            used[active].file.sums.note(Bytes(planned.bytes), at: planned.offset)
+        }
         if isPlanted(.acknowledgedInMemory) { return try performLate(planned, in: file) }
         try perform { () throws(FileError) in
             try file.write(planned.bytes, at: planned.offset)

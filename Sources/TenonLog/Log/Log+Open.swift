@@ -14,7 +14,7 @@ extension Log {
     ///   ``LogError/failed(_:)`` if the disk failed.
     /// - Complexity: reads each used segment, then the batches with live entries a second time. Of
     ///   a free segment, only the first block is read. A file that was never used is read in full,
-    ///   because a missing header can also mean damage.
+    ///   because a missing header can also mean damage. So is each encrypted file.
     package static func open(
         fileSystem: any FileSystem, directory: String, configuration: LogConfiguration,
         keyring: (any Keyring)? = nil
@@ -36,7 +36,7 @@ extension Log {
     }
 
     /// Scans all segment files. If a header shows that the use of its segment is over, only the
-    /// first block of the file is read.
+    /// first block of a plain file is read.
     private static func scans(
         _ folder: LogFolder, _ configuration: LogConfiguration, _ keyring: (any Keyring)?
     ) throws(LogError) -> [SegmentScan] {
@@ -51,9 +51,13 @@ extension Log {
         let oldestUse = heads.compactMap(\.header).max { $0.use < $1.use }?.oldestUse ?? .none
         var scans: [SegmentScan] = []
         for (file, head) in zip(files, heads) {
-            let scan = try SegmentScan(
+            var scan = try SegmentScan(
                 file, head: head, oldestUse: oldestUse, keyring: keyring,
                 configuration: configuration)
+            if let keyring {
+                let audit = try SegmentAudit(scan, keyring: keyring, configuration: configuration)
+                (scan.finding, scan.file.sums) = (audit.finding, audit.sums)
+            }
             try reading(scan.dropUnusedFromCache)
             scans.append(scan)
         }

@@ -77,6 +77,7 @@ extension Log {
         let start = end > Block.bytes ? max(Block.bytes, end - configuration.zeroingStepBytes) : 0
         try writeZeros(start..<end, to: segment.file)
         segment.wipedFrom = start
+        segment.sums.noteZeros(from: start)
         if start == 0 { segment.contentKey = nil }
     }
 

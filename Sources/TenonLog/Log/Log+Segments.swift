@@ -69,7 +69,8 @@ extension Log {
         let previousUse = isAfterLoss ? use : used.last?.use ?? .none
         used.append(Segment(file: file, use: use, firstBatch: writer.nextBatch, key: key))
         let planned = writer.startSegment(
-            use: use, previousUse: previousUse, oldestUse: used[0].use, key: key)
+            use: use, previousUse: previousUse, oldestUse: used[0].use, key: key, remains: file.sums
+        )
         try performWrite(planned)
         for place in free.indices { free[place].isNamed = false }
         try removeExcessFiles()

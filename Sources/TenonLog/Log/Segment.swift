@@ -37,6 +37,8 @@ struct SegmentFile: Sendable {
     var isNamed = true
     /// The position from which a wipe has overwritten the file; nil if no wipe has begun.
     var wipedFrom: Int?
+    /// The checksums of the content; empty if the file is not encrypted.
+    var sums = BlockSums()
 
     /// Whether the file has no content under another key than `key`.
     func fits(_ key: KeyID) -> Bool { contentKey ?? key == key }

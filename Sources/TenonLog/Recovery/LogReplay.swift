@@ -33,6 +33,8 @@ struct LogReplay: Sendable {
         noteTornTail(live.last, newest)
         if report.tornTail != nil { reached(.logTailTorn) }
         report.tamperedBatches = scans.reduce(0) { $0 + $1.tamperedCount }
+        report.changedSegments = scans.filter { $0.finding == .changed }.map(\.file.name)
+        report.tornSegments = scans.filter { $0.finding == .tornOrChanged }.map(\.file.name)
         report.damagedMetadata = index.lostMetadata.keys.sorted()
     }
 

@@ -6,6 +6,8 @@ struct FoundBatch: Sendable {
     var offset: Int
     /// Whether the body matches the checksum in the header, and its tag.
     var isBodyWhole: Bool
+    /// Whether only zeros follow the body. The records count in either case.
+    var isPadded: Bool
 
     var number: BatchNumber { header.number }
 }
@@ -29,6 +31,8 @@ struct SegmentScan: Sendable {
     private(set) var key: FileKey?
     /// The number of headers and bodies with a valid checksum, but a wrong tag.
     private(set) var tamperedCount: Int
+    /// The result of the file's audit; nil if nothing differs, or if the log has no keys.
+    var finding: SegmentAudit.Finding?
 
     /// The number of the first batch. Without a segment header, this is the first batch with a
     /// valid header. The number stays if the replay drops the batch.
@@ -124,7 +128,8 @@ struct SegmentScan: Sendable {
             batches.append(
                 FoundBatch(
                     header: found, offset: offset,
-                    isBodyWhole: isWhole || isPlanted(.tornTailAccepted)))
+                    isBodyWhole: isWhole || isPlanted(.tornTailAccepted),
+                    isPadded: Block.isZero(bytes, in: body.upperBound..<place + found.batchBytes)))
             least = found.number.next
             offset += found.batchBytes
         }
