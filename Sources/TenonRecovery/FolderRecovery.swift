@@ -125,7 +125,8 @@ package enum FolderRecovery {
         identity.lost = Set(identity.lost + plan.lost.map(\.id)).sorted()
         do throws(FileError) {
             try NumberFile.abandonedTablets.write(
-                plan.abandoned.map(\.rawValue), in: folder.directory, fileSystem)
+                plan.abandoned.map(\.rawValue), in: folder.directory, fileSystem,
+                keyring: folder.keys?.logKeyring)
             try folder.save(identity)
         } catch {
             throw .folder(.file(error))
@@ -141,7 +142,7 @@ extension SurvivorFolder {
     ) throws(RecoveryError) -> [LogRecord] {
         // `replicas()` opens every store of the folder.
         guard !tablets.isEmpty else { return [] }
-        let replicas = replicas()
+        let replicas = try replicas()
         var records: [LogRecord] = []
         for tablet in tablets {
             guard let replica = replicas.first(where: { $0.report.tablet == tablet.tablet }),

@@ -24,6 +24,8 @@ package enum RecoveryError: Error, Sendable, CustomStringConvertible {
     case noFolder(directory: String)
     case folder(FolderError)
     case log(directory: String, LogError)
+    /// A store needs a key that the folder lacks. The store is not damaged.
+    case key(file: String, KeyError)
     case notAMember(directory: String)
     case otherClusterOfFolder(directory: String, ClusterID, plan: ClusterID)
     case otherEpochOfFolder(directory: String, Epoch, plan: Epoch)
@@ -87,6 +89,10 @@ package enum RecoveryError: Error, Sendable, CustomStringConvertible {
             "\(directory) is in use by another process: stop the node, then try again"
         case .folder(let error): "\(error)"
         case .log(let directory, let error): "the log in \(directory): \(error)"
+        case .key(let file, .missing(let key)):
+            "\(file): \(KeyError.missing(key)): put the node's newest file `keys` back, or "
+                + "declare this node lost"
+        case .key(let file, let error): "\(file): \(error)"
         case .notAMember(let directory):
             "\(directory) has never been a member of a cluster: leave it out"
         case .otherClusterOfFolder(let directory, let cluster, let plan):

@@ -46,11 +46,11 @@ extension SurvivorFolder {
             cluster: identity.cluster, epoch: identity.epoch, node: identity.node,
             name: identity.name, folder: folder.directory,
             directory: directory ?? Directory(nodes: [], keyspaces: [], tablets: []),
-            tablets: replicas().map(\.report))
+            tablets: try replicas().map(\.report))
     }
 
     /// Returns all replicas that the log names, sorted by tablet.
-    func replicas() -> [Replica] {
+    func replicas() throws(RecoveryError) -> [Replica] {
         var records: [TabletID: ReplicaRecord] = [:]
         for (key, value) in recovery.metadata
         where ReplicaRecord.isMetadataKey(key) && !value.isEmpty {
@@ -61,9 +61,9 @@ extension SurvivorFolder {
         }
         let logs = Dictionary(
             recovery.tablets.map { ($0.tablet, $0) }, uniquingKeysWith: { one, _ in one })
-        return Set(records.keys).union(logs.keys).sorted().map { id in
+        return try Set(records.keys).union(logs.keys).sorted().map { id throws(RecoveryError) in
             guard let record = records[id] else { return lostRecord(id, logs[id]) }
-            return replica(record, logs[id])
+            return try replica(record, logs[id])
         }
     }
 
@@ -78,7 +78,9 @@ extension SurvivorFolder {
                 term: log?.hardState?.term ?? .zero))
     }
 
-    private func replica(_ record: ReplicaRecord, _ log: RecoveredTablet?) -> Replica {
+    private func replica(
+        _ record: ReplicaRecord, _ log: RecoveredTablet?
+    ) throws(RecoveryError) -> Replica {
         var report = SurvivorReport.Tablet(
             tablet: record.tablet, replica: record.replica, keyspace: record.keyspace,
             lower: record.lower, upper: record.upper, verdict: .whole,
@@ -95,6 +97,9 @@ extension SurvivorFolder {
                 record, log, metadata: recovery.metadata, in: folder, fileSystem: fileSystem)
             return describe(replica, log, report)
         } catch {
+            if let (file, problem) = StoppedReplica.keyProblem(in: error) {
+                throw .key(file: file, problem)
+            }
             report.verdict = .damaged("\(error)")
             return Replica(report: report)
         }

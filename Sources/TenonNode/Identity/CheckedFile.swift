@@ -39,6 +39,17 @@ struct CheckedFile {
     ) throws(FileError)
         -> Content<Value>
     {
+        switch try content(in: folder, fileSystem, keyring) {
+        case .missing: return .missing
+        case .damaged: return .damaged
+        case .whole(let bytes): return (try? Value(decoding: bytes)).map { .whole($0) } ?? .damaged
+        }
+    }
+
+    /// Reads and checks the file, but does not decode its content. Blocks.
+    func content(
+        in folder: String, _ fileSystem: any FileSystem, _ keyring: (any Keyring)?
+    ) throws(FileError) -> Content<Bytes> {
         guard try fileSystem.exists("\(folder)/\(name)") else { return .missing }
         let file = try fileSystem.open("\(folder)/\(name)", .read)
         let bytes = try file.read(at: 0, count: min(file.size(), CheckedFile.bytesMax))
@@ -46,7 +57,7 @@ struct CheckedFile {
             var reader = try ByteReader.checked(
                 SealedBox.open(bytes, purpose: name, with: keyring), magic: magic,
                 version: CheckedFile.formatVersion)
-            return .whole(try Value(decoding: reader.rest()))
+            return .whole(reader.rest())
         } catch {
             return .damaged
         }

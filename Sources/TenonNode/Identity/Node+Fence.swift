@@ -55,7 +55,8 @@ extension Node {
     /// the thread.
     package func recordFence() throws(FileError) {
         guard identity.fencedBy > identity.epoch else { return }
-        try NodeFolder.write(identity, in: dataFolder, fileSystem: opening.fileSystem)
+        try NodeFolder.write(
+            identity, in: dataFolder, fileSystem: opening.fileSystem, keys: opening.folderKeys)
     }
 }
 

@@ -25,7 +25,7 @@ package struct FolderIdentity: Hashable, Sendable {
     /// The logic version that a program must know to use the folder (Rule U1).
     package var logicVersion = LogicVersion.first
 
-    private static let magic: UInt32 = 0x4E4E_5431  // "1TNN"
+    static let magic: UInt32 = 0x4E4E_5431  // "1TNN"
     private static let formatVersion: UInt16 = 3
     /// Maximum number of lost nodes. With this bound, the file fits into the 64 KiB that a start
     /// reads.
@@ -216,8 +216,8 @@ package struct NodeFolder: Sendable {
             throw FolderError.inUse(directory: directory)
         }
         var identity: FolderIdentity
-        let (found, migration) = try readAnyFormat(in: directory, fileSystem)
-        let keys = try FolderKeys.read(from: directory, fileSystem, configuration.keyProvider)
+        let keys = try durableKeys(in: directory, fileSystem, configuration.keyProvider)
+        let (found, migration) = try readAnyFormat(in: directory, fileSystem, keys)
         if keys == nil { try requireMasterKey(configuration.keyProvider, directory, fileSystem) }
         if let found {
             identity = found
@@ -252,6 +252,15 @@ package struct NodeFolder: Sendable {
         return folder
     }
 
+    /// Reads the keys. The node may have died before its last keys were durable (Rule K1).
+    private static func durableKeys(
+        in directory: String, _ fileSystem: any FileSystem, _ provider: (any KeyProvider)?
+    ) throws -> FolderKeys? {
+        let keys = try FolderKeys.read(from: directory, fileSystem, provider)
+        if keys != nil { try fileSystem.syncDirectory(directory) }
+        return keys
+    }
+
     /// Refuses a folder without keys if its cluster is encrypted, and the node cannot follow.
     private static func requireMasterKey(
         _ provider: (any KeyProvider)?, _ directory: String, _ fileSystem: any FileSystem
@@ -266,10 +275,10 @@ package struct NodeFolder: Sendable {
 
     /// Returns the identity in a folder, and the migration that the folder needs, if any.
     private static func readAnyFormat(
-        in directory: String, _ fileSystem: any FileSystem
+        in directory: String, _ fileSystem: any FileSystem, _ keys: FolderKeys?
     ) throws -> (FolderIdentity?, FolderMigration?) {
         do {
-            return (try readIdentity(in: directory, fileSystem), nil)
+            return (try readIdentity(in: directory, fileSystem, keys), nil)
         } catch FolderError.otherFormat(_, UInt64(FolderMigration.oldFormat)) {
             let migration = try FolderMigration(of: directory, fileSystem)
             return (migration.identity, migration)
@@ -286,11 +295,12 @@ package struct NodeFolder: Sendable {
 
     /// Returns the identity in a folder; nil if the folder does not belong to a node.
     private static func readIdentity(
-        in directory: String, _ fileSystem: any FileSystem
+        in directory: String, _ fileSystem: any FileSystem, _ keys: FolderKeys?
     ) throws -> FolderIdentity? {
         guard try fileSystem.exists(directory + "/node") else { return nil }
         do {
-            return try FolderIdentity(decoding: identityBytes(in: directory, fileSystem))
+            let file = try identityBytes(in: directory, fileSystem)
+            return try FolderIdentity(decoding: SealedIdentity.open(file, with: keys?.logKeyring))
         } catch DecodingError.unknownKind("format version", let version) {
             throw FolderError.otherFormat(directory: directory, version: version)
         }
@@ -331,11 +341,11 @@ package struct NodeFolder: Sendable {
             guard let lock = try fileSystem.lock(directory + "/LOCK") else {
                 throw FolderError.inUse(directory: directory)
             }
-            guard let identity = try readIdentity(in: directory, fileSystem) else { return nil }
+            let keys = try durableKeys(in: directory, fileSystem, masterKey)
+            guard let identity = try readIdentity(in: directory, fileSystem, keys) else {
+                return nil
+            }
             try require(LogicVersion.first...LogicVersion.newest, identity, directory)
-            let keys = try FolderKeys.read(from: directory, fileSystem, masterKey)
-            // The node may have died before its last keys were durable (Rule K1).
-            if keys != nil { try fileSystem.syncDirectory(directory) }
             return NodeFolder(
                 directory: directory, identity: identity, keys: keys, isMigrated: false, lock: lock,
                 fileSystem: fileSystem)
@@ -386,12 +396,13 @@ package struct NodeFolder: Sendable {
         else { throw FolderError.otherMembers(directory: directory) }
         // The folder remembers the list, so the node still starts after a listed member has left.
         let digest = [configuration.memberListDigest]
-        if try NumberFile.acceptedList.read(from: directory, fileSystem) == digest { return }
+        let (list, keyring) = (NumberFile.acceptedList, keys?.logKeyring)
+        if try list.read(from: directory, fileSystem, keyring: keyring) == digest { return }
         // An unknown name can mean that the folder is from another, smaller cluster.
         guard configuration.members.allSatisfy({ saved.node(named: $0.name) != nil }) else {
             throw FolderError.otherMembers(directory: directory)
         }
-        try NumberFile.acceptedList.write(digest, in: directory, fileSystem)
+        try list.write(digest, in: directory, fileSystem, keyring: keyring)
     }
 
     /// Whether the folder is a founder's, and `list` names all founders that stay in the cluster.
@@ -408,7 +419,7 @@ package struct NodeFolder: Sendable {
     /// Replaces the identity. The new identity is durable when this method returns: the method
     /// writes and syncs a new file, renames this file over the old file, and syncs the folder.
     package mutating func save(_ identity: FolderIdentity) throws(FileError) {
-        try NodeFolder.write(identity, in: directory, fileSystem: fileSystem)
+        try NodeFolder.write(identity, in: directory, fileSystem: fileSystem, keys: keys)
         self.identity = identity
     }
 
@@ -446,8 +457,10 @@ package struct NodeFolder: Sendable {
     /// Writes `identity` to the folder `directory`. Blocks the thread, so a running node calls this
     /// method in a job on another thread.
     package static func write(
-        _ identity: FolderIdentity, in directory: String, fileSystem: any FileSystem
+        _ identity: FolderIdentity, in directory: String, fileSystem: any FileSystem,
+        keys: FolderKeys?
     ) throws(FileError) {
-        try fileSystem.replace("node", in: directory, with: identity.encoded())
+        let file = SealedIdentity.seal(identity.encoded(), with: keys?.logKeyring)
+        try fileSystem.replace("node", in: directory, with: file)
     }
 }

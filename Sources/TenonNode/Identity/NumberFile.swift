@@ -8,10 +8,12 @@ package struct NumberFile: Sendable {
     package static let abandonedTablets = NumberFile(name: "abandoned")
     /// The digest of the last changed `--cluster` list that named only members (Rule I1).
     static let acceptedList = NumberFile(name: "list")
+    static let all = [abandonedTablets, acceptedList]
 
     let name: String
 
-    private var file: CheckedFile { CheckedFile(name: name, magic: 0x4D55_4E54) }  // "TNUM"
+    /// The name and the frame of the file.
+    var file: CheckedFile { CheckedFile(name: name, magic: 0x4D55_4E54) }  // "TNUM"
 
     /// Layout: count 4 · number 8 for each.
     private struct List: WireValue {
@@ -33,15 +35,19 @@ package struct NumberFile: Sendable {
 
     /// Replaces the numbers. An empty list creates no file. Blocks until the list is durable.
     package func write(
-        _ numbers: [UInt64], in directory: String, _ fileSystem: any FileSystem
+        _ numbers: [UInt64], in directory: String, _ fileSystem: any FileSystem,
+        keyring: (any Keyring)?
     ) throws(FileError) {
         if numbers.isEmpty, try !fileSystem.exists("\(directory)/\(name)") { return }
-        try file.write(List(numbers), in: directory, fileSystem)
+        try file.write(List(numbers), in: directory, fileSystem, keyring: keyring)
     }
 
     /// Returns the numbers. Blocks.
-    func read(from directory: String, _ fileSystem: any FileSystem) throws(FileError) -> [UInt64] {
-        let content: CheckedFile.Content<List> = try file.read(from: directory, fileSystem)
+    func read(
+        from directory: String, _ fileSystem: any FileSystem, keyring: (any Keyring)?
+    ) throws(FileError) -> [UInt64] {
+        let content: CheckedFile.Content<List> = try file.read(
+            from: directory, fileSystem, keyring: keyring)
         guard case .whole(let list) = content else { return [] }
         return list.numbers
     }

@@ -28,6 +28,8 @@ extension RootKey {
 ///
 ///     magic 4 · version 2 · cipher 1 · generation 8 · wrapped root key · length 4 ·
 ///     ledger as a SealedBox · zeros up to a multiple of 4 KiB · CRC-32C of all bytes before 4
+///
+/// The tag of the box also covers the fields before the box.
 package struct FolderKeys: Sendable {
     private static let name = "keys"
     private static let magic: UInt32 = 0x5945_4B54  // "TKEY"
@@ -64,17 +66,27 @@ package struct FolderKeys: Sendable {
     /// Replaces the file. Blocks until the new content is durable.
     func write(in folder: String, _ fileSystem: any FileSystem) throws(FileError) {
         let cipher = ledger.logKeys.last?.cipher ?? .aes256GCM
-        var writer = ByteWriter()
-        writer.uint32(Self.magic)
-        writer.uint16(Self.formatVersion)
-        writer.uint8(cipher.rawValue)
-        writer.uint64(root.generation)
-        root.wrapped.encode(to: &writer)
+        var writer = ByteWriter(appendingTo: Self.header(root, cipher))
+        let purpose = Self.purpose(root, cipher)
         let keyring = Self.keyring(of: root, cipher, provider)
-        writer.lengthPrefixed(SealedBox.file(Self.name, ledger.encoded().array, keyring))
+        writer.lengthPrefixed(SealedBox.file(purpose, ledger.encoded().array, keyring))
         writer.zeros(Self.pageBytes - 1 - (writer.bytes.count + 3) % Self.pageBytes)
         writer.uint32(CRC32C(writer.bytes).rawValue)
         try fileSystem.replace(Self.name, in: folder, with: writer.bytes + writer.bytes)
+    }
+
+    private static func header(_ root: RootKey, _ cipher: Cipher) -> [UInt8] {
+        var writer = ByteWriter()
+        writer.uint32(magic)
+        writer.uint16(formatVersion)
+        writer.uint8(cipher.rawValue)
+        writer.uint64(root.generation)
+        root.wrapped.encode(to: &writer)
+        return writer.take()
+    }
+
+    private static func purpose(_ root: RootKey, _ cipher: Cipher) -> String {
+        name + " " + header(root, cipher).map { hexadecimal(UInt64($0), digits: 2) }.joined()
     }
 
     /// Opens the file with the master key, and changes nothing. May block for seconds.
@@ -88,13 +100,18 @@ package struct FolderKeys: Sendable {
             guard try fileSystem.exists(path) else { return nil }
             let file = try fileSystem.open(path, .read)
             let bytes = try file.read(at: 0, count: min(file.size(), bytesMax))
-            let halves = [bytes.prefix(bytes.count / 2), bytes.suffix(bytes.count / 2)]
-            var reader =
-                try
-                (try? ByteReader.checked(Array(halves[0]), magic: magic, version: formatVersion))
-                ?? ByteReader.checked(Array(halves[1]), magic: magic, version: formatVersion)
-            var opened = try open(&reader, provider)
-            opened.needsRepair = halves[0] != halves[1]
+            let first = Array(bytes.prefix(bytes.count / 2))
+            let second = Array(bytes.suffix(bytes.count / 2))
+            var opened: FolderKeys
+            do {
+                opened = try open(first, provider)
+            } catch {
+                // A damaged second half must not hide a problem with the master key.
+                let other = try? ByteReader.checked(second, magic: magic, version: formatVersion)
+                guard other != nil, first != second else { throw error }
+                opened = try open(second, provider)
+            }
+            if first != second { opened.needsRepair = true }
             return opened
         } catch let error as FileError {
             throw .file(error)
@@ -107,9 +124,8 @@ package struct FolderKeys: Sendable {
         }
     }
 
-    private static func open(_ reader: inout ByteReader, _ provider: (any KeyProvider)?) throws
-        -> FolderKeys
-    {
+    private static func open(_ half: [UInt8], _ provider: (any KeyProvider)?) throws -> FolderKeys {
+        var reader = try ByteReader.checked(half, magic: magic, version: formatVersion)
         let cipher: Cipher = try reader.choice("cipher")
         let (generation, wrapped) = (try reader.uint64(), try WrappedKey(from: &reader))
         let box = try reader.lengthPrefixedBytes("ledger", atMost: bytesMax).array
@@ -120,13 +136,16 @@ package struct FolderKeys: Sendable {
             material: try provider.unwrap(wrapped), wrapped: wrapped, generation: generation)
         guard SealedBox.key(of: box) != .plain else { throw KeyError.tampered }
         let content = try SealedBox.open(
-            box, purpose: name, with: keyring(of: root, cipher, provider))
+            box, purpose: purpose(root, cipher), with: keyring(of: root, cipher, provider))
         let ledger = try KeyLedger(decoding: Bytes(content))
         let ciphers = provider.ciphers
         for key in ledger.logKeys + ledger.storeKeys where !ciphers.contains(key.cipher) {
             throw KeyError.unsupported(key.cipher)
         }
-        return FolderKeys(ledger, root: root, provider)
+        var opened = FolderKeys(ledger, root: root, provider)
+        let padding = reader.rest()
+        opened.needsRepair = padding != Bytes([UInt8](repeating: 0, count: padding.count))
+        return opened
     }
 
     /// Creates the first keys of a node that joins an encrypted cluster. May block for seconds.

@@ -83,14 +83,15 @@ package struct FolderSurvey: Sendable {
     /// A folder that belongs to no open store, such as a quarantined replica or a split's new
     /// tablet. Its keys are unknown. Nil if there is none.
     let strayFolder: String?
-    /// Whether the copy of the directory or of the access rules is not under the newest key.
+    /// Whether the identity, the directory or the access rules are not under the newest key.
     private(set) var hasOutdatedCopies = false
 
-    /// Looks at a data folder. Blocks the thread.
+    /// Looks at a data folder. Brings each ``NumberFile`` under the newest key, because no other
+    /// job writes these files. Blocks the thread.
     ///
     /// - Parameter known: the folders of the open stores.
     package init(
-        of folder: String, known: Set<String>, logKey: KeyID, _ fileSystem: any FileSystem
+        of folder: String, known: Set<String>, keyring: (any Keyring)?, _ fileSystem: any FileSystem
     ) throws(FileError) {
         var paths: [String] = []
         for parent in [NodeFolder.tablets(in: folder), NodeFolder.snapshots(in: folder)]
@@ -100,10 +101,23 @@ package struct FolderSurvey: Sendable {
             try fileSystem.syncDirectory(parent)
         }
         strayFolder = paths.first { !known.contains($0) }
-        for path in [DirectoryFile.file, RulesCopy.file].map({ "\(folder)/\($0.name)" })
-        where try fileSystem.exists(path) {
+        let logKey = keyring?.current ?? KeyID.plain
+        func isOutdated(_ file: CheckedFile) throws(FileError) -> Bool {
+            let path = "\(folder)/\(file.name)"
+            guard try fileSystem.exists(path) else { return false }
             let head = try fileSystem.open(path, .read).read(at: 0, count: SealedBox.overheadBytes)
-            if SealedBox.key(of: head) != logKey { hasOutdatedCopies = true }
+            return SealedBox.key(of: head) != logKey
         }
+        for list in NumberFile.all where try isOutdated(list.file) {
+            let numbers = try list.read(from: folder, fileSystem, keyring: keyring)
+            try list.write(numbers, in: folder, fileSystem, keyring: keyring)
+        }
+        hasOutdatedCopies =
+            SealedIdentity.key(of: try NodeFolder.identityBytes(in: folder, fileSystem)) != logKey
+        for file in [DirectoryFile.file, RulesCopy.file] where try isOutdated(file) {
+            hasOutdatedCopies = true
+        }
+        // A replaced file must not return after a power cut either.
+        try fileSystem.syncDirectory(folder)
     }
 }

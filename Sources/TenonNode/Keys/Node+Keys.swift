@@ -5,7 +5,7 @@ package import TenonWire
 
 /// A background job of ``KeyVault``.
 enum KeyJob {
-    case wrap, save, survey
+    case wrap, save, survey, sealIdentity
 }
 
 /// Carries out the decisions of ``KeyVault``. A node without a master key has no vault.
@@ -52,11 +52,11 @@ extension Node {
             return
         }
         let known = Set(tablets.all.map(\.store.directory))
-        let key = opening.folderKeys?.ledger.logKeys.last?.id ?? .plain
+        let keyring = opening.folderKeys?.logKeyring
         start(.keys(.survey), lane: .urgent) { [fileSystem = opening.fileSystem, dataFolder] in
             do throws(FileError) {
                 return .surveyed(
-                    try FolderSurvey(of: dataFolder, known: known, logKey: key, fileSystem))
+                    try FolderSurvey(of: dataFolder, known: known, keyring: keyring, fileSystem))
             } catch {
                 return .fileFailure(error)
             }
@@ -75,6 +75,8 @@ extension Node {
             disk.vault?.endSurvey(survey, at: time)
             if survey.hasOutdatedCopies { saveCopiesAgain() }
         case (.survey, .fileFailure): disk.vault?.endSurvey(nil, at: time)
+        // After a failure, the next survey finds the old file.
+        case (.sealIdentity, _): followLogic()
         default: preconditionFailure("job \(job) gave \(outcome)")
         }
         handOutKeys()
@@ -105,6 +107,9 @@ extension Node {
     private func saveCopiesAgain() {
         if cluster.directory.version > .zero { cluster.saveAgain() }
         access.copy.saveAgain()
+        if identity.cluster != .none, !jobs.isSavingIdentity {
+            writeIdentity(identity, for: .keys(.sealIdentity))
+        }
     }
 
     /// Whether a new replica would get a key, or needs none. Otherwise the node prepares the key.

@@ -42,13 +42,13 @@ struct FolderMigration {
     /// Migrates the folder. Blocks the thread until the result is durable.
     func run() throws(FileError) {
         if isPlanted(.identityMigratedFirst) {
-            try NodeFolder.write(identity, in: directory, fileSystem: fileSystem)
+            try NodeFolder.write(identity, in: directory, fileSystem: fileSystem, keys: nil)
         }
         // A copy from an interrupted migration is written again, because it may not be durable.
         if let copy = try readCopy() {
             try DirectoryFile.write(copy, in: directory, fileSystem: fileSystem)
         }
-        try NodeFolder.write(identity, in: directory, fileSystem: fileSystem)
+        try NodeFolder.write(identity, in: directory, fileSystem: fileSystem, keys: nil)
     }
 
     /// Returns the copy of the directory, from either format; nil if it is missing or damaged.

@@ -25,14 +25,19 @@ struct JobTable {
 
     /// Whether a job writes the folder's identity. - Complexity: O(jobs).
     var isSavingIdentity: Bool {
-        purposes.values.contains { if case .saveIdentity = $0 { true } else { false } }
+        purposes.values.contains { purpose in
+            switch purpose {
+            case .saveIdentity, .keys(.sealIdentity): true
+            default: false
+            }
+        }
     }
 
     /// Whether a job outside of the open stores may write with an earlier keyring.
     var holdsKeyring: Bool {
         purposes.values.contains { purpose in
             switch purpose {
-            case .openReplica, .saveDirectory, .saveRules: true
+            case .openReplica, .saveDirectory, .saveRules, .saveIdentity, .keys(.sealIdentity): true
             default: false
             }
         }

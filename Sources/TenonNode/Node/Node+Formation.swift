@@ -30,13 +30,16 @@ extension Node {
     }
 
     /// Writes the identity to the data folder. The node uses it when the write is durable.
-    func save(_ changed: FolderIdentity) {
+    func save(_ changed: FolderIdentity) { writeIdentity(changed, for: .saveIdentity(changed)) }
+
+    /// Starts a job that writes the identity, under the newest key if the folder has keys.
+    func writeIdentity(_ changed: FolderIdentity, for purpose: JobPurpose) {
         let dataFolder = self.dataFolder
-        let fileSystem = opening.fileSystem
+        let (fileSystem, keys) = (opening.fileSystem, opening.folderKeys)
         start(
-            .saveIdentity(changed), lane: .urgent,
+            purpose, lane: .urgent,
             perform: BackgroundJob.changingFiles { () throws(FileError) in
-                try NodeFolder.write(changed, in: dataFolder, fileSystem: fileSystem)
+                try NodeFolder.write(changed, in: dataFolder, fileSystem: fileSystem, keys: keys)
             })
     }
 

@@ -119,6 +119,7 @@ package struct NodeStart {
                 from: dataFolder, fileSystem: fileSystem, keyring: folder.keys?.logKeyring)
             try readRules()
             try readAbandonedTablets()
+            try noteIgnoredFiles()
         } catch {
             throw .file(error)
         }
@@ -137,8 +138,23 @@ package struct NodeStart {
 
     private mutating func readAbandonedTablets() throws(FileError) {
         guard !identity.lost.isEmpty else { return }
-        let numbers = try NumberFile.abandonedTablets.read(from: dataFolder, opening.fileSystem)
+        let numbers = try NumberFile.abandonedTablets.read(
+            from: dataFolder, opening.fileSystem, keyring: opening.folderKeys?.logKeyring)
         abandonedTablets = numbers.map { TabletID($0) }
+    }
+
+    /// Reports the damaged files of an encrypted folder that the node can do without (Rule L8).
+    private mutating func noteIgnoredFiles() throws(FileError) {
+        guard let keyring = opening.folderKeys?.logKeyring else { return }
+        for file in [DirectoryFile.file] + NumberFile.all.map(\.file) {
+            guard case .damaged = try file.content(in: dataFolder, opening.fileSystem, keyring)
+            else { continue }
+            notices.append(
+                Notice(
+                    .warning, .fileDamaged,
+                    "\(dataFolder)/\(file.name) is damaged, and the node ignores it: check the disk"
+                ))
+        }
     }
 
     private mutating func readRules() throws(FileError) {
@@ -254,6 +270,20 @@ package struct NodeStart {
                     .error, .logDamaged,
                     "\(report.tamperedBatches) batches of the log have valid checksums, but fail "
                         + "their authentication: find out who has changed this disk"))
+        }
+        for name in report.changedSegments {
+            notices.append(
+                Notice(
+                    .error, .logDamaged,
+                    "bytes of \(name) in the log have changed: check the disk, and who can write to it"
+                ))
+        }
+        for name in report.tornSegments {
+            notices.append(
+                Notice(
+                    .warning, .logTornTail,
+                    "\(name) in the log has bytes that no complete write explains: unless this "
+                        + "node has crashed, check the disk, and who can write to it"))
         }
         if report.damagedBatches > 0 {
             notices.append(

@@ -68,4 +68,10 @@ package struct StoppedReplica {
         logReset = tablet.raft.takeReady().logReset
         machine = tablet.machine
     }
+
+    /// Returns the file and its problem if the initializer has failed for lack of a key or a cipher.
+    package static func keyProblem(in error: any Error) -> (file: String, problem: KeyError)? {
+        guard case StoreError.key(let file, let problem) = error else { return nil }
+        return (file, problem)
+    }
 }
