@@ -88,6 +88,42 @@ import Testing
         }
     }
 
+    @Test func `no file of a backup opens with a changed byte`() async throws {
+        await cluster.rotateKeys()
+        var agent = try await agent()
+        _ = try await agent.runRound()
+        let (open, files) = (try await unlocked(), await target.files)
+        #expect(Set(files.keys.map { $0.prefix { $0 != "/" } }).count == 6)
+        for (name, file) in files where name != BackupLabel.name {
+            var accepted: [Int] = []
+            for place in 0..<file.count {
+                var changed = file.array
+                changed[place] ^= 1 << (place % 8)
+                var mended = ByteWriter(appendingTo: changed)
+                let end = file.count - 4
+                mended.patch(uint32: CRC32C(changed, in: 0..<end).rawValue, at: end)
+                for forged in [Bytes(changed), Bytes(mended.bytes)] where forged != file {
+                    try await target.set(name, to: forged)
+                    let read = try? await open.read(name, from: 0, count: 1)
+                    if read?.isEmpty == false { accepted.append(place) }
+                }
+            }
+            #expect(accepted == [], "\(name)")
+        }
+    }
+
+    @Test func `every flipped bit of the label is found`() async throws {
+        await cluster.rotateKeys()
+        _ = try await agent()
+        let label = try #require(await target.files[BackupLabel.name]).array
+        for bit in 0..<8 * label.count {
+            var changed = label
+            changed[bit / 8] ^= 1 << (bit % 8)
+            try await target.set(BackupLabel.name, to: Bytes(changed))
+            await #expect(throws: BackupError.self, "bit \(bit)") { try await unlocked() }
+        }
+    }
+
     @Test func `missing and wrong keys are refused`() async throws {
         await cluster.rotateKeys()
         _ = try await agent()

@@ -31,28 +31,37 @@ package struct BackupLabel: Codable, Hashable, Sendable {
             label.format = BackupLabel.encryptedFormat
             label.proof = Base64.encode(Bytes(try target.seal(provenText, 0, of: BackupLabel.name)))
         }
-        try await target.write(BackupLabel.name, Bytes(try JSONText.encode(label, pretty: true)))
+        try await target.write(BackupLabel.name, label.encoded())
+    }
+
+    /// An encrypted backup has only one spelling of its label, so that each changed byte shows.
+    private func encoded() throws -> Bytes {
+        Bytes(try JSONText.encode(self, pretty: !isEncrypted))
     }
 
     /// Throws unless `target` has the key with which the backup began.
     func requireKeys(of target: EncryptedTarget) throws {
         do throws(KeyError) {
             let box = Base64.decode(proof ?? "") ?? Bytes()
-            guard Bytes(try target.open(box, 0, of: BackupLabel.name)) == provenText else {
+            guard Bytes(try target.open(box, 0, of: BackupLabel.name)) == provenText,
+                Base64.encode(box) == proof
+            else {
                 throw .tampered
             }
         } catch {
+            let remedy = error == .tampered ? ", or remove the file if it is damaged" : ""
             throw BackupError(
                 .refused,
                 "\(target)/\(BackupLabel.name): \(error); give the newest key export of cluster "
-                    + "\(cluster), or remove the file if it is damaged")
+                    + "\(cluster)" + remedy)
         }
     }
 
     /// Returns the label of a target; nil if the target has none.
     static func read(from target: any BackupTarget) async throws -> BackupLabel? {
         guard let bytes = try await target.read(name, from: 0, count: 4_096) else { return nil }
-        guard let label = try? JSONDecoder().decode(BackupLabel.self, from: Data(bytes.array))
+        guard let label = try? JSONDecoder().decode(BackupLabel.self, from: Data(bytes.array)),
+            try !label.isEncrypted || label.encoded() == bytes
         else {
             throw BackupError(.damaged, "\(target)/\(name) is damaged: remove the file")
         }
