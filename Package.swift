@@ -179,7 +179,7 @@ let package = Package(
             dependencies: [
                 "TenonAuthority", "TenonSecurity", "TenonOperations",
                 "TenonServer", "TenonClient", "TenonText", "TenonNode", "TenonRecovery",
-                "TenonWire", "TenonCore", "CTenon",
+                "TenonStore", "TenonCompression", "TenonWire", "TenonCore", "CTenon",
             ], swiftSettings: strict),
         .target(
             name: "TenonDrills",

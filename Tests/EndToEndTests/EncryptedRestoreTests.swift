@@ -1,4 +1,5 @@
 import Foundation
+import TenonLocalCluster
 import Testing
 
 /// The steps of "Encrypt the backup" in Docs/Guides/Backup.md.
@@ -44,10 +45,18 @@ struct EncryptedRestoreTests {
             try await old.succeed("keyspace", "create", "cards")
             try await old.succeed("put", "--keyspace", "cards", canary, canary)
             try await old.succeed("put", "--keyspace", "cards", "long", longValue)
+            for key in ["neighbour-1", "neighbour-2"] {
+                try await old.succeed("put", "--keyspace", "cards", key, "1")
+            }
             try await old.succeed("keyspace", "compact", "cards")
             try await old.succeed("backup", "run", "--to", plain, "--once")
             // The control: only decompression shows the long value in plain files.
-            for root in [plain, old.data(of: "n1") + "/cell-0/tablets"] {
+            let cell = old.data(of: "n1") + "/cell-0"
+            // A table stores only the last byte of this key.
+            #expect(try CanarySearch("neighbour-2").files(in: cell + "/tablets") != [])
+            #expect(try CanarySearch(longValue).files(in: cell + "/log") != [])
+            for root in [plain, cell + "/tablets"] {
+                #expect(try CanarySearch(longValue).files(in: root) != [])
                 #expect(try files(with: longValue, in: root, decompressing: false) == [])
                 #expect(try files(with: longValue, in: root) != [])
             }
@@ -60,6 +69,7 @@ struct EncryptedRestoreTests {
             try await old.succeed("backup", "run", "--to", backup, "--once")
             for root in [backup, old.data(of: "n1")] {
                 #expect(try files(with: canary, in: root) == [])
+                #expect(try CanarySearch(canary).files(in: root) == [])
             }
             content = try await old.succeed("scan", "--keyspace", "cards")
             try FileManager.default.copyItem(

@@ -94,7 +94,7 @@ enum HouseTable {
             targets: [
                 "TenonAuthority", "TenonSecurity", "TenonOperations",
                 "TenonServer", "TenonClient", "TenonText", "TenonNode", "TenonRecovery",
-                "TenonWire", "TenonCore", "CTenon",
+                "TenonStore", "TenonCompression", "TenonWire", "TenonCore", "CTenon",
             ],
             toolchain: ["Glibc", "Synchronization", "Dispatch", "Foundation"]),
         "TenonDrills": Row(

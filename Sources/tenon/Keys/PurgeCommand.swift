@@ -50,8 +50,7 @@ struct PurgeCommand: AsyncParsableCommand {
             discussion: """
                 The command needs no cluster, and changes no file. In the folder of a node, it \
                 looks for keys of the keyspace, which needs the master key. In all folders, it \
-                searches the stored bytes for the canary. Choose a random text as the canary, \
-                because compression can hide a text that resembles its neighbours.
+                searches for the canary, also in the compressed parts of logs, tables and backups.
 
                 The exit code is 1 if a signature is invalid, a node has not finished, or \
                 something is found.
