@@ -30,17 +30,25 @@ static inline int copenssl_hkdf(const char *digest, const void *key, size_t key_
     return result;
 }
 
+// Returns a context for `copenssl_gcm`, with an expanded key; NULL if OpenSSL fails.
+static inline EVP_CIPHER_CTX *copenssl_new_gcm(
+    const EVP_CIPHER *cipher, int encrypts, const unsigned char *key) {
+    EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
+    if (context && EVP_CipherInit_ex2(context, cipher, key, NULL, encrypts, NULL) > 0) return context;
+    EVP_CIPHER_CTX_free(context);
+    return NULL;
+}
+
 // Encrypts or decrypts `bytes` bytes in GCM. A tag of 16 bytes follows the encrypted bytes. The
 // initialization vector is the nonce in 12 bytes, little-endian.
 // Returns 1 on success, 0 for a wrong tag, and -1 if OpenSSL fails.
-static inline int copenssl_gcm(const EVP_CIPHER *cipher, int encrypts, const unsigned char *key,
+static inline int copenssl_gcm(EVP_CIPHER_CTX *context, int encrypts,
     uint64_t nonce, const void *header, int header_bytes, const void *in, int bytes,
     unsigned char *out) {
     unsigned char vector[12] = {0}, rest[EVP_MAX_BLOCK_LENGTH];
     for (int place = 0; place < 8; place++) vector[place] = (unsigned char)(nonce >> 8 * place);
     int count = 0, result = -1;
-    EVP_CIPHER_CTX *context = EVP_CIPHER_CTX_new();
-    if (context && EVP_CipherInit_ex2(context, cipher, key, vector, encrypts, NULL) > 0
+    if (EVP_CipherInit_ex2(context, NULL, NULL, vector, encrypts, NULL) > 0
         && (header_bytes == 0 || EVP_CipherUpdate(context, NULL, &count, header, header_bytes) > 0)
         && (bytes == 0 || EVP_CipherUpdate(context, out, &count, in, bytes) > 0)) {
         if (encrypts) {
@@ -52,7 +60,6 @@ static inline int copenssl_gcm(const EVP_CIPHER *cipher, int encrypts, const uns
             if (result == 0) ERR_clear_error();
         }
     }
-    EVP_CIPHER_CTX_free(context);
     return result;
 }
 

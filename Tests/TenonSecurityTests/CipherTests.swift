@@ -24,6 +24,11 @@ import Testing
         #expect(try sealer.open(sealed, nonce: nonce, authenticating: "header") == text.array)
         let tagged = Bytes(text.array + sealer.tag(of: text, nonce: 1))
         #expect(sealer.isAuthentic(tagged, nonce: 1) && !sealer.isAuthentic(tagged, nonce: 2))
+        // A context that has served other calls gives the same bytes.
+        #expect(sealer.seal(text, nonce: nonce, authenticating: "header") == sealed.array)
+        for _ in 1...2 {
+            #expect(try sealer.open(sealed, nonce: nonce, authenticating: "header") == text.array)
+        }
     }
 
     @Test func `a host has AES, and names each cipher that it lacks`() {

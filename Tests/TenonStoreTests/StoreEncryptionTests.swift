@@ -111,17 +111,17 @@ extension ToyCipher {
         #expect(try filesWithCanary(rig) == 0 && rig.store.keyUsage.usedKeys == [KeyID(1)])
     }
 
-    @Test func `every changed byte is found, although all checksums are valid`() throws {
-        // The polynomial of CRC-32C. Its multiples change no checksum that covers them.
-        let pattern: [UInt8] = [0xF1, 0x76, 0xEC, 0x05, 0x01]
+    /// The second pattern is the polynomial of CRC-32C, which changes no checksum that covers it.
+    @Test(arguments: [[0x01], [0xF1, 0x76, 0xEC, 0x05, 0x01]] as [[UInt8]])
+    func `every changed byte is found, also with valid checksums`(pattern: [UInt8]) throws {
         let rig = try rig(cipher.keyring([1]))
-        for name in try rig.disk.list(rig.directory).dropFirst() {
+        for name in try rig.disk.list(rig.directory) {
             let path = rig.directory + "/" + name
             let content = try #require(rig.disk.contents(of: path))
             for place in 0...content.count - pattern.count {
                 var changed = content
                 for (step, byte) in pattern.enumerated() { changed[place + step] ^= byte }
-                try #require(CRC32C(changed) == CRC32C(content))
+                try #require((CRC32C(changed) == CRC32C(content)) == (pattern.count > 1))
                 try rig.disk.open(path, .readWrite).write(changed, at: 0)
                 if name == Manifest.fileName {
                     #expect(throws: StoreError.self, "at \(place)") { try rig.reopen() }

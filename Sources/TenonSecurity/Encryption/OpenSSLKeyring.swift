@@ -72,10 +72,13 @@ extension Cipher {
     }
 }
 
-/// A block cipher in Galois/Counter Mode. Each call has its own context, so threads share no state.
+/// A block cipher in Galois/Counter Mode.
 private struct GCMSealer: Sealer {
     let algorithm: OpenSSLObject
     let key: Secret
+    /// A context for each direction, because a new context costs as much as 3 KiB of data. A call
+    /// takes the context out, so no thread waits for the cipher of another.
+    let idle = Locked<(sealing: OpenSSLObject?, opening: OpenSSLObject?)>((nil, nil))
 
     func seal(_ plain: Bytes, nonce: UInt64, authenticating header: Bytes) -> [UInt8] {
         run(plain, encrypts: true, nonce: nonce, header: header).output
@@ -94,18 +97,39 @@ private struct GCMSealer: Sealer {
         _ input: Bytes, encrypts: Bool, nonce: UInt64, header: Bytes
     ) -> (output: [UInt8], isAuthentic: Bool) {
         let count = input.count - (encrypts ? 0 : KeyStamp.tagBytes)
-        var output = [UInt8](repeating: 0, count: count + (encrypts ? KeyStamp.tagBytes : 0))
-        let result: Int32 = unsafe algorithm.with { cipher in
-            unsafe header.withUnsafeBytes { header in
-                unsafe input.withUnsafeBytes { input in
-                    unsafe copenssl_gcm(
-                        cipher, encrypts ? 1 : 0, key.revealed.array, nonce, header.baseAddress,
-                        Int32(header.count), input.baseAddress, Int32(count), &output)
+        let outputBytes = count + (encrypts ? KeyStamp.tagBytes : 0)
+        let context = takeContext(encrypts: encrypts)
+        var result: Int32 = 0
+        let output = unsafe [UInt8](unsafeUninitializedCapacity: outputBytes) { buffer, written in
+            let target = buffer.baseAddress
+            result = unsafe context.with { context in
+                unsafe header.withUnsafeBytes { header in
+                    unsafe input.withUnsafeBytes { input in
+                        unsafe copenssl_gcm(
+                            context, encrypts ? 1 : 0, nonce, header.baseAddress,
+                            Int32(header.count), input.baseAddress, Int32(count), target)
+                    }
                 }
             }
+            written = result == 1 ? outputBytes : 0
         }
         // A failure of OpenSSL must not look like damage, which would start a repair.
         precondition(result >= 0, "\(SecurityError(openSSL: "a cipher has failed"))")
-        return (output, result == 1)
+        guard result == 1 else { return (output, false) }
+        idle.withLock { if encrypts { $0.sealing = context } else { $0.opening = context } }
+        return (output, true)
+    }
+
+    private func takeContext(encrypts: Bool) -> OpenSSLObject {
+        let kept = idle.withLock { encrypts ? $0.sealing.take() : $0.opening.take() }
+        if let kept { return kept }
+        let made = unsafe algorithm.with {
+            unsafe copenssl_new_gcm($0, encrypts ? 1 : 0, key.revealed.array)
+        }
+        do {
+            return try unsafe OpenSSLObject(made, free: EVP_CIPHER_CTX_free)
+        } catch {
+            preconditionFailure("a cipher cannot begin: \(error)")
+        }
     }
 }

@@ -116,7 +116,8 @@ enum BlockFrame {
         guard framed.count == place.bytes, framed.count >= headerBytes else {
             throw damage(file, place, "\(framed.count) B instead of \(place.bytes)")
         }
-        guard CRC32C(framed[4..<framed.count]) == place.checksum else {
+        // The tag of an encrypted block covers the same bytes as the checksum, and their position.
+        guard key != nil || CRC32C(framed[4..<framed.count]) == place.checksum else {
             throw damage(file, place, "checksum")
         }
         let decrypted: [UInt8]?
