@@ -233,6 +233,28 @@ import Testing
         #expect(!isFull(cluster))
     }
 
+    @Test func `the reserve of a full keyspace needs a request, and has an end`() throws {
+        let cluster = try filled()
+        func passes(_ steps: Operation...) -> Bool {
+            let transaction = Transaction(conditions: [], then: steps)
+            return cluster.write(.transaction(transaction), tablet: first.next).isAnswered
+        }
+        func put(_ key: Bytes, count: Int) -> Operation {
+            .put(key: key, value: Bytes([UInt8](repeating: 1, count: count)), condition: .none)
+        }
+        #expect(passes(put("~", count: 1), QuotaReserve.request))
+        #expect(!passes(put("~", count: 1), .delete(key: "~1", condition: .none)))
+        #expect(passes(put([0xFF, 1], count: 1_024)))
+        #expect(!passes(put([0xFF, 1], count: 1_025)) && !passes(put([0xFF, 1, 1], count: 1)))
+
+        let node = try #require(cluster.hosts[0].node)
+        let record = try #require(node.cluster.directory.tablets.first { $0.id == first })
+        var (ledger, use) = (node.clients.quotas, QuotaUse())
+        use.sizes = [.init(tablet: first, generation: record.generation, bytes: 65 << 20)]
+        ledger.note(use, of: NodeID(2), now: .zero)
+        #expect(!ledger.hasReserve(in: .default))
+    }
+
     @Test func `neither a new leader nor a split counts data twice`() throws {
         let cluster = try filled()
         try set(.bytesMax, 300_000, cluster)
