@@ -87,11 +87,11 @@ import Testing
         #expect(groups == Array(repeating: size, count: 600 / interval / size))
     }
 
-    /// Returns the pauses in a second of refusals, among which other requests may pass.
-    private func pauses(otherEvery period: Int = .max, wait: Int) -> [Int] {
+    /// Returns the pauses during 1,000 refusals, among which other requests may pass.
+    private func pauses(otherEvery period: Int = .max, gap: Int = 1, wait: Int) -> [Int] {
         var streak = ExcessStreak()
         return (1...1_000).compactMap { step in
-            let now = Instant.zero + .milliseconds(5_000 + step)
+            let now = Instant.zero + .milliseconds(5_000 + step * gap)
             streak.noteArrival()
             guard step % period != 0 else { return nil }
             streak.noteExcess(now: now)
@@ -103,6 +103,7 @@ import Testing
         #expect(pauses(wait: 900) == Array(repeating: 20, count: 40))
         #expect(pauses(wait: 50) == Array(repeating: 5, count: 160))
         #expect(pauses(otherEvery: 150, wait: 900).isEmpty)
+        #expect(pauses(gap: 300, wait: 900).isEmpty)
     }
 
     @Test func `the window grows with the served work, and returns to its least size`() {

@@ -5,13 +5,14 @@ import TenonCore
 ///
 /// A request that need not wait ends the streak, because keyspaces can share a connection.
 struct ExcessStreak {
-    /// The length of a streak from which the connection pauses.
+    /// The length of a streak from which the connection pauses. A gap of this length ends it.
     private static let lengthMin = TimeSpan.milliseconds(200)
     private static let pauseMax = TimeSpan.milliseconds(20)
 
     /// The requests since the last one that could not start.
     private var arrivals = 0
     private var start: Instant?
+    private var last = Instant.zero
     private var pausedUntil = Instant.zero
 
     /// Counts a request of any kind.
@@ -19,8 +20,8 @@ struct ExcessStreak {
 
     /// Notes that the last request cannot start.
     mutating func noteExcess(now: Instant) {
-        if arrivals > 1 || start == nil { start = now }
-        arrivals = 0
+        if arrivals > 1 || start == nil || now.since(last) >= Self.lengthMin { start = now }
+        (arrivals, last) = (0, now)
     }
 
     /// Returns the pause after a refusal; nil for none.
