@@ -42,6 +42,7 @@ final class RangeCounts: Sendable {
 
     /// Takes the changes of a commit.
     func note(_ changes: [KeyChange]) {
+        guard !changes.isEmpty else { return }
         state.withLock { state in
             for change in changes where change.record.isLive != (change.previous?.isLive ?? false) {
                 let shift = Shift(

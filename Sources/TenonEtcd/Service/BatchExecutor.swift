@@ -121,13 +121,13 @@ final class BatchExecutor {
         }
         lastChangeCount = changes.count
         try await finish(batch, answers, changes)
+        if isTick { try await store.view.extendFilter() }
     }
 
     private func keepHouse(isTick: Bool) async throws {
         if isTick {
             lastTick = leases.now
             watches.forgetGone()
-            try await store.view.extendFilter()
         }
         guard allowed >= .compaction else { return }
         if isTick {
