@@ -3,6 +3,7 @@
 //	judge compare SEED CALLS ETCD GATEWAY   the same random calls must get the same answers
 //	judge history ENDPOINT…                 load until the input ends, then check the history
 //	judge recipes ENDPOINT                  the client's mutex and STM must lose no increment
+//	judge status URL FILE                   prints the gRPC status of a call with this body
 //
 // The exit code is 1 for a wrong answer, and 2 if there is no verdict.
 package main
@@ -94,6 +95,8 @@ func main() {
 		judgeHistory(words)
 	case "recipes":
 		recipes(connect(words...))
+	case "status":
+		fmt.Println(statusOf(words[0], must(os.Open(words[1]))))
 	default:
 		panic("unknown command " + os.Args[1])
 	}
