@@ -147,6 +147,14 @@ def active(gateways):
 class ClusterTest(unittest.TestCase):
     """Each test has three nodes. With TENON_KEEP, its folder stays."""
 
+    def run(self, result=None):
+        """Ends the servers after an interruption too, when unittest omits the cleanups."""
+        signal.signal(signal.SIGTERM, signal.default_int_handler)
+        try:
+            return super().run(result)
+        finally:
+            self.doCleanups()
+
     def setUp(self):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="tenon-etcd-"))
         if not os.environ.get("TENON_KEEP"):
