@@ -58,8 +58,6 @@ let package = Package(
         // Only tenon-gateway compiles these two.
         .package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"),
         .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: []),
-        // Makes the documentation of TenonClient. Builds of the products do not compile it.
-        .package(url: "https://github.com/swiftlang/swift-docc-plugin", from: "1.5.0"),
     ],
     targets: [
         // The engine: the toolchain and liblz4 only.

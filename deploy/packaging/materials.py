@@ -10,8 +10,6 @@ import re
 import subprocess
 import sys
 
-# These packages only build the documentation.
-TOOLS = {"swift-docc-plugin", "swift-docc-symbolkit"}
 # The shared libraries, by their Debian packages.
 LIBRARIES = {
     "libc6": "LGPL-2.1-or-later", "libssl3": "Apache-2.0", "liblz4-1": "BSD-2-Clause",
@@ -78,14 +76,13 @@ def copyright_text(linked, checkouts):
     for pattern in "*/NOTICE*", "*/Sources/*/LICENSE*":
         for path in sorted(checkouts.glob(pattern)):
             name = path.relative_to(checkouts)
-            if name.parts[0] not in TOOLS:
-                lines += ["", f"== {name}", "", path.read_text().strip()]
+            lines += ["", f"== {name}", "", path.read_text().strip()]
     return "\n".join(lines) + "\n"
 
 
 def main(root, checkouts, version, folder):
     pins = json.loads((root / "Package.resolved").read_text())["pins"]
-    linked = [package(pin, checkouts) for pin in pins if pin["identity"] not in TOOLS] + [runtime()]
+    linked = [package(pin, checkouts) for pin in pins] + [runtime()]
     tenon = component("tenon", version, "Apache-2.0", f"pkg:generic/tenon@{version}")
     materials = {
         "bomFormat": "CycloneDX", "specVersion": "1.5", "version": 1,
