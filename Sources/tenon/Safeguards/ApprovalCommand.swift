@@ -103,11 +103,11 @@ extension ApprovalCommand {
             let (action, span) = (try words.parsed(), lifetime?.span ?? .seconds(3_600))
             try await connection.withClient { client in
                 try await requireTrueName(in: action, client)
-                try await client.direct(.access(.safeguard(.approve(action, span))))
+                let version = try await client.direct(.access(.safeguard(.approve(action, span))))
                 guard action.kind == .backup else {
                     return print("approved for \(span.text): \(action)")
                 }
-                let known = try await client.describeAtLeader().safeguards.approvals
+                let known = try await client.describe(notBefore: version).safeguards.approvals
                 print(
                     known.contains { $0.action == action && $0.isStanding }
                         ? "approved until withdrawn: \(action)"
