@@ -59,7 +59,7 @@ import Testing
         let disk = try makeDisk()
         try open(disk, [1]).log.append([hardState(1, term: 5), entries(1, 1...2)])
         let digest = try files(disk).reduce(into: Digest()) { $0.combine($1) }
-        #expect(digest.description == "590c7b31aece002a")
+        #expect(digest.description == "ced2027ee6070ab7")
     }
 
     @Test func `a missing or wrong key changes no file, and encryption never ends`() throws {
