@@ -49,6 +49,20 @@ class Serving(ClusterTest):
         (self.folder / "body").write_bytes(body)
         return str(int(run("judge", "status", f"{server.url}/etcdserverpb.{method}", self.folder / "body").stdout))
 
+    def test_a_keyspace_at_its_quota_fails_over_and_can_be_emptied(self) -> None:
+        first = Gateway(self).ready()
+        for number in range(24):
+            first.call("kv/put", key=b"k%d" % number, value=random.Random(number).randbytes(1 << 19))
+        self.tenon("keyspace", "alter", "etcd", "--max-bytes", "4MiB")
+        eventually("puts are refused", lambda: "database space exceeded" in run(
+            "etcdctl", "--endpoints", first.url, "put", "a", "1", status=None).stderr)
+        second = Gateway(self).ready()
+        first.kill()
+        active([second])
+        self.assertEqual(second.call("kv/deleterange", key=b"k", range_end=b"l")["deleted"], "24")
+        second.call("kv/compaction", revision=second.revision())
+        eventually("puts work again", lambda: second.call("kv/put", key=b"a"))
+
     def test_bad_input_gets_the_errors_of_etcd(self) -> None:
         etcd, gateway = Etcd(self).ready(), Gateway(self).ready()
         for method, body in [
