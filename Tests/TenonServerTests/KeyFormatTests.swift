@@ -24,7 +24,7 @@ import Testing
         k7X90stPPJSuD1q7F2joxUlsoQSc3pg3xEth0BApIbMx2tQXOEk9Qf3ZCFVhUt8R9yOZh+7d1hlZmtzC1T0P1Xzm4Md/
         8FyK8fdFHpXaLa7fHOZT0qqVEACkC+zMKNQdKEBXKmRQxw6SXz0mQddE61ChDXOw38wEeFiEajM+Q8KDyrePN6dvOZJ2
         rAKpF6jWZEyHU0hZzWGOlNzAzGLY9o2w3H6M5AAs2df2Wp/MTGOVa4GKTEMMFiag1GGQFA3SGjjeUQ8cWOjhIPZJ4xJX
-        u+yzcpd50EktldFz9teeBIRSfClDKW8CntxD
+        u+yzIgI6DBWFfpfZ5LEF9of49XbzdGsCntxD
         """
 
     @Test func `the first formats of a folder's keys and of an export open`() throws {
