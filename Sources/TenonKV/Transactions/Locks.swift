@@ -183,23 +183,23 @@ package struct LockTable {
 
 /// The transactions that hold the same lock. Most locks have one holder, which needs no allocation.
 private struct LockHolders {
-    private var first: TransactionID?
+    private var one: TransactionID?
     private var others: Set<TransactionID> = []
 
     /// Adds a transaction that does not hold the lock yet.
     mutating func insert(_ id: TransactionID) {
-        if first == nil { first = id } else { others.insert(id) }
+        if one == nil { one = id } else { others.insert(id) }
     }
 
     /// Removes a holder, and leaves nil after the last holder.
     static func remove(_ id: TransactionID, from slot: inout LockHolders?) {
         guard var holders = slot.take() else { return }
-        if holders.first == id { holders.first = nil } else { holders.others.remove(id) }
-        if holders.first != nil || !holders.others.isEmpty { slot = holders }
+        if holders.one == id { holders.one = nil } else { holders.others.remove(id) }
+        if holders.one != nil || !holders.others.isEmpty { slot = holders }
     }
 
     func add(to all: inout Set<TransactionID>) {
-        if let first { all.insert(first) }
+        if let one { all.insert(one) }
         all.formUnion(others)
     }
 }
