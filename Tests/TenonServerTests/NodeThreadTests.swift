@@ -27,6 +27,21 @@ import Testing
         #expect(met.withLock { $0 } == 7)
     }
 
+    @Test func `a halted node waits for the job that writes its identity`() {
+        let threads = JobThreads(LaneWidths(urgent: 2))
+        threads.start()
+        defer { threads.stop() }
+        let gate = DispatchSemaphore(value: 0)
+        let job = BackgroundJob(id: JobID(1), lane: .urgent, keys: [.node]) {
+            gate.wait()
+            return .done
+        }
+        threads.perform(job) { _ in }
+        #expect(!threads.awaitNodeFiles(seconds: 1))
+        gate.signal()
+        #expect(threads.awaitNodeFiles(seconds: 600))
+    }
+
     @Test func `a slow job delays only the jobs of its tablet`() {
         let threads = JobThreads(LaneWidths(bulk: 2))
         threads.start()

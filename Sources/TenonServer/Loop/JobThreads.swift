@@ -1,3 +1,4 @@
+internal import Dispatch
 internal import NIOPosix
 import TenonCore
 import TenonNode
@@ -39,6 +40,14 @@ struct JobThreads: Sendable {
         case .bulk: bulk.add(reporting)
         case .service: NIOThreadPool.singleton.submit { _ in done(job.perform()) }
         }
+    }
+
+    /// Blocks until the earlier jobs for the node's own files have ended. False after `seconds`.
+    func awaitNodeFiles(seconds: Int) -> Bool {
+        let ended = DispatchSemaphore(value: 0)
+        let last = BackgroundJob(id: JobID(.max), lane: .urgent, keys: [.node]) { .done }
+        perform(last) { _ in ended.signal() }
+        return ended.wait(timeout: .now() + .seconds(seconds)) == .success
     }
 
     func stop() {

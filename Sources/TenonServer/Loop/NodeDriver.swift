@@ -180,13 +180,22 @@ final class NodeDriver: @unchecked Sendable {
         guard haltReason == nil else { return }
         haltReason = reason
         logger.critical("\(reason)")
+        if isFinal { recordFence() }
+        halted.succeed(ServerError(reason, isFinal: isFinal))
+    }
+
+    private static let fenceWaitSeconds: Int = 10
+
+    /// Waits for other writers of the identity first. The loop may block: the node has ended.
+    private func recordFence() {
+        guard jobThreads.awaitNodeFiles(seconds: Self.fenceWaitSeconds) else {
+            return logger.error("the disk is busy: a restart learns the reason from a peer again")
+        }
         do throws(FileError) {
-            // The event loop may wait for the disk here, because the node has ended.
             try node.recordFence()
         } catch {
             logger.error("that a recovery ended this node's epoch is not written down: \(error)")
         }
-        halted.succeed(ServerError(reason, isFinal: isFinal))
     }
 
     /// Ends the node without an error.
