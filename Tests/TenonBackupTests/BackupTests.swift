@@ -202,6 +202,7 @@ import Testing
         let end = try await complete(&agent)
         #expect(try await compare(with: cluster) == [start...start, end...end])
         #expect(try await Catalog(of: target).windows(of: "a") == [start...end])
+        #expect(try await Catalog(of: target).windows(without: ["b"]) == [start...end])
     }
 
     @Test func `a second replica finds a skipped item`() async throws {

@@ -117,15 +117,17 @@ package struct Catalog: Sendable {
 
     /// Returns the versions that can be restored, in ascending order.
     ///
-    /// - Parameter name: a keyspace; nil for all keyspaces together.
-    package func windows(of name: String? = nil) -> [ClosedRange<Timestamp>] {
+    /// - Parameter name: a keyspace; nil for all keyspaces together, except for `omitted`.
+    package func windows(of name: String? = nil, without omitted: [String] = []) -> [ClosedRange<
+        Timestamp
+    >] {
         var windows: [ClosedRange<Timestamp>] = []
         let gone = destroyed
         var previous: (through: Timestamp, living: Set<KeyspaceID>)?
         for stretch in stretches where stretch.manifest.through > previous?.through ?? .zero {
             let manifest = stretch.manifest
             let wanted = manifest.keyspaces.filter {
-                $0.name == name ?? $0.name && !gone.contains($0.id)
+                $0.name == name ?? $0.name && !gone.contains($0.id) && !omitted.contains($0.name)
             }
             // If a keyspace has vanished, the time of its drop and its last changes are unknown.
             let start = previous.flatMap {
@@ -157,8 +159,10 @@ package struct Catalog: Sendable {
     }
 
     /// Returns the error for a version that cannot be restored. It offers the nearest version.
-    func missing(_ version: Timestamp, of name: String?) -> BackupError {
-        let ends = windows(of: name).flatMap { [$0.lowerBound, $0.upperBound] }
+    func missing(_ version: Timestamp, of name: String?, without omitted: [String] = [])
+        -> BackupError
+    {
+        let ends = windows(of: name, without: omitted).flatMap { [$0.lowerBound, $0.upperBound] }
         if let name, ends.isEmpty,
             !destroyed.isDisjoint(
                 with: manifests.flatMap(\.keyspaces).filter { $0.name == name }.map(\.id))

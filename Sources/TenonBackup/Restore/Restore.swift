@@ -93,20 +93,20 @@ package struct Restore {
     }
 
     private mutating func plan() async throws {
-        let name = options.keyspace?.name
+        let (name, omitted) = (options.keyspace?.name, options.omitted)
         guard options.version != nil || !catalog.damaged.contains(NewestRound.name) else {
             throw BackupError(
                 .damaged,
                 "\(target)/\(NewestRound.name) is damaged; the last round in the list is of "
                     + "\(version.text): give --at \(version)")
         }
-        if let unknown = options.omitted.first(where: { !catalog.keyspaceNames.contains($0) }) {
+        if let unknown = omitted.first(where: { !catalog.keyspaceNames.contains($0) }) {
             throw BackupError(
                 .refused,
                 "--without: the backup has no keyspace \(unknown): see `tenon backup list`")
         }
         let wanted = catalog.keyspaces(at: version).filter {
-            $0.name == name ?? $0.name && !options.omitted.contains($0.name)
+            $0.name == name ?? $0.name && !omitted.contains($0.name)
         }
         var rounds = try await catalog.excerpt(for: wanted.map(\.id), at: version, in: target)
         if !rounds.damaged.isEmpty {
@@ -115,12 +115,12 @@ package struct Restore {
             rounds = catalog
         }
         guard let manifest = rounds.manifest(at: version), let newest = catalog.manifests.last,
-            catalog.windows(of: name).contains(where: { $0.contains(version) })
-        else { throw catalog.missing(version, of: name) }
+            catalog.windows(of: name, without: omitted).contains(where: { $0.contains(version) })
+        else { throw catalog.missing(version, of: name, without: omitted) }
         for keyspace in try await manifest.readSettings(from: target).keyspaces
         where wanted.contains(where: { $0.id == keyspace.record.id }) {
             guard let plan = RestorePlan(keyspace.record.id, at: version, in: rounds) else {
-                throw catalog.missing(version, of: name)
+                throw catalog.missing(version, of: name, without: omitted)
             }
             let into = client.keyspace(options.keyspace?.newName ?? keyspace.record.name)
             keyspaces.append((keyspace, KeyspaceLoader(plan: plan, target: target, keyspace: into)))
@@ -155,7 +155,7 @@ package struct Restore {
     private func damage(_ problems: [String], among files: [StoredFile]) -> BackupError {
         let bad = files.filter { file in problems.contains { $0.contains(file.name + " ") } }
         let first = bad.compactMap { Timestamp(inName: $0.name) }.min() ?? .zero
-        let windows = catalog.windows(of: options.keyspace?.name)
+        let windows = catalog.windows(of: options.keyspace?.name, without: options.omitted)
         let earlier = catalog.names.compactMap(Timestamp.init(inName:)).last { through in
             through < first && windows.contains { $0.contains(through) }
         }
