@@ -16,7 +16,7 @@ package enum QuotaReserve {
 
     /// Returns the space that an operation asks for.
     package static func need(of operation: Operation) -> Need {
-        let steps = operation.steps.map { $0.then + $0.else } ?? [operation]
+        let steps = operation.allSteps
         guard steps.contains(where: addsData) else { return .nothing }
         return steps.contains(request) ? .reserve : .quota
     }
