@@ -138,9 +138,12 @@ public struct KeyspaceID: NumericIdentifier {
     /// Adds table format 2, the request `compact`, lifetimes that reads and additions can see, and
     /// scans in transactions.
     package static let aging = LogicVersion(4)
+    /// Adds range deletions in transactions over tablets, merges that copy lifetimes beside the
+    /// values, and closed keyspaces.
+    package static let combining = LogicVersion(5)
     /// The newest version that this build knows. Only a new cluster begins with this version. In
     /// any other cluster, an operator raises the version (Rule U1).
-    package static let newest = aging
+    package static let newest = combining
 }
 
 /// The number of a log write of one Raft group. The tickets of a group complete in order. A ticket
