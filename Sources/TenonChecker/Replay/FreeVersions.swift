@@ -16,6 +16,9 @@ struct FreeVersions {
 
     /// The versions of all acknowledged writes, ascending.
     private let acknowledged: [Timestamp]
+    /// The same versions by section, and the sections of each operation; see ``KeySections``.
+    private let bySection: [Set<Timestamp>]
+    private let spans: [Range<Int>]
     /// For each key, the group of all keys that are linked with this key.
     private let groups: [Int]
     /// For each group, the last version of each interval, ascending.
@@ -30,7 +33,8 @@ struct FreeVersions {
     private static let crowdedMax = 16
 
     init(_ replay: TabletReplay, _ ways: [PlacementSearch.Way]) {
-        acknowledged = replay.versions.sorted()
+        acknowledged = replay.versions.joined().sorted()
+        (bySection, spans) = (replay.versions, replay.spans)
         let groups = FreeVersions.groups(keyCount: replay.keys.count, links: ways.map(\.keys))
         var ends: [Set<Timestamp>] = Array(repeating: [], count: groups.count)
         for (key, timeline) in replay.timelines.enumerated() {
@@ -49,7 +53,7 @@ struct FreeVersions {
         }
         // If a condition or an answer names a version, this version is an interval of its own.
         for (key, version) in looks.flatMap(\.namedVersions)
-        where !replay.versions.contains(version) {
+        where !replay.versions[replay.sections.section(of: replay.keys[key])].contains(version) {
             ends[groups[key]].formUnion([version.previous, version])
         }
         self.groups = groups
@@ -78,8 +82,8 @@ struct FreeVersions {
         placed[groups[key]].insert(Placed(version: version, source: source), at: place)
     }
 
-    mutating func release(_ version: Timestamp, of key: Int) {
-        placed[groups[key]].removeAll { $0.version == version }
+    mutating func release(_ source: Int, of key: Int) {
+        placed[groups[key]].removeAll { $0.source == source }
     }
 
     // MARK: asking
@@ -87,7 +91,9 @@ struct FreeVersions {
     /// Returns free versions above `low`, up to `high`, for an unknown write that concerns `key`. The
     /// highest version comes first. Each interval contributes at least one version, unless the
     /// interval is full. Placed writes divide an interval into smaller intervals.
-    func candidates(above low: Timestamp, through high: Timestamp, of key: Int) -> [Timestamp] {
+    func candidates(above low: Timestamp, through high: Timestamp, of key: Int, for source: Int)
+        -> [Timestamp]
+    {
         guard low < high else { return [] }
         let ends = ends[groups[key]]
         var bounds = [low, high]
@@ -95,7 +101,7 @@ struct FreeVersions {
         bounds += taken(above: low, through: high, of: key).map(\.version)
         bounds.sort(by: >)
         return zip(bounds, bounds.dropFirst()).flatMap { high, low in
-            candidates(inIntervalAbove: low, through: high, of: key)
+            candidates(inIntervalAbove: low, through: high, of: key, for: source)
         }
     }
 
@@ -126,26 +132,29 @@ struct FreeVersions {
 
     /// Returns all free versions of an interval if there are few, or one version near the middle.
     private func candidates(
-        inIntervalAbove low: Timestamp, through high: Timestamp, of key: Int
+        inIntervalAbove low: Timestamp, through high: Timestamp, of key: Int, for source: Int
     ) -> [Timestamp] {
         var free: [Timestamp] = []
         var version = high
         while version > low, free.count <= FreeVersions.triedMax {
-            if isFree(version, of: key) { free.append(version) }
+            if isFree(version, of: key, for: source) { free.append(version) }
             version = version.previous
         }
         guard free.count > FreeVersions.triedMax else { return free }
         version = Timestamp(low.rawValue + (high.rawValue - low.rawValue + 1) / 2)
         while version > low {
-            if isFree(version, of: key) { return [version] }
+            if isFree(version, of: key, for: source) { return [version] }
             version = version.previous
         }
         return free.suffix(1)
     }
 
-    private func isFree(_ version: Timestamp, of key: Int) -> Bool {
-        let place = acknowledged.firstPlace { $0 >= version }
-        guard place == acknowledged.count || acknowledged[place] != version else { return false }
-        return taken(above: version.previous, through: version, of: key).isEmpty
+    private func isFree(_ version: Timestamp, of key: Int, for source: Int) -> Bool {
+        guard !bySection[spans[source]].contains(where: { $0.contains(version) }) else {
+            return false
+        }
+        return !taken(above: version.previous, through: version, of: key).contains {
+            spans[$0.source].overlaps(spans[source])
+        }
     }
 }

@@ -268,7 +268,7 @@ struct PlacementSearch {
     }
 
     private func isPossible(_ version: Timestamp, for way: Way) -> Bool {
-        version > replay.floors[way.source] && !replay.versions.contains(version)
+        version > replay.floors[way.source] && !replay.isTaken(version, for: way.source)
     }
 
     /// Whether the observations of the option hold at present.
@@ -335,7 +335,7 @@ struct PlacementSearch {
             return pin.version <= check.high ? [pin.version] : []
         }
         let (low, high) = span(of: way, key, check)
-        return free.candidates(above: low, through: high, of: key)
+        return free.candidates(above: low, through: high, of: key, for: way.source)
     }
 
     /// Returns the bounds of the versions at which `way` can correct `check`. The range excludes its
@@ -381,7 +381,7 @@ struct PlacementSearch {
         choice.placed = nil
         let way = ways[option.way]
         isPlaced.remove(way.source)
-        if pins[way.source] == nil { free.release(option.version, of: way.keys[0]) }
+        if pins[way.source] == nil { free.release(way.source, of: way.keys[0]) }
         for (key, _) in way.net { replay.timelines[key].remove(at: option.version) }
         replay.forget(checksFrom: choice.checkCount)
         replay.failing = choice.failing

@@ -7,6 +7,9 @@ struct RealTimeOrder {
     let history: [HistoryOperation]
     /// The indexes of the tablet's operations, and of all writes of unknown outcome.
     let places: [Int]
+    let sections: KeySections
+    /// The sections of each operation of the history.
+    let spans: [Range<Int>]
     /// For each operation of the history, the highest version that an answer had reported before
     /// the request.
     private(set) var floors: [Timestamp]
@@ -38,11 +41,21 @@ struct RealTimeOrder {
     }
 
     /// - Complexity: O(n log n).
-    init(of history: [HistoryOperation], places: [Int]) {
+    init(of history: [HistoryOperation], places: [Int], _ sections: KeySections) {
         self.history = history
         self.places = places
+        self.sections = sections
+        spans = history.map(sections.sections)
         floors = Array(repeating: .zero, count: history.count)
-        let moments = places.map { Moment(history[$0], at: $0) }
+        for section in 0..<sections.count {
+            compare(
+                places.filter { spans[$0].contains(section) }.map { Moment(history[$0], at: $0) })
+        }
+        if violation == nil { checkOwnPoints() }
+    }
+
+    /// Compares the operations of one section, and raises their floors.
+    private mutating func compare(_ moments: [Moment]) {
         let sent = moments.sorted { $0.sentAt < $1.sentAt }
         let answered = moments.filter(\.tellsTime).sorted { $0.endsAt < $1.endsAt }
         var highest: Moment?
@@ -54,10 +67,9 @@ struct RealTimeOrder {
                 if highest.map({ $0.reached < candidate.reached }) ?? true { highest = candidate }
             }
             guard let highest else { continue }
-            floors[moment.place] = highest.reached
+            floors[moment.place] = max(floors[moment.place], highest.reached)
             if violation == nil { check(moment, after: highest) }
         }
-        if violation == nil { checkOwnPoints() }
     }
 
     private mutating func check(_ moment: Moment, after highest: Moment) {

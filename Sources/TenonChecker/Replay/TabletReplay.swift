@@ -32,8 +32,11 @@ struct TabletReplay {
     private var places: [Bytes: Int] = [:]
     var timelines: [KeyTimeline] = []
     var checks: [Check] = []
-    /// The versions of all acknowledged writes.
-    private(set) var versions: Set<Timestamp> = []
+    let sections: KeySections
+    /// The sections of each operation.
+    let spans: [Range<Int>]
+    /// The versions of the acknowledged writes of each section.
+    private(set) var versions: [Set<Timestamp>]
     /// The indexes of the checks that do not hold.
     var failing: [Int] = []
     private var firstViolation: Violation?
@@ -41,6 +44,8 @@ struct TabletReplay {
     init(_ order: RealTimeOrder, placementsMax: Int) {
         operations = order.history
         floors = order.floors
+        (sections, spans) = (order.sections, order.spans)
+        versions = Array(repeating: [], count: sections.count)
         self.placementsMax = placementsMax
         var answered: [(place: Int, point: Timestamp, footprint: Footprint)] = []
         answered.reserveCapacity(order.places.count)
@@ -102,11 +107,12 @@ struct TabletReplay {
         }
         let isApplied = operations[source].isApplied
         if isApplied {
-            if !versions.insert(point).inserted, firstViolation == nil {
+            if isTaken(point, for: source), firstViolation == nil {
                 firstViolation = Violation(
                     explanation: "version \(point) was given twice", culprit: operations[source],
                     context: operations.filter { $0.isApplied && $0.point == point })
             }
+            for section in spans[source] { versions[section].insert(point) }
             for (key, value) in netEffect(of: footprint) {
                 timelines[key].insert(write(value, at: point, by: source))
             }
@@ -181,6 +187,11 @@ struct TabletReplay {
     }
 
     // MARK: asking
+
+    /// Whether an acknowledged write has `version` in a section of the operation `source`.
+    func isTaken(_ version: Timestamp, for source: Int) -> Bool {
+        versions[spans[source]].contains { $0.contains(version) }
+    }
 
     func holds(_ check: Check) -> Bool {
         switch check.question {

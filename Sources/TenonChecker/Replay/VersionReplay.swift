@@ -25,7 +25,11 @@ package struct VersionReplay: Sendable {
     /// this bound, the verdict is `undecided`.
     package var placementsMax = 4_000
 
-    package init() {}
+    private let sections: KeySections
+
+    /// - Parameter sections: needed if splits and merges have divided the keys of a tablet, and the
+    ///   answers still name that tablet. Conditions 1 and 2 then hold within each section.
+    package init(sections: KeySections = KeySections()) { self.sections = sections }
 
     package func verdict(of history: [HistoryOperation]) -> Verdict {
         if let reason = VersionReplay.notModelled(in: history) { return .undecided(reason: reason) }
@@ -33,7 +37,7 @@ package struct VersionReplay: Sendable {
             history[$0].isWrite && history[$0].result == .unknown
         }
         for places in VersionReplay.groupedByTablet(history) {
-            let order = RealTimeOrder(of: history, places: places + unknown)
+            let order = RealTimeOrder(of: history, places: places + unknown, sections)
             if let violation = order.violation { return .violated(violation) }
             var replay = TabletReplay(order, placementsMax: placementsMax)
             switch replay.run() {
