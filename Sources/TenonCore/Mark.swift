@@ -53,6 +53,7 @@ package enum Mark: Int, CaseIterable, Sendable {
     case applyHeldForLogSpace
     case commandMetLock
     case voteDeclined
+    case valueExpired
     case expiryMetLock
 
     // TenonNode
@@ -156,6 +157,7 @@ package enum Mark: Int, CaseIterable, Sendable {
     case newLeaderStaysWhenStalled
     case requestQueued
     case excessRefused
+    case quotaRefused
     case snapshotYielded
     case rulesBelowFloor
     case readMetLock

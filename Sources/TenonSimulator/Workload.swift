@@ -34,9 +34,17 @@ package protocol Workload: AnyObject {
     /// All operations as the clients saw them, for the checks after the run and for history files.
     var history: [HistoryOperation] { get }
 
+    /// Receives the borders that have divided rooms, before ``failures()``. The simulation calls
+    /// this function only with ``WorkloadParameters/hasInnerCuts``.
+    func take(_ sections: KeySections)
+
     /// Returns the violations that the workload has found; empty if there are none. The simulation
     /// calls this function once, after the run.
     func failures() -> [CheckFailure]
+}
+
+extension Workload {
+    package func take(_ sections: KeySections) {}
 }
 
 /// The state of the simulation when it calls a ``Workload``.
@@ -90,6 +98,8 @@ package struct WorkloadParameters: Sendable {
     /// The longest pause between two pages of a scan.
     package var pagePauseMax: TimeSpan
     var agingSize = AgingSize()
+    /// Whether a border can lie inside a ``KeyRoom``.
+    var hasInnerCuts = false
 
     package init(
         seed: UInt64, tablets: [(id: TabletID, lower: Bytes)], pagePauseMax: TimeSpan = .zero

@@ -9,12 +9,11 @@ package enum WorkloadCatalogue {
     /// The names of the loads that age.
     package static let aging = AgingLoad.Kind.allCases.map(\.workloadName)
 
-    /// The names of the workloads that fit every scenario. `stale` is missing, because it needs
-    /// tablets that are never split. `ledger`, `bookings` and `payday` need several tablets.
-    package static let general = makers.map(\.name).filter {
-        $0 != StaleWorkload.name && $0 != LedgerWorkload.name && $0 != BookingWorkload.name
-            && $0 != PaydayWorkload.name
-    }
+    /// The workloads from which most scenarios draw. A change of this list changes their seeds.
+    package static let general = [
+        RegisterScript.name, CounterScript.name, ScanScript.name, TransactionScript.name,
+        BankScript.name, SessionWorkload.name,
+    ]
 
     /// Returns a new workload; nil if no workload has this name.
     package static func make(_ name: String, _ parameters: WorkloadParameters) -> (any Workload)? {
@@ -33,6 +32,7 @@ package enum WorkloadCatalogue {
         (TransactionScript.name, { ScriptedWorkload<TransactionScript>($0) }),
         (BankScript.name, { ScriptedWorkload<BankScript>($0) }),
         (SessionWorkload.name, { SessionWorkload($0) }),
+        (LifetimeWorkload.name, { LifetimeWorkload($0) }),
         (StaleWorkload.name, { StaleWorkload($0) }),
         (LedgerWorkload.name, { LedgerWorkload($0) }),
         (PaydayWorkload.name, { PaydayWorkload($0) }),

@@ -26,6 +26,8 @@ struct RunRecord: Codable {
     var steps: Int
     var faults: [String: Int]
     var marks: [String: Int]
+    /// The features that had an effect.
+    var features: [String]
     var failure: Failure?
     /// The text of a replay file; nil if all checks passed.
     var replay: String?
@@ -44,6 +46,7 @@ struct RunRecord: Codable {
         steps = report.steps
         faults = Dictionary(uniqueKeysWithValues: report.faults.map { ($0.name, $0.count) })
         marks = Dictionary(uniqueKeysWithValues: report.marks.map { ("\($0.mark)", $0.count) })
+        features = report.features.map(\.rawValue)
         failure = report.failure.map { Failure(check: $0.check.name, message: $0.message) }
         replay = report.failure == nil ? nil : report.replay.text
     }
@@ -92,6 +95,7 @@ struct RunRecord: Codable {
                 format: "  %.1f s of virtual time in %.2f s (%.0f times real time), ",
                 virtualSeconds, realSeconds, pace) + "\(events) events, \(steps) steps checked",
             "  faults: " + RunRecord.list(faults),
+            "  features: " + RunRecord.list(features),
             "  marks: " + RunRecord.list(marks),
         ]
         if let failure { lines.append("FAILED: \(failure.check): \(failure.message)") }
@@ -99,10 +103,11 @@ struct RunRecord: Codable {
     }
 
     static func list(_ counts: [String: Int]) -> String {
-        counts.isEmpty
-            ? "none"
-            : counts.sorted { $0.key < $1.key }.map { "\($0.key) \($0.value)" }
-                .joined(separator: ", ")
+        list(counts.sorted { $0.key < $1.key }.map { "\($0.key) \($0.value)" })
+    }
+
+    static func list(_ names: [String]) -> String {
+        names.isEmpty ? "none" : names.joined(separator: ", ")
     }
 }
 

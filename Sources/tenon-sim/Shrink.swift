@@ -26,8 +26,10 @@ struct Shrink {
         try shortenSchedule()
         // The segment size stays. Without this dimension, the log is too small for the long values
         // that the other dimensions and the faults may write.
-        for dimension in best.setting.dimensions
-        where dimension != .segmentMebibytes && !isOver {
+        var kept: [TenonSimulator.Dimension] = [.segmentMebibytes]
+        // A fault of a machine that is missing would cause a trap of its own.
+        if check == Check.trap.name { kept += [.cities, .spares] }
+        for dimension in best.setting.dimensions where !kept.contains(dimension) && !isOver {
             var candidate = best
             candidate.setting[dimension] = nil
             if try fails(candidate) { best = candidate }

@@ -9,12 +9,13 @@ struct Sweep: ParsableCommand {
         discussion: """
             Every failure is written to a replay file, with as few faults as still make it fail, \
             and the command that replays it is printed. The end says which faults happened and \
-            which rare branches no seed has reached.
+            which rare branches and pairs of features no seed has reached.
 
             EXAMPLES
               tenon-sim sweep --seeds 1..10000 --jobs 2
               tenon-sim sweep --seeds 1..999999 --minutes 60 --jobs 2 --report sweep.json
               tenon-sim sweep --seeds 1..200 --scenario damage
+              tenon-sim sweep --seeds 1..200 --scenario combined
               tenon-sim sweep --seeds 1..200 --all-threads
             """)
 
@@ -183,6 +184,10 @@ struct SweepReport: Codable {
     var faults: [String: Int] = [:]
     var marks: [String: Int] = [:]
     var marksNotReached: [String] = Mark.allCases.map { "\($0)" }
+    /// The number of runs in which each feature had an effect.
+    var features: [String: Int] = [:]
+    /// The pairs of features that never had an effect in the same run.
+    var pairsNotReached = Feature.pairs(among: Feature.allCases)
     var failures: [Failure] = []
 
     init(seeds: SeedRange, jobs: Int) {
@@ -205,6 +210,9 @@ struct SweepReport: Codable {
         faults.merge(record.faults, uniquingKeysWith: +)
         marks.merge(record.marks, uniquingKeysWith: +)
         marksNotReached.removeAll { record.marks[$0] != nil }
+        for name in record.features { features[name, default: 0] += 1 }
+        let pairs = Feature.pairs(among: record.features.compactMap(Feature.init))
+        pairsNotReached.removeAll(where: pairs.contains)
     }
 
     var text: String {
@@ -222,8 +230,9 @@ struct SweepReport: Codable {
             "scenarios: " + RunRecord.list(seedsByScenario),
             "faults: " + RunRecord.list(faults),
             "marks: " + RunRecord.list(marks),
-            "never reached: "
-                + (marksNotReached.isEmpty ? "none" : marksNotReached.joined(separator: ", ")),
+            "never reached: " + RunRecord.list(marksNotReached),
+            "features: " + RunRecord.list(features),
+            "pairs never reached: " + RunRecord.list(pairsNotReached),
         ].joined(separator: "\n")
     }
 }

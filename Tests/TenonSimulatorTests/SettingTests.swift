@@ -37,7 +37,7 @@ import Testing
                 plain.insert(file.scenario)
             }
         }
-        #expect(drawn == Set(Dimension.allCases).subtracting([.threads]))
+        #expect(drawn == Set(Dimension.allCases))
         #expect(plain == Set(ScenarioCatalogue.all.map(\.name)))
     }
 

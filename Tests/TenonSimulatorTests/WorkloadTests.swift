@@ -25,9 +25,7 @@ import Testing
     /// The workload `ledger` needs several tablets, and the aging loads need real stores. Planted
     /// faults test their checks.
     @Test(
-        arguments: WorkloadCatalogue.names.filter {
-            !["ledger", "bookings", "payday"].contains($0) && !WorkloadCatalogue.aging.contains($0)
-        })
+        arguments: WorkloadCatalogue.general + ["stale"])
     func `a right tablet passes`(name: String) {
         for seed in UInt64(1)...4 {
             #expect(failures(of: name, .none, calls: 500, seed: seed) == [], "seed \(seed)")

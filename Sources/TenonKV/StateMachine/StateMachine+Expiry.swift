@@ -110,6 +110,7 @@ extension StateMachine {
             }
             remove(expiry, at: version, run)
             if hasValue || ends && current != nil && isPlanted(.expiryIgnoresVersion) {
+                reached(.valueExpired)
                 write(key, nil, at: version)
             }
         }

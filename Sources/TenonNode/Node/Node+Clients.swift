@@ -279,6 +279,7 @@ extension Node {
                 return tablet.answer(waiter, .refusal(refusal), into: &output)
             }
             if let refusal = quotaRefusal(of: command, on: tablet) {
+                reached(.quotaRefused)
                 return tablet.answer(waiter, .refusal(refusal), into: &output)
             }
             allowance.accept(command.count)

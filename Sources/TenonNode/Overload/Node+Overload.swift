@@ -40,6 +40,7 @@ extension Node {
 
     private func refuse(_ waiter: RequestWaiter, _ excess: Admission<QueuedRequest>.Excess) {
         reached(.excessRefused)
+        if excess.isOverRate { reached(.quotaRefused) }
         monitor.requests.countExcess(of: waiter, isOverRate: excess.isOverRate)
         let refusal = Refusal(
             .overloaded,

@@ -192,13 +192,15 @@ final class ClusterOperator {
 
     /// Lets the default keyspace survive the loss of a city, so that a witness becomes a voter.
     /// Repeats the order until the directory shows the change.
-    func surviveCities() {
+    func surviveCities(replicas: Int) {
         guard directory?.keyspace(.default)?.policy.survive != .city else { return }
         if !isBusy {
             order(
-                .alterKeyspace(name: "default", KeyspaceSettings(replicas: 5, survive: .city)))
+                .alterKeyspace(
+                    name: "default", KeyspaceSettings(replicas: replicas, survive: .city)))
         }
-        cluster.schedule(after: ClusterOperator.pace) { [self] in surviveCities() }
+        cluster.schedule(after: ClusterOperator.pace) { [self] in surviveCities(replicas: replicas)
+        }
     }
 
     // MARK: Joining

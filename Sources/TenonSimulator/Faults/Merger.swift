@@ -6,15 +6,17 @@ internal import TenonWire
 /// An operator who merges and splits tablets during the whole load, so that the faults of a run
 /// meet all steps of a merge (Rules M1 to M6).
 ///
-/// A new border lies between the keys of two workloads.
+/// A new border lies between the keys of two workloads, or inside one of the given rooms.
 final class Merger {
     private unowned let cluster: SimulatedCluster
     private let client: SimulatedClient
     private let pauseMax: Int
+    private let rooms: [KeyRoom]
     private var draws: SeededGenerator
 
     /// - Parameter pauseMax: the longest time between two orders, in ms.
-    init(_ cluster: SimulatedCluster, pauseMax: Int, seed: UInt64) {
+    init(_ cluster: SimulatedCluster, pauseMax: Int, cutting rooms: [KeyRoom], seed: UInt64) {
+        self.rooms = rooms
         self.cluster = cluster
         self.pauseMax = pauseMax
         client = cluster.makePatientClient()
@@ -38,15 +40,23 @@ final class Merger {
         guard let directory = copies.max(by: { $0.version < $1.version }) else { return nil }
         let sources = directory.tablets.filter { $0.keyspace == .default }.dropFirst()
         let count = cluster.options.tabletCount
-        if draws.below(UInt64(2 * count)) < sources.count {
+        if draws.below(UInt64(2 * count + rooms.count / 2)) < sources.count {
             return .mergeTablet(draws.pick(Array(sources)).id)
         }
-        let lower = draws.pick(InitialDirectory.tablets(count: count)).lower
-        let key = KeyRoom.border(of: draws.pick(WorkloadCatalogue.general), inTabletFrom: lower)
-        let long = cluster.options.clients.stretch.key(key)
+        let long = cluster.options.clients.stretch.key(nextBorder())
         let border = long[0..<min(long.count, Limits.borderBytesMax)]
         return directory.tablet(of: .default, holding: border).map {
             .splitTablet($0.id, at: border)
         }
+    }
+
+    private func nextBorder() -> Bytes {
+        if !rooms.isEmpty, draws.happens(percent: 85) {
+            // The workloads have from two to 24 keys in a room.
+            let highest: UInt64 = draws.pick([1, 4, 4, 23])
+            return draws.pick(rooms).key(1 + Int(draws.below(highest)))
+        }
+        let lower = draws.pick(InitialDirectory.tablets(count: cluster.options.tabletCount)).lower
+        return KeyRoom.border(of: draws.pick(WorkloadCatalogue.general), inTabletFrom: lower)
     }
 }

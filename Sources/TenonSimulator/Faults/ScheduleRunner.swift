@@ -53,7 +53,7 @@ final class ScheduleRunner {
     func askForLocalReads() { administrator.askForLocalReads() }
 
     /// Lets the default keyspace survive the loss of a city.
-    func surviveCities() { administrator.surviveCities() }
+    func surviveCities(replicas: Int) { administrator.surviveCities(replicas: replicas) }
 
     /// Ends the imports, and removes all remaining faults of links, disks and paused processes.
     func end() {

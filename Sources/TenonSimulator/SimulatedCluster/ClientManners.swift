@@ -12,6 +12,9 @@ package struct ClientManners: Hashable, Sendable {
     /// Whether the pauses between attempts and between connections stay short. More requests then
     /// meet a node that has just started, or a leader that was just elected.
     package var isEager = false
+    /// Whether a border can lie between the keys of a call. A read then covers only its first
+    /// ``TabletPart``, and a write ends as invalid. Keys must have no padding.
+    package var expectsBorders = false
     /// The padding of keys and values on their way to the nodes.
     package var stretch = Stretch()
 

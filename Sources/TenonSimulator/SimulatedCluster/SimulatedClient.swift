@@ -1,3 +1,4 @@
+internal import TenonChecker
 package import TenonCore
 internal import TenonDispatch
 internal import TenonNode
@@ -30,6 +31,8 @@ package final class SimulatedClient {
     private var firstDirectory: Directory?
     /// The last refusal during the present call.
     private var lastRefusal: Refusal?
+    /// The keys of the present write, with ``ClientManners/expectsBorders``.
+    private var writtenKeys: KeyInterval?
     /// The last answer which stated that a session had expired, even if a retry has succeeded.
     private(set) var lastExpiry: Answer?
     private let manners: ClientManners
@@ -82,13 +85,26 @@ package final class SimulatedClient {
     ) {
         precondition(isIdle, "client \(number) is in a call already")
         lastRefusal = nil
-        var call = makeCall(body, tablet: tablet, deadline: cluster.now + timeout)
-        call.firstLink = rank.map { $0 % cluster.hosts.count }
-        call.isRepeated =
+        let (deadline, firstLink) = (cluster.now + timeout, rank.map { $0 % cluster.hosts.count })
+        let isRepeated =
             !draws.happens(percent: UInt64(manners.singleAttempts)) || cluster.areClientsPatient
-        if let directory = imposedDirectory(firstRank: call.firstLink) { loop.adopt(directory) }
+        if let directory = imposedDirectory(firstRank: firstLink) { loop.adopt(directory) }
+        let part =
+            manners.expectsBorders
+            ? TabletPart(of: body, in: loop.directory, founding: tablet) : nil
+        var call =
+            part?.call(deadline: deadline) ?? makeCall(body, tablet: tablet, deadline: deadline)
+        (call.firstLink, call.isRepeated) = (firstLink, isRepeated)
         loop.submit(call) { [weak self] end in
-            if let self { completion(result(of: end, tablet: tablet)) }
+            guard let self else { return }
+            writtenKeys = nil
+            if part != nil, case .failure(let error) = end, error.kind == .moved,
+                cluster.now < deadline
+            {
+                return start(
+                    body, tablet: tablet, within: deadline.since(cluster.now), at: rank, completion)
+            }
+            completion(result(of: part?.widened(end) ?? end, tablet: tablet))
         }
     }
 
@@ -108,6 +124,7 @@ package final class SimulatedClient {
         }
         let command = SimulatedClient.command(in: bytes)
         let long = stretch.isNone ? command.operation : stretch.operation(command.operation)
+        if manners.expectsBorders { writtenKeys = long.keySpan }
         let isReplaced = manners.takesWelcomedTime && command.session?.client == id
         return Call(
             work: .write(long), route: route(long.firstKey, tablet), deadline: deadline,
@@ -146,14 +163,28 @@ package final class SimulatedClient {
         guard frame.id == loop.callID || credential != .insecure,
             let answer = try? Answer(from: frame.body)
         else { return nil }
+        cluster.chronicle.note(answer)
         switch answer {
-        case .refusal(let refusal) where frame.id == loop.callID: lastRefusal = refusal
+        case .refusal(var refusal) where frame.id == loop.callID:
+            defer { lastRefusal = refusal }
+            guard refusal.reason == .staleDescriptor, isWriteDivided(at: host) else { break }
+            // No tablet takes this write, so retries would only keep the client from other calls.
+            refusal.reason = .invalid
+            return .refusal(refusal)
         case .outcome(.sessionExpired, _): lastExpiry = answer
         case .directory(let directory) where directory.isClipped && frame.id != loop.callID:
             return host.node.map { .directory($0.describe()) }
         default: break
         }
         return nil
+    }
+
+    /// Whether both the client and the host know a border between the keys of the present write.
+    private func isWriteDivided(at host: SimulatedHost) -> Bool {
+        guard let writtenKeys else { return false }
+        return [loop.directory, host.node?.cluster.directory].allSatisfy {
+            $0?.divides(writtenKeys) == true
+        }
     }
 
     private func result(of end: CallEnd, tablet: TabletID) -> CallResult {

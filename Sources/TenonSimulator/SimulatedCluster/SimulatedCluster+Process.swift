@@ -77,6 +77,7 @@ extension SimulatedCluster {
         let effects = process.node.turn(
             now: process.host.clock.local(at: now), wallTime: wallTime(of: process.host))
         observer?.turned(process.host, effects)
+        if let node = process.host.node { chronicle.noteTurn(of: node) }
         afterTurn?(process.host)
         perform(effects, of: process)
         guard process.host.process === process else { return }

@@ -51,6 +51,7 @@ package final class SimulatedCluster {
     package var observer: (any ClusterObserver)?
     /// Runs after each turn of a node, for a check that only some scenarios need.
     var afterTurn: ((SimulatedHost) -> Void)?
+    var chronicle = Chronicle()
     /// Whether every client retries, whatever its manners are. Set after all faults are healed,
     /// because every request must succeed then.
     package var areClientsPatient = false

@@ -11,7 +11,7 @@ extension ScenarioCatalogue {
 
     /// The names that `--scenario` accepts, each with a summary.
     package static var names: [(name: String, summary: String)] {
-        all.map { ($0.name, $0.summary) }
+        (all + unswept).map { ($0.name, $0.summary) }
             + [
                 (wide, "Any of these in a drawn setting: sizes, manners of clients, more faults."),
                 (plain, "All of these in turn, as they are."),
@@ -22,22 +22,24 @@ extension ScenarioCatalogue {
     /// Returns the run that `seed` draws, without running the simulation. Returns nil if there is
     /// no scenario `name`.
     ///
-    /// Without a name, every third seed draws a ``wide`` run. For the other seeds, the scenarios
-    /// take turns.
+    /// Without a name, one seed in six draws a ``wide`` run, and one a run of `combined`. For the
+    /// other seeds, the scenarios take turns.
     package static func run(seed: UInt64, named name: String? = nil) -> ReplayFile? {
         guard let name else {
+            if seed % 6 == 5 { return CombinedDrawing.run(seed: seed) }
             return (seed % 3 == 2 ? wideRun(seed: seed) : run(turn(of: seed), seed))
                 .perhapsEncrypted
         }
         switch name {
         case encrypted: return run(seed: seed)?.encrypted
+        case CombinedDrawing.base.name: return CombinedDrawing.run(seed: seed)
         case wide: return wideRun(seed: seed)
         case plain: return run(all[Int(seed % UInt64(all.count))], seed)
         default: return scenario(named: name).map { run($0, seed) }
         }
     }
 
-    /// Returns the scenario of a seed that draws no ``wide`` run. The scenarios take turns over
+    /// Returns the scenario of a seed that draws no setting. The scenarios take turns over
     /// these seeds only, which are two of three.
     private static func turn(of seed: UInt64) -> Scenario {
         all[Int((seed / 3 * 2 + seed % 3) % UInt64(all.count))]

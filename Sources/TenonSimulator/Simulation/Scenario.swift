@@ -62,7 +62,7 @@ package struct Scenario: Sendable {
 
     var isAging: Bool { !agingSizes.isEmpty }
 
-    /// Returns the workloads that `seed` draws.
+    /// Returns the workloads that `seed` draws, and those that the setting adds.
     func workloads(seed: UInt64) -> [String] {
         var draws = SeededGenerator(seed: seed ^ 0x3019_10AD)
         var left = workloads
@@ -70,7 +70,8 @@ package struct Scenario: Sendable {
         while drawn.count < workloadsPerRun, !left.isEmpty {
             drawn.append(left.remove(at: Int(draws.below(UInt64(left.count)))))
         }
-        return drawn
+        let added = Setting.workloads.filter { setting[$0] == 1 }.map(\.rawValue)
+        return drawn + added.filter { !drawn.contains($0) }
     }
 
     /// Returns this scenario with the changes of `setting`.

@@ -13,8 +13,13 @@ package enum ScenarioCatalogue {
         merges, mergedLedgers,
     ]
 
+    /// The scenarios that take no turns. A new scenario here leaves all seeds unchanged.
+    static let unswept: [Scenario] = [CombinedDrawing.base]
+
     /// Returns the scenario with this name; nil if there is none.
-    package static func scenario(named name: String) -> Scenario? { all.first { $0.name == name } }
+    package static func scenario(named name: String) -> Scenario? {
+        (all + unswept).first { $0.name == name }
+    }
 
     private static let calm = Scenario("calm", "No faults at all.", mix: quiet)
 
@@ -268,7 +273,7 @@ package enum ScenarioCatalogue {
         return scenario
     }()
 
-    private static let aging: Scenario = {
+    static let aging: Scenario = {
         var mix = FaultMix([
             (.split, 4), (.crash, 4), (.powerCut, 3), (.powerCutAll, 1), (.dieWriting, 3),
             (.isolate, 4), (.cutPair, 2), (.diskFull, 4), (.handOver, 2),

@@ -49,9 +49,15 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case mergeMilliseconds = "merge-ms"
     /// The length of the load and of the faults, in seconds.
     case spanSeconds = "span-s"
-    /// The threads of each lane. With more than one, the nodes also have workers. No seed draws
-    /// this dimension.
+    /// The threads of each lane. With more than one, the nodes also have workers.
     case threads
+    /// 1 if splits cut inside the keys of a workload. Padded keys are never cut in this way.
+    case innerCuts = "inner-cuts"
+    /// The founding nodes, with a digit for each city: 113 stands for cities of 1, 1 and 3 nodes.
+    /// The default keyspace then survives the loss of a city.
+    case cities
+    /// 1 adds the workload of this name.
+    case lifetimes, stale, ledger, payday, bookings
 }
 
 /// The changed dimensions of a scenario. The seed draws most settings. Replay files contain the
@@ -91,6 +97,11 @@ package struct Setting: Hashable, Sendable, CustomStringConvertible {
 
 /// The effects of a setting on a scenario and on the options of a cluster.
 extension Setting {
+    /// The dimensions that add the workload of their name.
+    static let workloads: [Dimension] = [.lifetimes, .stale, .ledger, .payday, .bookings]
+
+    var hasInnerCuts: Bool { self[.innerCuts] == 1 && self[.keyBytes] == nil }
+
     func apply(to scenario: inout Scenario) {
         scenario.tabletCount = self[.tablets] ?? scenario.tabletCount
         scenario.spareCount = self[.spares] ?? scenario.spareCount
@@ -98,6 +109,19 @@ extension Setting {
         if let seconds = self[.spanSeconds] { scenario.span = .seconds(seconds) }
         if let seconds = self[.restSeconds] {
             scenario.sessionWindow = .seconds(max(1, seconds * 2 / 3))
+        }
+        if let digits = self[.cities], digits > 0 { Setting.spread(&scenario, over: digits) }
+    }
+
+    /// Gives each node a city and a datacenter of its own. Spare machines go to the cities in turn.
+    private static func spread(_ scenario: inout Scenario, over digits: Int) {
+        let sizes = "\(digits)".compactMap(\.wholeNumberValue).filter { $0 > 0 }
+        var cities = sizes.indices.flatMap { Array(repeating: $0, count: sizes[$0]) }
+        scenario.nodeCount = cities.count
+        cities += (0..<scenario.spareCount).map { $0 % sizes.count }
+        scenario.localities = cities.enumerated().map { "city=c\($1),dc=d\($0)" }
+        scenario.mix.sites = sizes.indices.map { city in
+            cities.indices.filter { cities[$0] == city }.map { $0 + 1 }
         }
     }
 
@@ -126,6 +150,7 @@ extension Setting {
         options.hasMasterKeys = self[.keyMilliseconds] != nil
         options.admissionWindowMin = self[.admissionWindow]
         options.clients.singleAttempts = self[.singleAttempts] ?? 0
+        options.clients.expectsBorders = hasInnerCuts
         options.clients.oldRoutes = self[.oldRoutes] ?? 0
         options.clients.takesWelcomedTime = self[.welcomedTime] == 1
         options.clients.stretch.valueBytes = self[.valueBytes] ?? 0

@@ -1,3 +1,4 @@
+internal import TenonChecker
 package import TenonCore
 internal import TenonDirectory
 internal import TenonNode
@@ -15,6 +16,7 @@ package final class Simulation {
     private let checker: StepChecker
     let injector: ScheduleRunner
     private var runs: [WorkloadRun] = []
+    private var rooms: [KeyRoom] = []
     private var revoker: Revoker?
     private var custodian: Custodian?
     private var quotas: QuotaChanger?
@@ -100,6 +102,8 @@ package final class Simulation {
                 seed: seed &* 0x9E37 &+ UInt64(place), tablets: tablets,
                 pagePauseMax: .milliseconds(scenario.setting[.pageMilliseconds] ?? 0))
             if scenario.isAging { parameters.agingSize = scenario.agingSizes[place] }
+            parameters.hasInnerCuts = scenario.setting.hasInnerCuts
+            rooms += KeyRoom.rooms(of: name, in: parameters)
             guard let workload = WorkloadCatalogue.make(name, parameters) else {
                 preconditionFailure("scenario \(scenario.name) names the workload \(name)")
             }
@@ -121,12 +125,13 @@ package final class Simulation {
 
     private static let loadedMax = 8
 
-    /// Lets load split tablets, but only between the rooms of two workloads (``KeyRoom``).
+    /// Lets load split tablets. Without inner cuts, borders lie between two rooms (``KeyRoom``).
     private static func balance(_ cluster: SimulatedCluster, above rate: Int) {
+        let keyBytes = cluster.options.clients.expectsBorders ? 256 : 4
         for host in cluster.hosts {
             host.adjust = { [others = host.adjust] in
                 others?(&$0)
-                ($0.balanceAboveRate, $0.sampledKeyBytesMax) = (rate, 4)
+                ($0.balanceAboveRate, $0.sampledKeyBytesMax) = (rate, keyBytes)
                 // Between two faults, the load is seldom steady for seconds.
                 $0.balancePatience = .zero
             }
@@ -145,6 +150,7 @@ package final class Simulation {
         if scenario.readsByLease { injector.useLeases() }
         if scenario.acknowledgement != .majority { injector.ask(scenario.acknowledgement) }
         if scenario.hasLocalReads { injector.askForLocalReads() }
+        if scenario.setting[.cities] != nil { injector.surviveCities(replicas: 3) }
         if scenario.hasRevocations { revoker = Revoker(cluster, seed: report.seed) }
         revoker?.begin()
         if scenario.hasSafeguards { custodian = Custodian(cluster) }
@@ -157,7 +163,8 @@ package final class Simulation {
         cluster.faultsEnd = cluster.now + scenario.span
         injector.begin()
         if let pause = scenario.setting[.mergeMilliseconds] {
-            Merger(cluster, pauseMax: pause, seed: report.seed).run(
+            let cut = scenario.setting.hasInnerCuts ? rooms : []
+            Merger(cluster, pauseMax: pause, cutting: cut, seed: report.seed).run(
                 until: cluster.now + scenario.span)
         }
         pass(scenario.span + .milliseconds(1))
@@ -186,8 +193,14 @@ package final class Simulation {
         keyCustodian?.checkEnd(of: self, sparing: checker.damaged.contains)
         if injector.hasImported { checkImports() }
         if let seconds = scenario.setting[.restSeconds] { checkRest(of: .seconds(seconds)) }
+        checkWorkloads()
+    }
+
+    private func checkWorkloads() {
         guard report.failure == nil else { return }
+        let sections = KeySections(borders: cluster.chronicle.borders)
         for run in runs {
+            if scenario.setting.hasInnerCuts { run.workload.take(sections) }
             if let failure = run.workload.failures().first {
                 report.failure = failure
                 return
@@ -208,7 +221,7 @@ package final class Simulation {
                 fail(.liveness, "\(host.name) cannot join as a witness: \(problem)")
             }
         }
-        injector.surviveCities()
+        injector.surviveCities(replicas: 5)
         let isPlaced = pass(atMost: Simulation.formationBound) {
             self.tablets.allSatisfy { tablet in
                 guard let leader = self.cluster.leader(of: tablet),
@@ -285,15 +298,26 @@ package final class Simulation {
             // bounds of all other tablets and before the keys of all workloads.
             let isHalf = tablet.generation > .first && !tablet.lower.isEmpty
             let key = isHalf ? tablet.lower : Bytes(tablet.lower.array + Array("!".utf8))
+            // An inner border lies among the keys of a workload, so the write must change no key.
+            // A put in the unused branch needs the same space and the same log entry.
+            let put = Operation.put(key: key, value: key, condition: .none)
+            let write: Operation =
+                scenario.setting.hasInnerCuts
+                ? .transaction(Transaction(conditions: [], then: [.get(key: key)], else: [put]))
+                : put
             var isWritten = false
             var last: CallResult?
             while !isWritten, cluster.now < end, report.failure == nil {
                 var result: CallResult?
-                let body = cluster.client.write(.put(key: key, value: key, condition: .none))
+                let body = cluster.client.write(write)
                 cluster.client.start(body, tablet: tablet.id, within: .seconds(5)) { result = $0 }
                 _ = pass(atMost: .seconds(6)) { result != nil }
                 last = result
-                if case .answer(.outcome(.written, _)) = result { isWritten = true }
+                switch result {
+                case .answer(.outcome(.written, _)), .answer(.outcome(.transaction, _)):
+                    isWritten = true
+                default: break
+                }
             }
             if !isWritten {
                 fail(
@@ -422,6 +446,8 @@ package final class Simulation {
         if report.marks.contains(where: { $0.mark == .appliedOutsideTablet }) {
             fail(.writesInRange, "a leader proposed a write to a key of another tablet")
         }
+        report.features = cluster.chronicle.features(
+            marks: report.marks.map(\.mark), hosts: cluster.hosts, rooms: rooms)
         report.history = runs.flatMap(\.workload.history)
         cluster.observer = nil
         return report

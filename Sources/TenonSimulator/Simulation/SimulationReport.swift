@@ -20,6 +20,8 @@ package struct SimulationReport: Sendable {
     package var faults: [(name: String, count: Int)] = []
     /// The marks of rare branches that the run has reached, each with its count.
     package var marks: [(mark: Mark, count: Int)] = []
+    /// The features that had an effect in the run.
+    package var features: [Feature] = []
     /// The first check that failed; nil if all checks passed.
     package var failure: CheckFailure?
     /// The setting that changed the scenario.

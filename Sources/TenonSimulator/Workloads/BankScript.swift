@@ -133,12 +133,13 @@ package struct BankScript: WorkloadScript {
             // If the values are long, the answer contains only the first accounts.
             guard operation.values.count == accounts.count else { return nil }
             return (room, BankScript.found(accounts, operation.values))
-        case .scan:
+        case .scan(let from, let to, _, _):
             let items = operation.items.compactMap { item in
                 item.version.map { (item.key, StoredValue(bytes: item.value, version: $0)) }
             }
             // A single page of a longer scan shows no total.
-            guard operation.rest == nil, operation.asOf == nil else { return nil }
+            guard operation.rest == nil, operation.asOf == nil, from == room.prefix, to == room.end
+            else { return nil }
             return (room, Dictionary(items) { $1 })
         case .transaction:
             let values: [StoredValue?] = operation.results.compactMap { result in

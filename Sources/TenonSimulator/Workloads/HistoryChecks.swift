@@ -21,10 +21,10 @@ package enum HistoryChecks {
     private static let statesMax = 100_000
 
     package static func failures(
-        of history: [HistoryOperation], workload: String
+        of history: [HistoryOperation], workload: String, in sections: KeySections = KeySections()
     ) -> [CheckFailure] {
         var failures: [CheckFailure] = []
-        switch VersionReplay().verdict(of: history) {
+        switch VersionReplay(sections: sections).verdict(of: history) {
         case .holds: break
         case .violated(let violation):
             failures.append(CheckFailure(.replay, "\(workload): \(violation.text)"))

@@ -56,6 +56,8 @@ package struct ScriptStep: Sendable {
 package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
     private var script: Script
     private let rooms: [KeyRoom]
+    private let hasInnerCuts: Bool
+    private var sections = KeySections()
     package private(set) var history: [HistoryOperation] = []
     /// The operation under way of each client, by the index of the client.
     private var pending: [CallUnderWay?]
@@ -81,6 +83,7 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
 
     package init(_ parameters: WorkloadParameters) {
         rooms = KeyRoom.rooms(of: Script.name, in: parameters)
+        hasInnerCuts = parameters.hasInnerCuts
         script = Script(rooms: rooms, seed: parameters.seed)
         generator = SeededGenerator(seed: parameters.seed ^ 0x9A71_E0CE)
         pending = Array(repeating: nil, count: Script.clientCount)
@@ -120,6 +123,7 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
             preconditionFailure("client \(place) has no call that could end")
         }
         pending[place] = nil
+        let asked = underWay.operation.action
         underWay.operation.sentAt = sentAt
         underWay.operation.note(result, now: moment.now)
         history.append(underWay.operation)
@@ -129,10 +133,20 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
         if case .answer(.page(_, let next?, _)) = result {
             follow(underWay, next, at: place, moment)
         }
+        if hasInnerCuts, pending[place] == nil, let rest = underWay.operation.unanswered(of: asked)
+        {
+            // The next tablet answers the rest as a read of its own.
+            underWay.scan = nil
+            underWay.operation = HistoryOperation(
+                worker: place, sentAt: moment.now, answeredAt: nil, action: rest, result: .unknown)
+            pending[place] = underWay
+        }
     }
 
+    package func take(_ sections: KeySections) { self.sections = sections }
+
     package func failures() -> [CheckFailure] {
-        unanswered + HistoryChecks.failures(of: history, workload: Script.name)
+        unanswered + HistoryChecks.failures(of: history, workload: Script.name, in: sections)
             + script.failures(in: history)
     }
 
@@ -160,7 +174,8 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
         _ page: CallUnderWay, _ next: Bytes, at place: Int, _ moment: WorkloadMoment
     ) {
         guard case .scan(let from, let to, let limit, let isReverse) = page.operation.action,
-            let rest = page.operation.rest, let version = PageToken.version(of: next)
+            let rest = page.operation.unanswered(of: page.operation.action),
+            let version = PageToken.version(of: next)
         else { return }
         var following = page
         if page.scan == nil { following.startCount = moment.startCount }
@@ -170,9 +185,7 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
             at: page.operation.asOf, page: next)
         following.operation = HistoryOperation(
             worker: place, sentAt: page.operation.sentAt, answeredAt: nil,
-            action: .scan(
-                from: isReverse ? from : rest, to: isReverse ? rest : to, limit: limit,
-                isReverse: isReverse), result: .unknown, asOf: version)
+            action: rest, result: .unknown, asOf: version)
         if pagePauseMax > .zero {
             following.notBefore =
                 moment.now + TimeSpan(nanoseconds: generator.below(pagePauseMax.nanoseconds))
@@ -207,6 +220,23 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
                 .liveness,
                 "\(Script.name): \(underWay.operation.action) did not succeed within "
                     + "\(livenessBound.wholeMilliseconds) ms of the end of all faults: \(result)"))
+    }
+}
+
+extension HistoryOperation {
+    /// Returns the part of the read `asked` that this answer lacks; nil if there is none.
+    fileprivate func unanswered(of asked: Action) -> Action? {
+        switch asked {
+        case .getMany(let keys) where result == .ok && values.count < keys.count:
+            .getMany(keys: Array(keys.dropFirst(values.count)))
+        case .scan(let from, let to, let limit, let isReverse):
+            rest.map {
+                .scan(
+                    from: isReverse ? from : $0, to: isReverse ? $0 : to, limit: limit,
+                    isReverse: isReverse)
+            }
+        default: nil
+        }
     }
 }
 

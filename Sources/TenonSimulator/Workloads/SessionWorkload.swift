@@ -19,6 +19,8 @@ package final class SessionWorkload: Workload {
     }
 
     private let rooms: [KeyRoom]
+    private let hasInnerCuts: Bool
+    private var sections = KeySections()
     private var generator: SeededGenerator
     private var values = ValueMaker("w")
     private var sessions: [SessionUnderTest]
@@ -37,6 +39,7 @@ package final class SessionWorkload: Workload {
 
     package init(_ parameters: WorkloadParameters) {
         rooms = KeyRoom.rooms(of: SessionWorkload.name, in: parameters)
+        hasInnerCuts = parameters.hasInnerCuts
         var generator = SeededGenerator(seed: parameters.seed)
         sessions = (0..<SessionWorkload.sessionCount).map { _ in
             SessionUnderTest(id: ClientID(using: &generator))
@@ -86,9 +89,11 @@ package final class SessionWorkload: Workload {
         }
     }
 
+    package func take(_ sections: KeySections) { self.sections = sections }
+
     package func failures() -> [CheckFailure] {
         found + openWrites
-            + HistoryChecks.failures(of: history, workload: SessionWorkload.name)
+            + HistoryChecks.failures(of: history, workload: SessionWorkload.name, in: sections)
     }
 
     private var openWrites: [CheckFailure] {
@@ -102,7 +107,9 @@ package final class SessionWorkload: Workload {
     private func read(
         _ room: KeyRoom, at place: Int, _ moment: WorkloadMoment
     ) -> WorkloadCall {
-        let keys = (0..<SessionWorkload.keyCount).map { room.key($0) }
+        var keys = (0..<SessionWorkload.keyCount).map { room.key($0) }
+        // The first key chooses the tablet.
+        if hasInnerCuts { keys.shuffle(using: &generator) }
         pending[place] = .read(
             HistoryOperation(
                 worker: place, sentAt: moment.now, answeredAt: nil, action: .getMany(keys: keys),

@@ -14,9 +14,6 @@ extension Check {
 ///
 /// - The replay of the history compares the answer with the data of the tablet at that version.
 /// - The answer must contain every write that was acknowledged longer ago than the stated age.
-///
-/// The workload needs tablets that are never split, because versions of two tablets cannot be
-/// compared.
 package final class StaleWorkload: Workload {
     package let clientCount = 6
     package private(set) var history: [HistoryOperation] = []
@@ -27,6 +24,8 @@ package final class StaleWorkload: Workload {
     private static let keyCount = 4
 
     private let rooms: [KeyRoom]
+    private let hasInnerCuts: Bool
+    private var sections = KeySections()
     private var generator: SeededGenerator
     private var values = ValueMaker("s")
     /// The operation under way of each client, by the index of the client.
@@ -49,6 +48,7 @@ package final class StaleWorkload: Workload {
 
     package init(_ parameters: WorkloadParameters) {
         rooms = KeyRoom.rooms(of: StaleWorkload.name, in: parameters)
+        hasInnerCuts = parameters.hasInnerCuts
         closingReads = rooms
         generator = SeededGenerator(seed: parameters.seed)
         pending = Array(repeating: nil, count: clientCount)
@@ -96,8 +96,10 @@ package final class StaleWorkload: Workload {
         history.append(underWay.operation)
     }
 
+    package func take(_ sections: KeySections) { self.sections = sections }
+
     package func failures() -> [CheckFailure] {
-        found + HistoryChecks.failures(of: history, workload: StaleWorkload.name)
+        found + HistoryChecks.failures(of: history, workload: StaleWorkload.name, in: sections)
             + answers.compactMap { missing(in: $0) }
     }
 
@@ -115,7 +117,9 @@ package final class StaleWorkload: Workload {
     private func read(
         _ room: KeyRoom, _ staleness: Staleness, at place: Int, _ moment: WorkloadMoment
     ) -> WorkloadCall {
-        let keys = (0..<StaleWorkload.keyCount).map { room.key($0) }
+        var keys = (0..<StaleWorkload.keyCount).map { room.key($0) }
+        // The first key chooses the tablet.
+        if hasInnerCuts { keys.shuffle(using: &generator) }
         // Any node can be asked, even a node without a replica of the tablet.
         let rank = staleness == .none ? nil : Int(generator.below(64))
         let patience = TimeSpan.milliseconds(moment.isClosing ? 10_000 : 1_000)
@@ -177,6 +181,7 @@ package final class StaleWorkload: Workload {
                 return false
             }
             return point.tablet == at.tablet && answeredAt < moment && point.version > at.version
+                && sections.sections(of: write).overlaps(sections.sections(of: answer.operation))
         }
         return write.map {
             CheckFailure(

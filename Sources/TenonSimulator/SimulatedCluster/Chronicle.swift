@@ -1,0 +1,59 @@
+internal import TenonCore
+internal import TenonNode
+internal import TenonWire
+
+/// Records the borders and the features that a cluster has really had, whatever its setting is.
+struct Chronicle {
+    /// The lower bounds of all present and former tablets of the default keyspace.
+    private(set) var borders: Set<Bytes> = []
+    private var seen: Set<Feature> = []
+    private var version = Timestamp.zero
+    private var founders: [NodeID]?
+
+    private static let marks: [(mark: Mark, feature: Feature)] = [
+        (.tabletsRanSideBySide, .threads), (.tabletMerged, .merges), (.splitByLoad, .load),
+        (.quotaRefused, .quotas), (.valueExpired, .lifetimes), (.staleReadServed, .staleReads),
+    ]
+
+    /// Takes a node's directory after each turn, so that no border is missed.
+    mutating func noteTurn(of node: Node) {
+        guard node.cluster.directory.version > version else { return }
+        let directory = node.cluster.directory
+        version = directory.version
+        borders.formUnion(directory.tablets.filter { $0.keyspace == .default }.map(\.lower))
+        let members = directory.nodes.map(\.id).sorted()
+        founders = founders ?? members
+        if members != founders { seen.insert(.nodeChanges) }
+        guard directory.keyspace(.default)?.policy.survive == .city else { return }
+        let cities = directory.nodes.compactMap {
+            (try? Locality(parsing: $0.locality))?.name(at: "city")
+        }
+        let sizes = cities.map { city in cities.count { $0 == city } }
+        if sizes.min() != sizes.max() { seen.insert(.unevenCities) }
+    }
+
+    /// Takes an answer that a client has received.
+    mutating func note(_ answer: Answer) {
+        switch answer {
+        case .page(let items, _, _) where !items.isEmpty: seen.insert(.scans)
+        case .changes(let batch) where !batch.changes.isEmpty: seen.insert(.watches)
+        case .outcome(.voted, _): seen.insert(.transactions)
+        default: break
+        }
+    }
+
+    /// Returns the features of a run that has ended with these marks, hosts and rooms.
+    func features(marks: [Mark], hosts: [SimulatedHost], rooms: [KeyRoom]) -> [Feature] {
+        var all = seen.union(Chronicle.marks.filter { marks.contains($0.mark) }.map(\.feature))
+        // The directory marks a split by load when it plans the split.
+        if !marks.contains(.tabletSplit) { all.remove(.load) }
+        let stored = hosts.compactMap { $0.node?.encryptionStatus }
+        if stored.contains(where: { $0.currentBytes + $0.outdatedBytes > 0 }) {
+            all.insert(.encryption)
+        }
+        for room in rooms where borders.contains(where: { $0 > room.key(0) && $0 < room.end }) {
+            all.insert(.innerCuts)
+        }
+        return Feature.allCases.filter(all.contains)
+    }
+}

@@ -1,0 +1,84 @@
+internal import TenonCore
+
+/// Draws a run of the scenario `combined`. Each feature, the layout, each special workload and each
+/// group of faults is drawn independently of the others.
+///
+/// Every choice is a dimension of the setting or a fault. So a replay file repeats the run, and a
+/// sweep can remove the choices that a failure does not need. Sizes stay small, so runs are cheap.
+struct CombinedDrawing {
+    /// The scenario without any drawn choice.
+    static let base: Scenario = {
+        var mix = FaultMix([(.crash, 3), (.powerCut, 2), (.isolate, 2), (.handOver, 4)])
+        mix.gapMax = .milliseconds(1_500)
+        mix.lasts = .milliseconds(50)...(.milliseconds(1_500))
+        var scenario = Scenario(
+            "combined", "Drawn features, cities and workloads, all at once.", mix: mix)
+        scenario.tabletCount = 2
+        scenario.operationsPerSecond = 300
+        scenario.span = .seconds(8)
+        return scenario
+    }()
+
+    private typealias Choice = (dimension: Dimension, percent: UInt64, values: [Int])
+
+    /// The choices that also fit the scenario `aging`.
+    private static let engine: [Choice] = [
+        (.threads, 50, [2, 3, 4]), (.keyMilliseconds, 50, [1_000, 3_000]),
+        (.mergeMilliseconds, 65, [200, 600, 1_500]), (.balanceAbove, 50, [4, 40]),
+    ]
+    private static let surroundings: [Choice] = [
+        (.innerCuts, 70, [1]), (.admissionWindow, 40, [8, 2_048]), (.tablets, 40, [1, 3]),
+        (.cities, 40, [113, 113, 122, 112]), (.spares, 40, [1]),
+        (.singleAttempts, 20, [10, 50]), (.oldRoutes, 20, [5]),
+    ]
+    private static let workloads: [Choice] = Setting.workloads.map { ($0, 40, [1]) }
+
+    private static let faults = [
+        FaultMix.processes, FaultMix.network, FaultMix.disks,
+        [(.clockLeap, 2), (.clockDrift, 2)], [(.split, 4)],
+    ]
+
+    private let seed: UInt64
+    private var draws: SeededGenerator
+
+    /// Returns the run of `seed`. One seed in twelve runs the scenario `aging` instead, whose
+    /// bounds hold only for its own workloads.
+    static func run(seed: UInt64) -> ReplayFile {
+        var drawing = CombinedDrawing(seed: seed, draws: SeededGenerator(seed: seed ^ 0xC03B_12ED))
+        guard drawing.draws.below(12) > 0 else {
+            let setting = drawing.draw(engine)
+            return drawing.file(of: ScenarioCatalogue.aging.with(setting))
+        }
+        var scenario = base.with(drawing.draw(engine + surroundings + workloads))
+        drawing.addFaults(to: &scenario)
+        return drawing.file(of: scenario)
+    }
+
+    private mutating func draw(_ choices: [Choice]) -> Setting {
+        var setting = Setting()
+        for choice in choices where draws.happens(percent: choice.percent) {
+            setting[choice.dimension] = draws.pick(choice.values)
+        }
+        return setting
+    }
+
+    private mutating func addFaults(to scenario: inout Scenario) {
+        for group in CombinedDrawing.faults where draws.happens(percent: 40) {
+            scenario.mix.add(group)
+        }
+        let total = scenario.mix.weights.reduce(0) { $0 + $1.weight }
+        if !scenario.mix.sites.isEmpty {
+            scenario.mix.add([(.loseSite, total / 4), (.cutSite, total / 4), (.policy, total / 8)])
+        }
+        guard scenario.spareCount > 0 else { return }
+        // The orders come in addition to the other faults.
+        scenario.mix.add([(.change, total), (.move, total / 2)])
+        scenario.mix.gapMax = scenario.mix.gapMax / 2
+    }
+
+    private func file(of scenario: Scenario) -> ReplayFile {
+        ReplayFile(
+            scenario: scenario.name, seed: seed, setting: scenario.setting,
+            schedule: Simulation.schedule(seed: seed, scenario))
+    }
+}

@@ -1,0 +1,35 @@
+/// A feature of Tenon or of a layout. A run reaches a feature only if the feature has an effect.
+package enum Feature: String, Sendable, CaseIterable {
+    /// Workers have run several tablets in one turn.
+    case threads
+    /// A node has stored data under a key.
+    case encryption
+    case merges
+    /// Load has split a tablet.
+    case load
+    /// A quota has refused a request.
+    case quotas
+    /// A value has expired.
+    case lifetimes
+    /// A keyspace was set to survive a city, and the cities had different numbers of nodes.
+    case unevenCities = "uneven-cities"
+    /// A node has joined or left.
+    case nodeChanges = "node-changes"
+    /// A border has divided the keys of a ``KeyRoom``.
+    case innerCuts = "inner-cuts"
+    /// A client has received a page with keys.
+    case scans
+    /// A client has received changes.
+    case watches
+    /// A tablet has voted for a transaction over tablets.
+    case transactions
+    case staleReads = "stale-reads"
+
+    /// Returns the names of all pairs among `features`, such as `threads+merges`.
+    package static func pairs(among features: [Feature]) -> [String] {
+        let ordered = allCases.filter(features.contains)
+        return ordered.enumerated().flatMap { place, first in
+            ordered[(place + 1)...].map { "\(first.rawValue)+\($0.rawValue)" }
+        }
+    }
+}

@@ -1,0 +1,64 @@
+import TenonCore
+import Testing
+
+@testable import TenonSimulator
+
+/// Runs that draw their features and their layout.
+@Suite struct CombinedTests {
+    private func run(_ values: [Dimension: Int], seed: UInt64 = 1) throws -> SimulationReport {
+        let file = ReplayFile(
+            scenario: "combined", seed: seed, setting: Setting(values), schedule: FaultSchedule())
+        return try #require(Simulation.run(try ReplayFile(file.text)))
+    }
+
+    @Test func `each choice is drawn with and without each other choice`() throws {
+        let files = try (UInt64(1)...100).map {
+            try #require(ScenarioCatalogue.run(seed: $0, named: "combined"))
+        }
+        let choices: [Dimension] =
+            [
+                .threads, .keyMilliseconds, .mergeMilliseconds, .balanceAbove, .admissionWindow,
+                .cities, .spares, .innerCuts,
+            ] + Setting.workloads
+        for one in choices {
+            for other in choices where other != one {
+                let ways = Set(files.map { [$0.setting[one] == nil, $0.setting[other] == nil] })
+                #expect(ways.count == 4, "\(one) and \(other)")
+            }
+        }
+        for file in files { #expect(try ReplayFile(file.text) == file) }
+    }
+
+    @Test func `the digits of the cities place the nodes`() {
+        let scenario = CombinedDrawing.base.with(Setting([.cities: 113, .spares: 1]))
+        #expect(scenario.nodeCount == 5)
+        #expect(scenario.mix.sites == [[1, 6], [2], [3, 4, 5]])
+    }
+
+    @Test func `a run names the features that had an effect`() throws {
+        let report = try run([
+            .threads: 2, .keyMilliseconds: 500, .mergeMilliseconds: 100, .innerCuts: 1,
+            .cities: 112, .lifetimes: 1, .stale: 1, .ledger: 1, .spanSeconds: 4,
+        ])
+        #expect(report.failure == nil)
+        #expect(
+            Set(Feature.allCases).subtracting(report.features) == [.load, .quotas, .nodeChanges])
+    }
+
+    @Test func `a feature that is only turned on does not count`() throws {
+        let never = 1 << 30
+        let report = try run([
+            .keyMilliseconds: never, .mergeMilliseconds: never, .balanceAbove: never,
+            .innerCuts: 1, .spares: 1, .cities: 111, .spanSeconds: 1,
+        ])
+        #expect(report.failure == nil)
+        #expect(Set(report.features).isSubset(of: [.scans]))
+    }
+
+    @Test func `a pair has one name, whatever the order of its features`() {
+        #expect(
+            Feature.pairs(among: [.watches, .threads, .merges]) == [
+                "threads+merges", "threads+watches", "merges+watches",
+            ])
+    }
+}
