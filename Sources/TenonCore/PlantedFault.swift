@@ -45,6 +45,8 @@ package enum PlantedFault: Sendable {
     case acknowledgedBeforeSync
     /// Recovery accepts a batch whose bytes do not match its checksum.
     case tornTailAccepted
+    /// Recovery overwrites the newest segment header before a newer one is durable (Rule L2).
+    case newestHeaderOverwritten
     /// Recovery cuts the log at the first bad batch, even if valid batches follow (Rule L2).
     case damagedMiddleTruncated
     /// Recovery writes the last valid batch again, but does not sync it (Rule L3).
@@ -86,6 +88,16 @@ package enum PlantedFault: Sendable {
     case wipedNodeVotes
     /// A node accepts a peer with an unknown boot before it has asked the other nodes (Rule I2).
     case newLifeUnasked
+    /// A node runs on after a peer has shown that its folder is outdated (Rule I2).
+    case outdatedFolderRuns
+    /// A folder keeps no history of its boots, so restarts outgrow a refusal (Rule I2).
+    case bootsForgotten
+    /// A node does not save the memory for which it refuses a peer (Rule I2).
+    case refusalNotSaved
+    /// A node does not tell that it deals with another process of the same folder (Rule I2).
+    case rivalConcealed
+    /// Empty founders ignore a member that has joined, and that still has data (Rule I1).
+    case joinedMemberIgnored
     /// A leader does not tell a node to create the voter that the node lacks.
     case missingVoterNotTold
     /// Two of three nodes found a cluster without an answer from the third node (Rule I1).
@@ -355,6 +367,9 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .loadIgnoresPolicy: true
             case .approvalFitsNamesake, .agentApprovedByOne: true
             case .freeSpaceTrusted: true
+            case .newLifeUnasked, .outdatedFolderRuns, .bootsForgotten, .refusalNotSaved,
+                .rivalConcealed, .joinedMemberIgnored, .newestHeaderOverwritten:
+                true
             case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
                 true
             case .waitingAmountsNotFlushed, .readInsidePool, .lostVoteCountsAsNo: true

@@ -115,7 +115,7 @@ extension Log {
         // A marked header makes every older replica suspect. If a replica is newer than the loss,
         // the header stays unmarked, because the old segments still show the loss at its place.
         let isAfterLoss = isNodeSuspect && index.tablets.values.allSatisfy { $0.suspicion != nil }
-        try startSegment(isAfterLoss: isAfterLoss)
+        try startSegment(isAfterLoss: isAfterLoss, sparing: replay.unstartedFile)
         guard let last = replay.last else { return }
         reached(.logTailRewritten)
         let directory = last.read?.records.map(\.summary) ?? []

@@ -62,9 +62,11 @@ extension Log {
     /// Starts a new segment, which becomes the active segment. The segment header is durable when
     /// the call returns (Rule L1).
     ///
-    /// - Parameter isAfterLoss: see ``SegmentHeader/isAfterLoss``.
-    func startSegment(isAfterLoss: Bool = false) throws(LogError) {
-        let (file, key) = try takeFreeSegment()
+    /// - Parameters:
+    ///   - isAfterLoss: see ``SegmentHeader/isAfterLoss``.
+    ///   - spared: the name of a free file that is used only if the disk has no space for another.
+    func startSegment(isAfterLoss: Bool = false, sparing spared: String? = nil) throws(LogError) {
+        let (file, key) = try takeFreeSegment(sparing: spared)
         let use = writer.use.next
         let previousUse = isAfterLoss ? use : used.last?.use ?? .none
         used.append(Segment(file: file, use: use, firstBatch: writer.nextBatch, key: key))
@@ -79,15 +81,34 @@ extension Log {
 
     /// Takes the free file with the most allocated space, or creates a file. The first block is
     /// always allocated. Among equal files, a file that fits the current key comes first.
-    private func takeFreeSegment() throws(LogError) -> (SegmentFile, FileKey?) {
+    private func takeFreeSegment(sparing spared: String?) throws(LogError) -> (
+        SegmentFile, FileKey?
+    ) {
         if free.isEmpty { try addSegment() }
         let ranks = free.map { ($0.zeroedBytes, $0.fits(currentKey) ? 1 : 0) }
-        let best = ranks.indices.max { ranks[$0] < ranks[$1] } ?? 0
+        var best = ranks.indices.max { ranks[$0] < ranks[$1] } ?? 0
+        if free[best].name == spared { best = try prepareSubstitute(for: best) ?? best }
         let key = try makeKey(for: free[best])
         try zero(&free[best], upTo: Block.bytes)
         var file = free.remove(at: best)
         (file.contentKey, file.isNamed, file.wipedFrom) = (key?.stamp.key ?? KeyID.plain, true, nil)
         return (file, key)
+    }
+
+    /// Returns the place of another free file with as much allocated space as the file at `place`;
+    /// nil if the disk is full.
+    private func prepareSubstitute(for place: Int) throws(LogError) -> Int? {
+        let bytes = free[place].zeroedBytes
+        do throws(LogError) {
+            if free.count == 1 { try addSegment() }
+            let others = free.indices.filter { $0 != place }
+            let other = others.max { free[$0].zeroedBytes < free[$1].zeroedBytes }
+            if let other { try zero(&free[other], upTo: bytes) }
+            return other
+        } catch {
+            guard error == .full else { throw error }
+            return nil
+        }
     }
 
     /// Makes sure that the next `count` segments to start have zeros up to `end`.

@@ -17,6 +17,9 @@ struct LogReplay: Sendable {
     private(set) var provenLeast: BatchNumber?
     /// The highest use number of all segments.
     private(set) var newestUse: SegmentUse
+    /// The free file with the newest header, if a crash came before its first batch was whole. Only
+    /// this header shows that earlier segments are no longer needed, so the next segment spares it.
+    private(set) var unstartedFile: String?
 
     init(_ scans: [SegmentScan]) throws(FileError) {
         newestUse = scans.map(\.use).max() ?? .none
@@ -26,6 +29,9 @@ struct LogReplay: Sendable {
             .sorted { $0.use < $1.use }
         let liveNames = Set(live.map(\.file.name))
         freeFiles = scans.filter { !liveNames.contains($0.file.name) }.map(\.file)
+        if let newest, !newest.isStarted, !live.isEmpty, !isPlanted(.newestHeaderOverwritten) {
+            unstartedFile = newest.file.name
+        }
         if !live.isEmpty { live[0].includeLostStart() }
         LogReplay.dropSuperseded(&live)
         try replay(live)

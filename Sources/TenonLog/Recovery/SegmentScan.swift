@@ -42,7 +42,8 @@ struct SegmentScan: Sendable {
     /// later batch. Without proof, the log still ends in the previous segment.
     var isStarted: Bool {
         guard let first = batches.first else { return false }
-        return first.isBodyWhole || batches.count > 1 || first.number != header?.firstBatch
+        let isFirst = header.map { $0.firstBatch == first.number } ?? (first.offset == Block.bytes)
+        return first.isBodyWhole || batches.count > 1 || !isFirst
     }
 
     /// The position after the last batch, in bytes. Without batches, this is the header's end.

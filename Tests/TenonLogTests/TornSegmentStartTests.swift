@@ -1,0 +1,66 @@
+import TenonCore
+import TenonLog
+import TenonSimulator
+import Testing
+
+/// One crash tears the first batch of a reused segment, and further crashes tear headers (Rule L2).
+struct TornSegmentStartTests {
+    /// Returns the file whose header differs between the disks; nil if there is none.
+    private func startedFile(_ before: SimulatedDisk, _ after: SimulatedDisk) throws -> String? {
+        try after.list(directory).map { "\(directory)/\($0)" }.first { path in
+            let head = after.contents(of: path)?.prefix(60) ?? []
+            return head.starts(with: "TENONSEG".utf8)
+                && head != before.contents(of: path)?.prefix(60)
+        }
+    }
+
+    /// Lets a start write the first 30 bytes of its segment header, and nothing else.
+    private func tearNextHeader(_ disk: SimulatedDisk) throws {
+        let trial = disk.copy(seed: 0)
+        _ = try openLog(trial)
+        let path = try #require(try startedFile(disk, trial))
+        let head = try #require(trial.contents(of: path)).prefix(30)
+        disk.overwrite(Array(head), at: 0, of: path)
+    }
+
+    /// Returns for each start of a segment whether the log is whole after two crashes there.
+    private func outcomes() throws -> [Bool] {
+        let disk = try makeDisk()
+        let log = try openLog(disk).log
+        while try log.prepareAhead() {}
+        var reference = ReferenceLog()
+        var outcomes: [Bool] = []
+        for index in UInt64(2)...60 {
+            let before = disk.copy(seed: 0)
+            let records =
+                [reset(1, at: index - 1), entries(1, index...index, bytes: 1_500)]
+                + (index % 32 == 2 ? [hardState(1, term: index)] : [])
+            try log.append(records)
+            if let path = try startedFile(before, disk) {
+                for tornAt in [4_096 + 20, 4_096 + 1_000] {
+                    let torn = disk.copy(seed: 0)
+                    torn.flipBit(0, at: tornAt, of: path)
+                    try tearNextHeader(torn)
+                    let found = try recover(torn)
+                    outcomes.append(!found.report.isNodeSuspect && ReferenceLog(found) == reference)
+                }
+            }
+            reference.apply(records)
+        }
+        return outcomes
+    }
+
+    @Test func `two crashes at the start of a segment make no replica suspect`() throws {
+        #expect(try Set(outcomes()) == [true])
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `the crashes find an overwritten header`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .newestHeaderOverwritten
+                let outcomes = try TornSegmentStartTests().outcomes()
+                precondition(outcomes.contains(false), "the fault is not found")
+            }
+        }
+    #endif
+}
