@@ -133,10 +133,16 @@ extension LocalCluster {
     package func launch(_ node: Node, log: String? = nil) throws(ClusterError) {
         guard process(of: node) == nil else { throw .nodeAlreadyRunning(name: node.name) }
         try LocalFile.makeFolder(folder(of: node))
+        let program = try executable()
+        var arguments = serveArguments(of: node)
+        // Founders need not wait if no other member exists. An older program lacks the setting.
+        if layout.nodes.allSatisfy(layout.isFounder), !arguments.contains("--founding-wait"),
+            try program == ProcessLauncher.ownExecutable()
+        {
+            arguments += ["--founding-wait", "0s"]
+        }
         let identity = try ProcessLauncher.launch(
-            try executable(),
-            arguments: serveArguments(of: node),
-            log: log ?? logPath(of: node))
+            program, arguments: arguments, log: log ?? logPath(of: node))
         do throws(ClusterError) {
             try LocalFile.write(identity.fileText, to: pidPath(of: node))
         } catch {

@@ -49,6 +49,9 @@ package struct NodeConfiguration: Sendable {
     /// Whether the node joins an existing cluster, or has joined one before. Otherwise, the node is
     /// a founder.
     package var isStartedWithJoin = false
+    /// The time for which empty founders wait for a member with data, before they form a cluster
+    /// (Rule I1). Nil if this node must not found a cluster.
+    package var foundingWait: TimeSpan? = TimeSpan.zero
     /// The address at which other nodes reach a joining node: `HOST:PORT`.
     package var address = ""
     /// The place of the node: `key=value,…`, with the largest area first. Empty if unknown.

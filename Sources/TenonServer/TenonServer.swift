@@ -72,7 +72,7 @@ package struct ServerError: Error, Sendable, CustomStringConvertible {
             case .inUse, .file: false
             case .masterKey(_, let cause): !cause.isTemporary
             case .otherNode, .otherMembers, .preparedAsFounder, .otherFormat, .otherLogic, .damaged,
-                .recoveryUnfinished, .fenced:
+                .recoveryUnfinished, .fenced, .outdated, .foundingForbidden:
                 true
             }
         self.init("\(error)", isFinal: isFinal)

@@ -23,8 +23,8 @@ package struct PeerIdentity: Hashable, Sendable {
     package var epoch: Epoch
     /// Whether the node's log contains anything besides the formation.
     package var hasEntries: Bool
-    /// The number of the last batch in the node's log. Peers remember this number. A lower number
-    /// after a restart shows that the folder was replaced by an older copy.
+    /// A durable position of the node's log, which peers remember. If the hello lists no boots,
+    /// this is the position at the start of the boot.
     package var logPosition: UInt64
     /// A digest of the settings with which the cluster was formed: the `--cluster` list and
     /// the number of tablets.
@@ -77,7 +77,8 @@ package struct PeerIdentity: Hashable, Sendable {
 /// The first frame in each direction of a connection between nodes.
 ///
 /// Layout: versions 4 · logic version 2 · stream 1 · receiver 4 · identity · (tag 1, address ·
-/// unlisted in 8) · fields of later versions, which this version ignores.
+/// unlisted in 8) · (tag 1, boots · remembered) · fields of later versions, which this version
+/// ignores.
 package struct PeerHello: Hashable, Sendable {
     package var versions: ProtocolRange
     /// The newest logic version that this node applies (Rule S6).
@@ -90,9 +91,22 @@ package struct PeerHello: Hashable, Sendable {
     package var address = ""
     /// The version of the sender's directory, if that directory lacks the receiver; zero otherwise.
     package var unlistedIn = Timestamp.zero
+    /// The starts of the sender's last boots, including this boot; empty before logic version 5.
+    package var boots: [BootPoint] = []
+    /// The sender's memories of the receiver. They travel only together with ``boots``.
+    package var remembered: [BootPoint] = []
+
+    /// The history of the sender's folder.
+    package var history: BootHistory {
+        let start = boots.last { $0.boot == identity.boot }?.position ?? identity.logPosition
+        return BootHistory(
+            BootPoint(boot: identity.boot, nonce: identity.nonce, position: start), after: boots)
+    }
 
     /// The byte before the fields that came with logic version 4.
     private static let placeTag: UInt8 = 4
+    /// The byte before the fields that came with logic version 5.
+    private static let bootsTag: UInt8 = 5
 
     package init(
         versions: ProtocolRange = .current, logicVersion: LogicVersion = .newest,
@@ -111,10 +125,14 @@ package struct PeerHello: Hashable, Sendable {
         writer.uint8(stream.rawValue)
         writer.identifier(receiver)
         identity.encode(to: &writer)
-        guard !address.isEmpty || unlistedIn > .zero else { return }
+        guard !address.isEmpty || unlistedIn > .zero || !boots.isEmpty else { return }
         writer.uint8(PeerHello.placeTag)
         writer.lengthPrefixed(address)
         writer.identifier(unlistedIn)
+        guard !boots.isEmpty else { return }
+        writer.uint8(PeerHello.bootsTag)
+        BootPoint.encode(boots, to: &writer)
+        BootPoint.encode(remembered, to: &writer)
     }
 
     package init(from body: Bytes) throws(DecodingError) {
@@ -131,5 +149,8 @@ package struct PeerHello: Hashable, Sendable {
         guard !reader.isAtEnd, try reader.uint8() == PeerHello.placeTag else { return }
         address = try reader.lengthPrefixedText("address", atMost: Limits.addressBytesMax)
         unlistedIn = try reader.identifier(Timestamp.self)
+        guard !reader.isAtEnd, try reader.uint8() == PeerHello.bootsTag else { return }
+        boots = try BootPoint.list(from: &reader)
+        remembered = try BootPoint.list(from: &reader)
     }
 }

@@ -35,6 +35,12 @@ struct Serve: AsyncParsableCommand {
     var listen: String?
     @Option(help: "All founders: NAME=HOST:PORT,… Equal at first; later, addresses may change.")
     var cluster: String?
+    @Option(
+        help: """
+            How long empty founders wait for a member with data; never forbids a new cluster \
+            (default: 3s).
+            """)
+    var foundingWait: String?
     @Option(help: "Join with this file from `tenon node invite` (instead of --cluster).")
     var joinToken: String?
     @Option(help: "The folder with node.pem, node.key and ca.pem (default: DATA/certs).")
@@ -182,7 +188,7 @@ struct Serve: AsyncParsableCommand {
             ("cores", cores), ("io-threads", ioThreads), ("worker-threads", workerThreads),
             ("read-threads", readThreads), ("flush-threads", flushThreads),
             ("compaction-threads", compactionThreads), ("worker-threshold", workerThreshold),
-            ("timer-factor", timerFactor),
+            ("timer-factor", timerFactor), ("founding-wait", foundingWait),
             ("log-format", logFormat), ("slow", slow), ("http", http), ("http-host", httpHost),
             ("queue-wait", queueWait),
             ("http-token-alone", httpTokenAlone ? "true" : nil),

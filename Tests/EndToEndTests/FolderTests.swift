@@ -48,13 +48,17 @@ struct FolderTests {
             let freePort = try LoopbackPorts.free(1)[0]
             let clone = try cluster.serve("n1", data: copy, listen: "127.0.0.1:\(freePort)")
             defer { clone.kill() }
-            let isRefused = await Eventually.holds {
-                ["n2", "n3"].allSatisfy { cluster.log(of: $0).contains("cloned") }
-            }
-            #expect(isRefused, "\(cluster.log(of: "n2"))")
+            let ended = await clone.finish()
+            #expect(ended.exitCode == 2 && ended.errors.contains("cloned"), "\(ended.errors)")
             #expect(try await cluster.tenon("put", "a", "2").exitCode == 0)
-            #expect(await clone.comesToSay("cloned"))
-            try expectToldOnce("cloned", by: "n2", in: cluster)
+            try await expectConnected("n1", in: cluster)
+            let isTold = await Eventually.holds {
+                ["n2", "n3"].contains { cluster.log(of: $0).contains("cloned") }
+            }
+            #expect(isTold)
+            for node in ["n2", "n3"] where cluster.log(of: node).contains("cloned") {
+                try expectToldOnce("cloned", by: node, in: cluster)
+            }
         }
     }
 
@@ -73,11 +77,12 @@ struct FolderTests {
             try await cluster.cluster("kill", "n1")
             try files.removeItem(atPath: cluster.data(of: "n1"))
             try files.moveItem(atPath: copy, toPath: cluster.data(of: "n1"))
-            try await cluster.cluster("restart", "n1")
-            let isRefused = await Eventually.holds {
-                ["n2", "n3"].allSatisfy { cluster.log(of: $0).contains("rolled back") }
+            for words in ["by the memory of node", "a member remembers"] {
+                let old = try cluster.serve("n1", data: cluster.data(of: "n1"))
+                defer { old.kill() }
+                let ended = await old.finish()
+                #expect(ended.exitCode == 2 && ended.errors.contains(words), "\(ended.errors)")
             }
-            #expect(isRefused, "\(cluster.log(of: "n2"))")
             #expect(try await cluster.tenon("get", "a").output == "2\n")
             try await cluster.cluster("kill", "n2")
             let alone = try await cluster.tenon("put", "a", "3", "--timeout", "2s")

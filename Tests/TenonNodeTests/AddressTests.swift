@@ -95,6 +95,23 @@ struct AddressTests {
         #expect(cluster.start(1))
     }
 
+    @Test(arguments: [false, true])
+    func `a founder takes a changed list although its directory is damaged`(isListKnown: Bool)
+        throws
+    {
+        if isListKnown {
+            try moveAndTell([1])
+            try #require(isRecorded([1]))
+        }
+        for node in 1...3 {
+            cluster.crash(node)
+            cluster.host(node).disk.flipBit(0, at: 20, of: SimulatedHost.directory + "/directory")
+        }
+        try moveAndTell([1])
+        #expect(isRecorded([1]))
+        #expect(cluster.text(of: "a") == "1" && cluster.put("b", "2") != nil)
+    }
+
     @Test func `a wiped folder that has started as a founder does not join`() throws {
         cluster.crash(3)
         let disk = SimulatedDisk(seed: 1)
@@ -144,7 +161,7 @@ struct AddressTests {
             cluster.crash(2)
             cluster.run(for: .milliseconds(100))
         }
-        #expect((node.heard(hello, now: cluster.now) == nil) == isOriginalRunning)
+        #expect(node.heard(hello, now: cluster.now) != nil)
         cluster.run(for: .seconds(1))
         #expect(node.cluster.addresses.address(of: NodeID(2)) == "10.0.0.2:7501")
         #expect(node.cluster.addresses.confirmedAddress(of: NodeID(2)) == nil)

@@ -465,7 +465,9 @@ struct OperatorRecovery {
         claims[3].identity.folder = FolderID(high: 1, low: 1)
         let node = try #require(cluster.host(1).node)
         for claim in claims {
-            #expect(node.heard(claim, now: cluster.now)?.contains("is not believed") == true)
+            #expect(
+                node.heard(claim, isAnswer: true, now: cluster.now)?.contains("is not believed")
+                    == true)
         }
         cluster.run(for: .milliseconds(100))
         #expect(cluster.host(1).isRunning)
@@ -484,6 +486,17 @@ struct OperatorRecovery {
         #expect(cluster.host(1).isRunning)
     }
 
+    @Test func `a copy at another address ends no node while the member is down`() throws {
+        let cluster = SimulatedCluster(ClusterOptions(seed: 1))
+        #expect(cluster.form())
+        let claim = try higherHello(cluster)
+        cluster.crash(2)
+        cluster.run(for: .seconds(1))
+        let node = try #require(cluster.host(1).node)
+        #expect(node.heard(claim, now: cluster.now)?.contains("is not believed") == true)
+        #expect(cluster.put("a", "1") != nil)
+    }
+
     @Test func `a member in a higher epoch ends a node until the operator dismisses it`() throws {
         let cluster = SimulatedCluster(ClusterOptions(seed: 1))
         #expect(cluster.form())
@@ -491,7 +504,8 @@ struct OperatorRecovery {
         cluster.crash(2)
         cluster.run(for: .seconds(1))
         let node = try #require(cluster.host(1).node)
-        #expect(node.heard(claim, now: cluster.now)?.contains("is in epoch 9") == true)
+        #expect(
+            node.heard(claim, isAnswer: true, now: cluster.now)?.contains("is in epoch 9") == true)
         cluster.run(for: .milliseconds(100))
         #expect(!cluster.host(1).isRunning)
         #expect(!cluster.start(1))

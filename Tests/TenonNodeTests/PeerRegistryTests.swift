@@ -139,32 +139,46 @@ import Testing
         #expect(registry.remember(next.identity, now: .zero)?.position == 151)
     }
 
-    @Test func `what others remember counts, unless this node knows better`() {
+    @Test func `another node's memory refutes a process, and does not replace the own memory`() {
         var registry = registry()
-        let first = PeerMemory(hello().identity)
-        func told(_ change: (inout PeerMemory) -> Void) -> PeerMemory? {
-            var memory = first
-            change(&memory)
-            return registry.learn(memory, of: NodeID(2), now: .zero)
+        let own = PeerMemory(hello().identity)
+        _ = registry.remember(hello().identity, now: .zero)
+        func objection(_ change: (inout PeerMemory) -> Void) -> String? {
+            var told = own
+            change(&told)
+            registry.greeted(by: hello())
+            return registry.object(with: told, to: NodeID(2))
         }
-        #expect(registry.isNewBoot(hello().identity))
-        #expect(told { _ in } == first)
-        #expect(!registry.isNewBoot(hello().identity))
-        #expect(told { $0.folder = FolderID(high: 7, low: 7) } == nil, "another folder")
-        #expect(told { $0.boot = BootNumber(2) } == nil, "an earlier life")
-        #expect(told { $0.nonce = 10 } == nil, "another life of the same number")
-        #expect(registry.memory(of: NodeID(2)) == first)
-
-        #expect(told { $0.position = 130 } == nil, "the same life goes on: in memory only")
-        #expect(registry.memory(of: NodeID(2))?.position == 130)
-        #expect(
-            told {
-                $0.boot = BootNumber(4)
-                $0.nonce = 11
-                $0.position = 90
-            }?.position == 130, "no position is taken back")
+        #expect(objection { $0.folder = FolderID(high: 7, low: 7) } == nil, "another folder")
+        #expect(objection { $0.boot = BootNumber(2) } == nil, "an earlier boot")
+        #expect(objection { $0.position = 130 } == nil, "the same boot goes on")
+        #expect(refusal(registry) { _ in } == nil)
+        #expect(objection { $0.nonce = 10 }?.contains("runs twice") == true)
+        #expect(objection { $0.boot = BootNumber(4) }?.contains("rolled back") == true)
         #expect(refusal(registry) { _ in }?.contains("rolled back") == true)
-        #expect(registry.learn(first, of: NodeID(1), now: .zero) == nil, "of this node itself")
-        #expect(registry.learn(first, of: NodeID(9), now: .zero) == nil, "of no member")
+        #expect(registry.memory(of: NodeID(2)) == own)
+        #expect(registry.object(with: own, to: NodeID(9)) == nil, "of no member")
+    }
+
+    @Test func `a hello carries the boots, and neither writes nor restarts hide a gap`() throws {
+        var registry = registry()
+        _ = registry.remember(hello().identity, now: .zero)
+        func isRefused(_ starts: [(UInt64, UInt64, UInt64)]) throws -> Bool {
+            var sent = hello()
+            (sent.identity.boot, sent.identity.logPosition) = (BootNumber(9), 900)
+            sent.boots = starts.map { BootPoint(boot: BootNumber($0), nonce: $1, position: $2) }
+            sent.remembered = Array(sent.boots.prefix(1))
+            var writer = ByteWriter()
+            sent.encode(to: &writer)
+            let received = try PeerHello(from: Bytes(writer.take()))
+            #expect(received == sent)
+            return registry.refusal(of: received, cluster: cluster, epoch: .first) != nil
+        }
+        #expect(try !isRefused([(3, 9, 50), (4, 1, 100)]))
+        #expect(try !isRefused([(7, 1, 100)]), "the remembered boot has left the history")
+        #expect(try isRefused([(3, 9, 50), (4, 1, 99), (5, 2, 500)]))
+        #expect(try isRefused([(3, 8, 50), (4, 1, 500)]))
+        #expect(try isRefused([(2, 9, 50), (4, 1, 500)]))
+        #expect(try isRefused([(9, 9, 99)]))
     }
 }

@@ -40,6 +40,31 @@ import Testing
         cluster.direct(.raiseLogic(to: new)).map { "\($0)" } ?? "accepted"
     }
 
+    @Test(arguments: [false, true])
+    func `a recovery that ends a node during the upgrade leaves a whole identity`(isWritten: Bool)
+        throws
+    {
+        let cluster = oldCluster(seed: 1)
+        for node in 1...3 { install(new, on: node, cluster) }
+        let node = try #require(cluster.host(1).node)
+        var claim = try #require(cluster.host(2).node).hello(to: node.id, stream: .consensus)
+        claim.identity.epoch = Epoch(9)
+        cluster.holdWritingJobs(of: 1)
+        try #require(finish(cluster) == "accepted")
+        try #require(cluster.run(within: .seconds(5)) { node.jobs.isSavingIdentity })
+        cluster.crash(2)
+        cluster.run(for: .seconds(1))
+        #expect(node.heard(claim, isAnswer: true, now: cluster.now) != nil)
+        // The write of the new version ends between the hello and the node's last turn, or never.
+        if isWritten { cluster.releaseWritingJobs(of: 1) }
+        try #require(cluster.run(within: .seconds(1)) { !cluster.host(1).isRunning })
+        let disk = cluster.host(1).disk
+        #expect(
+            try NodeFolder.dismissFence(in: SimulatedHost.directory, fileSystem: disk) == Epoch(9))
+        cluster.startAll()
+        #expect(cluster.run(within: .seconds(10)) { versions(cluster) == [new] })
+    }
+
     @Test func `new programs keep the old version, so the old program can return`() {
         let cluster = oldCluster(seed: 1)
         for node in 1...3 { #expect(install(new, on: node, cluster)) }

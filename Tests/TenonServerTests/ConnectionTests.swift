@@ -23,7 +23,7 @@ import Testing
             flags: [
                 "name": "n1", "data": data, "listen": "127.0.0.1:\(port)",
                 "cluster": "n1=127.0.0.1:\(port)", "allow-volatile": "true", "insecure": "true",
-                "io-threads": "\(ioThreads)",
+                "io-threads": "\(ioThreads)", "founding-wait": "0s",
             ], file: nil, fileKeys: [])
         let server = TenonServer(settings: settings, logger: Logger(label: "test"))
         let (driver, listener) = try await server.begin()

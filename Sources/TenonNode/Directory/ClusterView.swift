@@ -42,7 +42,7 @@ package struct ClusterView {
             directory = saved
         } else {
             directory = InitialDirectory.content(
-                (start.founders ?? []).map { member in
+                (start.founders ?? start.listedMembers).map { member in
                     Directory.Node(
                         id: member.id, name: member.name, address: member.address,
                         locality: member.name == configuration.name ? configuration.locality : "")

@@ -141,7 +141,7 @@ extension Node {
             // more.
             if let frame = peers.lastFrame(
                 .cluster(.removedNode(cluster.directory.version)), to: link.node,
-                logPosition: log.status.lastBatch)
+                logPosition: log.promisedPosition)
             {
                 effects.peerOutput.append((link.node, .consensus, frame))
             }
@@ -150,7 +150,7 @@ extension Node {
         registry.setMembers(nodes.map(\.id))
         let others = nodes.filter { $0.id != id }
         peers.setOthers(others.map(\.id))
-        inquiries.setOthers(others.map(\.id))
+        peers.inquiries.setOthers(others.map(\.id))
         for id in heartbeats.setOthers(others.map(\.id)) { rests.append(id) }
         cluster.addresses.setNodes(nodes)
         effects.peersWanted = cluster.addresses.wanted

@@ -18,6 +18,9 @@ package import TenonWire
 /// A node can meet a member that already has log entries. If the node has the member's cluster ID,
 /// the formation is complete, and the node may vote. If the node has no cluster ID, its folder was
 /// wiped, and the node ends.
+///
+/// The list lacks the members that have joined later. So the founder waits before it chooses an ID,
+/// and such a member has time to connect.
 package struct Formation: Sendable {
     package enum Phase: Hashable, Sendable {
         /// The founder waits for the answers of all nodes. The other nodes wait for the founder.
@@ -61,6 +64,9 @@ package struct Formation: Sendable {
     private var acknowledged: [Bool]
     /// The cluster ID in this node's folder; ``ClusterID/none`` before the node has saved an ID.
     private var ownCluster: ClusterID
+    private let wait: TimeSpan
+    /// The first tick since which all other nodes have answered; nil while an answer is missing.
+    private var completeSince: Instant?
 
     private var founder: NodeID { members[0] }
     private var others: [NodeID] { members.filter { $0 != me } }
@@ -69,9 +75,13 @@ package struct Formation: Sendable {
     ///   - cluster: the cluster ID in the folder.
     ///   - hasEntries: whether this node's log has entries or tombstones. If so, the cluster has
     ///     formed before.
-    package init(me: NodeID, members: [NodeID], cluster: ClusterID, hasEntries: Bool) {
+    ///   - wait: the time between the last answer and the choice of a new cluster ID.
+    package init(
+        me: NodeID, members: [NodeID], cluster: ClusterID, hasEntries: Bool, wait: TimeSpan = .zero
+    ) {
         precondition(members.contains(me), "node \(me) is not among \(members)")
         self.me = me
+        self.wait = wait
         self.members = members.sorted()
         ownCluster = cluster
         answers = Array(repeating: nil, count: members.count)
@@ -85,8 +95,11 @@ package struct Formation: Sendable {
         return nil
     }
 
-    /// Starts the formation. A cluster of a single node forms at once, without answers.
+    /// Starts the formation. A cluster of a single node needs no answers.
     package mutating func start() -> [Action] { decide() }
+
+    /// Lets the founder's wait pass. The node calls this method periodically.
+    package mutating func tick(now: Instant) -> [Action] { decide(now: now) }
 
     /// Handles the identity that a peer has sent.
     package mutating func heard(_ peer: PeerIdentity) -> [Action] {
@@ -100,6 +113,7 @@ package struct Formation: Sendable {
     package mutating func lost(_ node: NodeID) {
         guard cluster == nil, let place = members.firstIndex(of: node) else { return }
         answers[place] = nil
+        completeSince = nil
     }
 
     private mutating func meetMember(_ peer: PeerIdentity) -> [Action] {
@@ -120,7 +134,7 @@ package struct Formation: Sendable {
 
     /// Lets the founder save a cluster ID when all nodes have answered. Refuses the folder if two
     /// nodes have different IDs. The other nodes wait for the founder.
-    private mutating func decide() -> [Action] {
+    private mutating func decide(now: Instant? = nil) -> [Action] {
         guard case .gathering = phase, me == founder else { return [] }
         var known = ownCluster
         for (place, node) in members.enumerated() where node != me {
@@ -139,6 +153,10 @@ package struct Formation: Sendable {
                 return [.refuse(reason)]
             }
             known = answer.cluster
+        }
+        if known == .none, wait > .zero {
+            completeSince = completeSince ?? now
+            guard let now, let completeSince, now.since(completeSince) >= wait else { return [] }
         }
         phase = .saving(known)
         return [.save(known)]

@@ -117,6 +117,10 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
     case recoveryUnfinished(directory: String)
     /// A recovery has continued without the folder's node (Rule C10).
     case fenced(directory: String, name: String, Epoch, by: Epoch)
+    /// A peer has shown that the folder is an old or second copy, or was wiped (Rules I1, I2).
+    case outdated(directory: String, isEmpty: Bool)
+    /// The folder belongs to no cluster, and the node must not found one (Rule I1).
+    case foundingForbidden(directory: String)
     /// The folder or its cluster is encrypted, and the master key is missing or wrong.
     case masterKey(directory: String, MasterKeyError)
     case file(FileError)
@@ -156,6 +160,14 @@ package enum FolderError: Error, Sendable, CustomStringConvertible {
                 + "apply` with "
                 + "that recovery's plan. If no recovery took place, the other node was a copy: "
                 + "disconnect the copy and run `tenon recover dismiss`"
+        case .outdated(let directory, isEmpty: true):
+            "\(directory) is empty, and has met a member with data: \(FolderStanding.emptyRemedy)"
+        case .outdated(let directory, isEmpty: false):
+            "\(directory) was rolled back or cloned: a member remembers a state that it lacks. "
+                + FolderStanding.copyRemedy
+        case .foundingForbidden(let directory):
+            "\(directory) belongs to no cluster, and --founding-wait is never: mount the node's "
+                + "folder, or join as a new node. To found a cluster, leave the setting out"
         case .masterKey(let directory, let error): "\(directory): \(error)"
         case .file(let error): "\(error)"
         }
@@ -219,11 +231,19 @@ package struct NodeFolder: Sendable {
         let keys = try durableKeys(in: directory, fileSystem, configuration.keyProvider)
         let (found, migration) = try readAnyFormat(in: directory, fileSystem, keys)
         if keys == nil { try requireMasterKey(configuration.keyProvider, directory, fileSystem) }
+        if (found?.cluster ?? ClusterID.none) == .none, !configuration.isStartedWithJoin,
+            configuration.foundingWait == nil
+        {
+            throw FolderError.foundingForbidden(directory: directory)
+        }
         if let found {
             identity = found
             try check(identity, belongsTo: configuration, directory: directory, fileSystem, keys)
             try require(configuration.logicVersions, identity, directory)
             try requireNoRecovery(identity, directory, fileSystem)
+            if try FolderStanding.isMarked(directory, fileSystem) {
+                throw FolderError.outdated(directory: directory, isEmpty: found.cluster == .none)
+            }
             try migration?.run()
             identity.boot = identity.boot.next
             identity.nonce = generator.next()
@@ -383,37 +403,10 @@ package struct NodeFolder: Sendable {
         // If the node's name has another number, the `--cluster` lists differ.
         let isOriginal = identity.isFounded(withList: configuration.memberListDigest)
         if isOriginal, identity.node == configuration.me.id { return }
-        // If the list is the first one, then `--tablets` or the node's number is wrong.
-        let isSameList = (1...NodeConfiguration.tabletCountMax).contains {
-            identity.isFounded(
-                withList: ClusterMember.digest(of: configuration.members, tabletCount: $0))
-        }
-        // Only a formed cluster has a directory, so a changed list never takes part in a formation.
-        guard !isSameList, identity.cluster != .none, identity.logicVersion >= .aging,
-            let saved = try DirectoryFile.read(
-                from: directory, fileSystem: fileSystem, keyring: keys?.logKeyring),
-            namesFounders(configuration.members, of: saved, identity)
-        else { throw FolderError.otherMembers(directory: directory) }
-        // The folder remembers the list, so the node still starts after a listed member has left.
-        let digest = [configuration.memberListDigest]
-        let (list, keyring) = (NumberFile.acceptedList, keys?.logKeyring)
-        if try list.read(from: directory, fileSystem, keyring: keyring) == digest { return }
-        // An unknown name can mean that the folder is from another, smaller cluster.
-        guard configuration.members.allSatisfy({ saved.node(named: $0.name) != nil }) else {
-            throw FolderError.otherMembers(directory: directory)
-        }
-        try list.write(digest, in: directory, fileSystem, keyring: keyring)
-    }
-
-    /// Whether the folder is a founder's, and `list` names all founders that stay in the cluster.
-    private static func namesFounders(
-        _ list: [ClusterMember], of saved: Directory, _ identity: FolderIdentity
-    ) -> Bool {
-        let founders = identity.withoutLost(saved.nodes).filter {
-            $0.folder == FolderID(high: 0, low: 0)
-        }
-        return founders.contains { $0.id == identity.node }
-            && founders.allSatisfy { $0.state == .leaving || list.map(\.name).contains($0.name) }
+        let list = ChangedList(
+            configuration: configuration, identity: identity, directory: directory,
+            fileSystem: fileSystem, keyring: keys?.logKeyring)
+        guard try list.accept() else { throw FolderError.otherMembers(directory: directory) }
     }
 
     /// Replaces the identity. The new identity is durable when this method returns: the method

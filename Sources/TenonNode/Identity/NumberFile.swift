@@ -1,14 +1,15 @@
 package import TenonCore
 import TenonWire
 
-/// A list of numbers in the data folder. Each number permits something, so a missing or damaged
-/// file counts as empty.
+/// A list of numbers in the data folder. A missing or damaged file counts as empty.
 package struct NumberFile: Sendable {
     /// The tablets that the plan of the last recovery has given up (Rule C10).
     package static let abandonedTablets = NumberFile(name: "abandoned")
-    /// The digest of the last changed `--cluster` list that named only members (Rule I1).
+    /// The last ``ChangedList`` that named only members (Rule I1).
     static let acceptedList = NumberFile(name: "list")
-    static let all = [abandonedTablets, acceptedList]
+    /// The number, nonce and first log position of each recent boot (Rule I2).
+    static let boots = NumberFile(name: "boots")
+    static let all = [abandonedTablets, acceptedList, boots]
 
     let name: String
 
@@ -40,6 +41,13 @@ package struct NumberFile: Sendable {
     ) throws(FileError) {
         if numbers.isEmpty, try !fileSystem.exists("\(directory)/\(name)") { return }
         try file.write(List(numbers), in: directory, fileSystem, keyring: keyring)
+    }
+
+    /// Deletes the file, if it exists. Blocks until the deletion is durable.
+    func remove(from directory: String, _ fileSystem: any FileSystem) throws(FileError) {
+        let path = "\(directory)/\(name)"
+        if try fileSystem.exists(path) { try fileSystem.remove(path) }
+        try fileSystem.syncDirectory(directory)
     }
 
     /// Returns the numbers. Blocks.

@@ -13,9 +13,10 @@ package import TenonWire
 /// 2. Until they have answered, the node holds the peer's messages.
 /// 3. The node then accepts the peer, or refuses the peer because of an answer.
 ///
-/// The node does not wait for nodes that refuse the connection, and never longer than the shortest
-/// election timeout. Otherwise, two of three nodes could not start while the third node is down. If
-/// only this third node remembers the later boot, the copy is accepted (Docs/Design/Membership.md).
+/// The node does not wait for nodes that refuse the connection, and for a silent node only the
+/// shortest election timeout. Otherwise, two of three nodes could not start while the third is down.
+/// But the inquiry lasts while a node deals with a *rival*: another process of the same peer
+/// (Docs/Design/Membership.md).
 package struct PeerInquiries: Sendable {
     /// Maximum bytes that this node holds for a peer during an inquiry.
     package static let heldBytesMax = 8 << 20
@@ -33,12 +34,14 @@ package struct PeerInquiries: Sendable {
         /// The nodes that have not answered yet.
         fileprivate var waitingFor: Set<NodeID>
         /// The time at which the inquiry ends, even without all answers.
-        fileprivate let until: Instant
+        fileprivate var until: Instant
         package fileprivate(set) var held: [HeldFrame] = []
         fileprivate var heldBytes = 0
     }
 
     private var inquiries: [NodeID: Inquiry] = [:]
+    /// Peers for which another node may have accepted a rival. They need a new inquiry.
+    private var doubted: Set<NodeID> = []
 
     package init() {}
 
@@ -52,6 +55,28 @@ package struct PeerInquiries: Sendable {
     /// Whether an inquiry about `node` is under way, so that its frames must wait.
     package func isOpen(about node: NodeID) -> Bool { inquiries[node] != nil }
 
+    /// Whether `node` needs a new inquiry before this node handles its next message.
+    func isDoubted(_ node: NodeID) -> Bool { doubted.contains(node) }
+
+    /// Lets `asker` go on with a rival of the process that speaks for `peer` here. That process
+    /// then needs a new answer of `asker`.
+    mutating func giveWay(to asker: NodeID, about peer: NodeID, until: Instant) {
+        guard isOpen(about: peer) else {
+            doubted.insert(peer)
+            return
+        }
+        wait(for: asker, about: peer, until: until)
+    }
+
+    /// Keeps the inquiry about `peer` open for another answer of `node`.
+    mutating func wait(for node: NodeID, about peer: NodeID, until: Instant) {
+        inquiries[peer]?.waitingFor.insert(node)
+        inquiries[peer]?.until = until
+    }
+
+    /// Ends the inquiry about a refused peer, and drops its frames.
+    mutating func cancel(about peer: NodeID) { inquiries[peer] = nil }
+
     /// Begins an inquiry about a peer whose boot is new to this node. Several links of the same
     /// boot share an inquiry. A newer boot replaces the inquiry about the previous boot.
     ///
@@ -60,6 +85,7 @@ package struct PeerInquiries: Sendable {
         _ hello: PeerHello, asking others: Set<NodeID>, until: Instant
     ) -> Bool {
         let peer = hello.identity
+        doubted.remove(peer.node)
         if let old = inquiries[peer.node]?.hello.identity, old.nonce == peer.nonce {
             inquiries[peer.node]?.hello = hello
             return true
@@ -128,6 +154,8 @@ package struct PeerMemoryAnswer: Sendable {
     package var nonce: UInt64
     /// The sender's memory of the peer; nil if the sender has none.
     package var memory: PeerMemory?
+    /// Whether the sender deals with another process of the peer. Needs logic version 5.
+    package var hasRival = false
 
     package init(node: NodeID, nonce: UInt64, memory: PeerMemory?) {
         self.node = node
@@ -135,11 +163,12 @@ package struct PeerMemoryAnswer: Sendable {
         self.memory = memory
     }
 
-    /// Layout: node 4 · nonce 8 · length 4 · memory. The length is 0 if there is no memory.
+    /// Layout: node 4 · nonce 8 · length 4 · memory · (rival 1). The length is 0 without a memory.
     func encode(to writer: inout ByteWriter) {
         writer.identifier(node)
         writer.uint64(nonce)
         writer.lengthPrefixed(memory?.encoded() ?? Bytes())
+        if hasRival { writer.flag(true) }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -147,5 +176,6 @@ package struct PeerMemoryAnswer: Sendable {
         nonce = try reader.uint64()
         let bytes = try reader.lengthPrefixedBytes("peer memory", atMost: PeerMemory.encodedBytes)
         memory = bytes.isEmpty ? nil : try PeerMemory(decoding: bytes)
+        if !reader.isAtEnd { hasRival = try reader.flag("rival") }
     }
 }

@@ -9,6 +9,8 @@ package struct PeerMemory: Hashable, Sendable {
     /// The highest log position that the peer has reported as durable.
     package var position: UInt64
 
+    var point: BootPoint { BootPoint(boot: boot, nonce: nonce, position: position) }
+
     static let encodedBytes = 41
 
     /// Layout: version 1 · folder 16 · boot 8 · nonce 8 · position 8.
@@ -49,15 +51,12 @@ package struct PeerMemory: Hashable, Sendable {
 /// - The peer belongs to another cluster, or a recovery has ended its epoch (Rule C10).
 /// - The peer is not a member, looks for another node, or has other common settings.
 /// - The data folder differs from the remembered folder, because the node was wiped.
-/// - The boot number is lower than the remembered number, or is equal with another nonce. The
-///   folder was then replaced by an older copy, or was cloned.
-/// - After a restart, the log position is below the remembered position. The folder was then
-///   replaced by an older copy.
+/// - The folder's `BootHistory` lacks the remembered boot or log position. The folder was then
+///   replaced by an older copy, or was cloned.
+/// - The folder lacks an *objection*: another node's memory that has exposed an earlier process of
+///   the peer (``PeerInquiries``).
 ///
-/// The memories of other nodes count like this node's own memories (``PeerInquiries``).
-///
-/// Limit: a node does not write each new log position of a peer to its own log. If all peers
-/// restart, they forget the newest positions, and can accept an older copy.
+/// Only a boot that contains this node's memory replaces that memory.
 package struct PeerRegistry: Sendable {
     /// Time after which the node writes a changed log position of a peer to its own log.
     static let rememberEvery = TimeSpan.seconds(60)
@@ -78,8 +77,14 @@ package struct PeerRegistry: Sendable {
     /// The memories by node. Some of these nodes may not be in `members`, because this node's list
     /// of members can be outdated.
     private var records: [NodeID: Record] = [:]
-    /// The newest logic version of each peer's program, from its last accepted hello.
-    private var programs: [NodeID: LogicVersion] = [:]
+    private var objections: [NodeID: PeerMemory] = [:]
+    /// The last hello of each peer that this node's memories did not refuse.
+    private var hellos: [NodeID: PeerHello] = [:]
+    /// The peers whose last hello an objection has refuted.
+    private var refuted: Set<NodeID> = []
+
+    /// The metadata key of a memory is the node's number. An objection has this bit in addition.
+    static let objectionBit: UInt64 = 1 << 32
 
     package init(me: NodeID, members: [NodeID], memberListDigest: UInt64) {
         self.me = me
@@ -96,17 +101,37 @@ package struct PeerRegistry: Sendable {
             memory: memory, writtenAt: .zero, writtenPosition: memory.position)
     }
 
+    /// Restores the memory or the objection that the log has under `key`.
+    mutating func restore(_ memory: PeerMemory, underKey key: UInt64) {
+        let node = NodeID(UInt32(truncatingIfNeeded: key))
+        guard key & Self.objectionBit != 0 else { return restore(memory, of: node) }
+        objections[node] = memory
+    }
+
+    /// Returns all memories that the folder of `node` must contain.
+    func evidence(about node: NodeID) -> [PeerMemory] {
+        [memory(of: node), objections[node]].compactMap(\.self)
+    }
+
     package func memory(of node: NodeID) -> PeerMemory? {
         records[node]?.memory
     }
 
-    /// Notes the program of a peer that this node has accepted.
-    mutating func noteProgram(of hello: PeerHello) {
-        programs[hello.identity.node] = hello.logicVersion
+    /// Notes a hello that this node does not refuse. From now on, only its process speaks for the
+    /// peer.
+    package mutating func greeted(by hello: PeerHello) {
+        hellos[hello.identity.node] = hello
+        refuted.remove(hello.identity.node)
     }
 
+    /// Returns the hello of the process that speaks for `node`; nil if there is none.
+    func speaker(of node: NodeID) -> PeerHello? { isRefuted(node) ? nil : hellos[node] }
+
+    /// Whether an objection has refuted the last hello of `node`.
+    func isRefuted(_ node: NodeID) -> Bool { refuted.contains(node) }
+
     /// Returns the newest logic version that a peer knows; nil before its first hello.
-    func program(of node: NodeID) -> LogicVersion? { programs[node] }
+    func program(of node: NodeID) -> LogicVersion? { hellos[node]?.logicVersion }
 
     /// Returns the reason to refuse `hello`; nil if this node accepts the peer.
     ///
@@ -138,7 +163,7 @@ package struct PeerRegistry: Sendable {
             return "it belongs to cluster \(peer.cluster), this node to \(cluster)"
         }
         if isPlanted(.wipedNodeVotes) { return nil }
-        return records[peer.node].flatMap { refusal(of: peer, remembering: $0.memory) }
+        return evidence(about: peer.node).compactMap { refusal(of: hello, remembering: $0) }.first
     }
 
     /// Returns the reason why the sender of `hello` is not another member that looks for this node;
@@ -157,33 +182,20 @@ package struct PeerRegistry: Sendable {
         return nil
     }
 
-    private func refusal(of peer: PeerIdentity, remembering memory: PeerMemory) -> String? {
+    private func refusal(of hello: PeerHello, remembering memory: PeerMemory) -> String? {
+        let peer = hello.identity
         if peer.folder != memory.folder {
             return "node \(peer.node) comes with another data folder than before: "
                 + "wiped: join as a new node"
         }
-        if peer.boot < memory.boot {
-            return "node \(peer.node) comes with boot \(peer.boot) after boot \(memory.boot): "
-                + "its folder was rolled back or cloned"
-        }
-        if peer.boot == memory.boot && peer.nonce != memory.nonce {
-            return "node \(peer.node) runs twice: its folder was cloned"
-        }
-        // Within one boot, all greetings come from the same process. A greeting can be older than a
-        // message on another link, and so show an older position. Only a restart can use older
-        // files.
-        if peer.boot > memory.boot && peer.logPosition < memory.position {
-            return "node \(peer.node) comes with its log at \(peer.logPosition), it was at "
-                + "\(memory.position): its folder was rolled back"
-        }
-        return nil
+        return hello.history.contradiction(of: memory.point).map { "node \(peer.node) \($0)" }
     }
 
     /// Remembers an accepted peer. Returns the memory to write to the log; nil if nothing changed.
     package mutating func remember(_ peer: PeerIdentity, now: Instant) -> PeerMemory? {
         guard members.contains(peer.node) else { return nil }
         var memory = PeerMemory(peer)
-        if let old = records[peer.node]?.memory {
+        if let old = records[peer.node]?.memory, !isNewBoot(peer) {
             memory.position = max(memory.position, old.position)
             if old == memory { return nil }
         }
@@ -198,27 +210,26 @@ package struct PeerRegistry: Sendable {
         return peer.boot != memory.boot || peer.nonce != memory.nonce
     }
 
-    /// Takes over another node's memory of `node`, if that memory is newer. Returns the memory to
-    /// write to the log; nil if there is nothing to write.
+    /// Compares the process that speaks for `node` with another node's memory.
     ///
-    /// If two processes run with the same boot number, this node keeps its own memory. So this node
-    /// makes promises to only one of the two processes.
-    package mutating func learn(
-        _ told: PeerMemory, of node: NodeID, now: Instant
-    ) -> PeerMemory? {
-        guard members.contains(node), node != me else { return nil }
-        var memory = told
-        if let old = records[node]?.memory {
-            guard told.folder == old.folder else { return nil }
-            if told.boot == old.boot, told.nonce == old.nonce {
-                return advance(node, to: told.position, now: now)
-            }
-            guard told.boot > old.boot else { return nil }
-            memory.position = max(told.position, old.position)
-        }
-        records[node] = Record(
-            memory: memory, writtenAt: now, writtenPosition: memory.position)
-        return memory
+    /// - Returns: the reason to refuse the process, or nil. With a reason, `told` has become an
+    ///   objection, which the caller writes to the log.
+    package mutating func object(with told: PeerMemory, to node: NodeID) -> String? {
+        guard let hello = speaker(of: node), told.folder == memory(of: node)?.folder ?? told.folder,
+            !isPlanted(.wipedNodeVotes), let reason = refusal(of: hello, remembering: told)
+        else { return nil }
+        objections[node] = told
+        refuted.insert(node)
+        return reason
+    }
+
+    /// Returns the memory of `node` if the log lacks its newest position. The caller writes it.
+    mutating func takeUnwritten(of node: NodeID) -> PeerMemory? {
+        guard let record = records[node], record.writtenPosition < record.memory.position,
+            !isPlanted(.refusalNotSaved)
+        else { return nil }
+        records[node]?.writtenPosition = record.memory.position
+        return record.memory
     }
 
     /// Notes a log position that a peer has reported as durable. Returns the memory to write to the

@@ -52,6 +52,9 @@ struct LogQueue: ~Copyable {
     private(set) var isStalled = false
     /// The state of the log after the last write.
     private(set) var status: LogStatus
+    /// The last durable batch on which a promise may depend (Rule I2). A later seal does not count,
+    /// so its loss ends no node.
+    private(set) var promisedPosition: UInt64
     /// Whether the log contains records of any replica, or is about to.
     private(set) var hasRecords: Bool
     /// Tablets in whose logs this process found damage on the disk.
@@ -60,6 +63,7 @@ struct LogQueue: ~Copyable {
 
     init(status: LogStatus, hasRecords: Bool) {
         self.status = status
+        promisedPosition = status.lastBatch
         self.hasRecords = hasRecords
     }
 
@@ -142,6 +146,7 @@ struct LogQueue: ~Copyable {
         case .full: return refused(written, needsSeal: result.needsSeal, now: now)
         case .some(let failure): return .failed(failure)
         }
+        if !written.isEmpty { promisedPosition = status.lastBatch }
         let hadNoSpace = isFull
         noteSpace(after: written)
         precondition(

@@ -1,17 +1,24 @@
 import TenonCore
+import TenonLog
 import TenonWire
 
 /// Questions to the other nodes about a peer whose boot is new to this node (Rule I2).
 extension Node {
+    /// The time after its start for which a node waits for its first handshakes in an inquiry.
+    private static let handshakesMax = TimeSpan.seconds(3)
+
     /// Whether this node must ask the other nodes about an accepted peer before it handles the
     /// peer's messages. Begins the inquiry if so.
     func beginInquiryIfNeeded(_ hello: PeerHello, now: Instant) -> Bool {
         // Before the cluster is formed, no node has voted or acknowledged an entry.
-        guard isFormed, registry.isNewBoot(hello.identity), !isPlanted(.newLifeUnasked) else {
-            return false
-        }
+        guard isFormed, !isPlanted(.newLifeUnasked) else { return false }
+        let node = hello.identity.node
+        guard
+            registry.isNewBoot(hello.identity) || peers.inquiries.isDoubted(node)
+                || peers.inquiries.isOpen(about: node)
+        else { return false }
         let others = peers.links.filter { !$0.isGone && $0.node != hello.identity.node }
-        let isBegun = inquiries.begin(
+        let isBegun = peers.inquiries.begin(
             hello, asking: Set(others.map(\.node)), until: now + configuration.timers.electionMin)
         if isBegun { askAboutPeers() }
         return isBegun
@@ -20,36 +27,68 @@ extension Node {
     /// Asks all nodes that have not answered yet. The questions are repeated, because an answer is
     /// lost while its link is down.
     func askAboutPeers() {
-        guard !inquiries.isEmpty else { return }
-        for (peer, others) in inquiries.questions {
+        guard !peers.inquiries.isEmpty else { return }
+        for (peer, others) in peers.inquiries.questions {
             for other in others {
                 peers.send(.peerQuestion(node: peer.node, nonce: peer.nonce), to: other)
             }
         }
     }
 
-    func askedAbout(_ peer: NodeID, nonce: UInt64, by node: NodeID) {
-        let answer = PeerMemoryAnswer(
-            node: peer, nonce: nonce, memory: registry.memory(of: peer))
+    /// Whether an accepted process of `peer` with another nonce answers this node's heartbeats.
+    func hasRunningRival(of peer: NodeID, nonce: UInt64, now: Instant) -> Bool {
+        guard let own = registry.speaker(of: peer)?.identity, own.nonce != nonce,
+            !isPlanted(.wipedNodeVotes)
+        else { return false }
+        return !peers.inquiries.isOpen(about: peer) && peers[peer]?.isUp == true
+            && isFresh(peer, now: now)
+    }
+
+    func askedAbout(_ peer: NodeID, nonce: UInt64, by node: NodeID, now: Instant) {
+        var answer = PeerMemoryAnswer(node: peer, nonce: nonce, memory: registry.memory(of: peer))
+        if let own = registry.speaker(of: peer)?.identity, own.nonce != nonce,
+            identity.logicVersion >= .combining, !isPlanted(.rivalConcealed)
+        {
+            // Of two processes under inquiry, the one with the higher nonce goes first.
+            answer.hasRival =
+                hasRunningRival(of: peer, nonce: nonce, now: now)
+                || peers.inquiries.isOpen(about: peer) && own.nonce > nonce
+            if !answer.hasRival {
+                peers.inquiries.giveWay(
+                    to: node, about: peer, until: now + configuration.timers.electionMin)
+            }
+        }
         peers.send(.peerAnswer(answer), to: node)
     }
 
+    /// Handles an answer, also after the end of its inquiry.
     func heard(_ answer: PeerMemoryAnswer, from node: NodeID, now: Instant) {
+        let peer = answer.node
         // A node cannot vouch for itself.
-        guard answer.node != node else { return }
-        if let told = answer.memory,
-            let memory = registry.learn(told, of: answer.node, now: now)
-        {
-            remember(memory, of: answer.node)
+        guard peer != node, registry.speaker(of: peer)?.identity.nonce == answer.nonce else {
+            return
         }
-        inquiries.answered(by: node, of: answer.node, nonce: answer.nonce)
+        if let told = answer.memory, let reason = registry.object(with: told, to: peer) {
+            reached(.lifeRefusedByHearsay)
+            // An older program knows only one memory of each peer (Rule U1).
+            let bit = identity.logicVersion >= .combining ? PeerRegistry.objectionBit : 0
+            log.append([.metadata(key: bit | UInt64(peer.rawValue), value: told.encoded())])
+            peers.inquiries.cancel(about: peer)
+            peers.noteProblem(reason, of: peer)
+            effects.peersToClose.append((peer, reason))
+        } else if answer.hasRival {
+            peers.inquiries.wait(
+                for: node, about: peer, until: now + configuration.timers.electionMin)
+        } else {
+            peers.inquiries.answered(by: node, of: peer, nonce: answer.nonce)
+        }
         wantTurn()
     }
 
     /// Keeps a frame of a peer until the inquiry about the peer ends. Questions and answers about
     /// other peers are handled at once, because nodes that start together ask each other.
     func hold(_ frame: Frame, from node: NodeID, _ stream: PeerStream, now: Instant) {
-        guard inquiries.hold(frame, stream, of: node) else {
+        guard peers.inquiries.hold(frame, stream, of: node) else {
             effects.peersToClose.append((node, "it sent too much before it was known"))
             return
         }
@@ -60,7 +99,7 @@ extension Node {
             try forEachMessage(in: &reader) { message in
                 switch message {
                 case .peerQuestion(let peer, let nonce):
-                    askedAbout(peer, nonce: nonce, by: node)
+                    askedAbout(peer, nonce: nonce, by: node, now: now)
                 case .peerAnswer(let answer): heard(answer, from: node, now: now)
                 default: break  // The frame is kept for later.
                 }
@@ -70,23 +109,22 @@ extension Node {
         }
     }
 
-    /// Ends each inquiry that all nodes have answered, or that has taken too long. If another node
-    /// remembers a newer state of the peer's folder, the peer is refused. Otherwise, the peer's
-    /// messages are handled.
+    /// Ends each inquiry that all nodes have answered, or that has taken too long. Then handles
+    /// the messages of the peer.
     func continueInquiries(now: Instant) {
-        guard !inquiries.isEmpty else { return }
-        for inquiry in inquiries.takeFinished(now: now) {
-            let peer = inquiry.hello.identity
-            if let reason = registry.refusal(
-                of: inquiry.hello, cluster: identity.cluster, epoch: identity.epoch)
-            {
-                reached(.lifeRefusedByHearsay)
-                for stream in [PeerStream.consensus, .bulk] {
-                    peers.down(peer.node, stream, problem: reason, isReset: false)
+        guard !peers.inquiries.isEmpty else { return }
+        if now.since(schedule.started) < Node.handshakesMax {
+            let until = now + configuration.timers.electionMin
+            for (peer, others) in peers.inquiries.questions {
+                for other in others where peers[other]?.isUntried == true {
+                    peers.inquiries.wait(for: other, about: peer.node, until: until)
                 }
-                effects.peersToClose.append((peer.node, reason))
-                continue
             }
+        }
+        for inquiry in peers.inquiries.takeFinished(now: now) {
+            let peer = inquiry.hello.identity
+            // The frames of an earlier inquiry can contain an objection.
+            if registry.isRefuted(peer.node) { continue }
             welcome(inquiry.hello, now: now)
             for held in inquiry.held {
                 received(held.frame, from: peer.node, held.stream, now: now)

@@ -12,25 +12,32 @@ extension Node {
             identity: PeerIdentity(
                 cluster: identity.cluster, node: id, folder: identity.folder,
                 boot: identity.boot, nonce: identity.nonce, epoch: identity.epoch,
-                hasEntries: log.hasRecords, logPosition: log.status.lastBatch,
+                hasEntries: log.hasRecords, logPosition: standing.history.current.position,
                 memberListDigest: identity.memberListDigest))
         guard isFormed, identity.logicVersion >= .aging else { return hello }
         hello.address = cluster.addresses.own
         if cluster.directory.node(receiver) == nil { hello.unlistedIn = cluster.directory.version }
+        guard identity.logicVersion >= .combining else { return hello }
+        hello.identity.logPosition = log.promisedPosition
+        hello.boots = standing.history.starts
+        hello.remembered = registry.evidence(about: receiver).map(\.point)
         return hello
     }
 
     /// Checks the identity of a peer, from the peer's hello or from its answer to this node's hello
     /// (Rules I1, I2, C10).
     ///
+    /// - Parameter isAnswer: whether this node has made the connection, to an address of the peer.
     /// - Returns: the reason if this node refuses the peer; nil if the peer is accepted.
-    package func heard(_ hello: PeerHello, now: Instant) -> String? {
-        if let reason = cutOff(by: hello, now: now) { return reason }
+    package func heard(_ hello: PeerHello, isAnswer: Bool = false, now: Instant) -> String? {
+        if let reason = cutOff(by: hello, isAnswer: isAnswer, now: now) { return reason }
+        if let reason = endIfWiped(by: hello) { return reason }
         if let reason = registry.refusal(
             of: hello, cluster: identity.cluster, epoch: identity.epoch,
             logic: identity.logicVersion)
         {
             reached(.strangerRefused)
+            saveMemory(of: hello.identity.node)
             peers.noteProblem(reason, of: hello.identity.node)
             return reason
         }
@@ -44,15 +51,21 @@ extension Node {
             // written anything yet, the peer is accepted, so that an interrupted formation can
             // continue.
             peers.noteProblem(reason, of: hello.identity.node)
-            return log.hasRecords ? reason : nil
+            if log.hasRecords { return reason }
+            registry.greeted(by: hello)
+            return nil
         }
+        if hasRunningRival(of: hello.identity.node, nonce: hello.identity.nonce, now: now) {
+            return "another process of node \(hello.identity.node) still answers"
+        }
+        if let reason = endIfOutdated(by: hello, isAnswer: isAnswer) { return reason }
         // A node starts with a directory that lists it, so only a removal explains a later
         // directory without it.
         if isFormed, hello.unlistedIn > .zero, hello.unlistedIn >= cluster.directory.version {
             endAsRemoved()
             return effects.halt
         }
-        registry.noteProgram(of: hello)
+        registry.greeted(by: hello)
         cluster.addresses.greeted(by: hello)
         if !beginInquiryIfNeeded(hello, now: now) { welcome(hello, now: now) }
         perform(formation.heard(hello.identity), now: now)
@@ -102,11 +115,12 @@ extension Node {
         let isReset = isReset && !cluster.addresses.isInDoubt(node)
         if stream == .consensus { updateAddress(of: node) { $0.linkDown(node) } }
         peers.down(node, stream, problem: problem, isReset: isReset)
-        if peers[node]?.isGone == true, !inquiries.isEmpty {
-            inquiries.gone(node)
+        if peers[node]?.isGone == true, !peers.inquiries.isEmpty {
+            peers.inquiries.gone(node)
             wantTurn()
         }
         formation.lost(node)
+        saveMemory(of: node)
         if stream == .bulk { snapshotLinkDown(node) }
         guard isReset, stream == .consensus, isFormed else { return }
         let concerned = tablets.all.filter { tablet in
@@ -126,11 +140,25 @@ extension Node {
         log.append([.metadata(key: UInt64(node.rawValue), value: memory.encoded())])
     }
 
+    /// Writes the newest log position of a peer, so that a restart of this node does not forget it.
+    private func saveMemory(of node: NodeID) {
+        if let memory = registry.takeUnwritten(of: node) { remember(memory, of: node) }
+    }
+
+    /// Whether the process with this nonce speaks for `node`. Otherwise, the caller closes the
+    /// connection of this process instead of passing on its frames (Rule I2).
+    package func isSpeaker(_ nonce: UInt64, of node: NodeID) -> Bool {
+        registry.speaker(of: node)?.identity.nonce == nonce
+    }
+
     /// Handles a frame of an accepted peer. An unreadable frame closes the link.
     package func received(
         _ frame: Frame, from node: NodeID, _ stream: PeerStream, now: Instant
     ) {
-        if inquiries.isOpen(about: node) { return hold(frame, from: node, stream, now: now) }
+        if peers.inquiries.isDoubted(node), let hello = registry.speaker(of: node) {
+            _ = beginInquiryIfNeeded(hello, now: now)
+        }
+        if peers.inquiries.isOpen(about: node) { return hold(frame, from: node, stream, now: now) }
         do {
             switch (frame.kind, stream) {
             case (.peerMessages, .consensus): try readMessages(frame.body, from: node, now: now)
@@ -210,7 +238,7 @@ extension Node {
         case .quietChange(let change): if isFormed { apply(change, from: node, now: now) }
         case .relayed(let relayed): heard(relayed, from: node, now: now)
         case .snapshotRequest(let tablet): snapshotRequested(of: tablet, by: node, now: now)
-        case .peerQuestion(let peer, let nonce): askedAbout(peer, nonce: nonce, by: node)
+        case .peerQuestion(let peer, let nonce): askedAbout(peer, nonce: nonce, by: node, now: now)
         case .transaction(let message): received(message, from: node, now: now)
         case .peerAnswer(let answer): heard(answer, from: node, now: now)
         }

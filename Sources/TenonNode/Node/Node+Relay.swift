@@ -9,7 +9,7 @@ extension Node {
     /// about `node` is open: that node must not make promises before its folder is checked
     /// (Rule I2).
     func send(_ message: RaftMessage, to node: NodeID) {
-        guard !inquiries.isOpen(about: node) else { return }
+        guard !peers.inquiries.isOpen(about: node), !registry.isRefuted(node) else { return }
         guard let via = heartbeats.via(node) else { return peers.send(.raft(message), to: node) }
         heartbeats.relays.append(message, to: node, via: via)
     }
@@ -99,6 +99,6 @@ extension Node {
     /// (Rules I1, I2).
     private func isWelcome(_ origin: PeerHello, now: Instant) -> Bool {
         origin.identity.cluster == identity.cluster && heard(origin, now: now) == nil
-            && !inquiries.isOpen(about: origin.identity.node)
+            && !peers.inquiries.isOpen(about: origin.identity.node)
     }
 }

@@ -143,7 +143,7 @@ extension Node {
         if !isFormed, schedule.beginReminderIfDue(now: now) {
             let reminders = formation.reminders()
             if !reminders.isEmpty { reached(.formationRepeated) }
-            perform(reminders, now: now)
+            perform(reminders + formation.tick(now: now), now: now)
         }
         guard isFormed, schedule.beginUpkeepIfDue(now: now) else { return }
         updateClock(now: now)
@@ -184,7 +184,7 @@ extension Node {
 
     private func collectOutput() {
         effects.clientOutput += clients.takeOutput()
-        for (node, stream, bytes) in peers.takeFrames(logPosition: log.status.lastBatch) {
+        for (node, stream, bytes) in peers.takeFrames(logPosition: log.promisedPosition) {
             effects.peerOutput.append((node, stream, bytes))
         }
         if peers.canResume { wantTurn() }

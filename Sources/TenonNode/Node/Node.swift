@@ -39,8 +39,8 @@ package final class Node {
 
     var peers: PeerLinks
     var registry: PeerRegistry
-    /// Inquiries about peers. Until an inquiry ends, this node does not handle the peer's messages.
-    var inquiries = PeerInquiries()
+    /// The history of this node's folder, which peers compare with their memories.
+    var standing: FolderStanding
     package internal(set) var formation: Formation
     /// Heartbeats with other nodes, the routes to them, and the idle groups (Rule C9).
     var heartbeats: NodeHeartbeats
@@ -100,7 +100,8 @@ package final class Node {
         let members = start.identity.withoutLost(cluster.directory.nodes).map(\.id)
         registry = PeerRegistry(
             me: me, members: members, memberListDigest: start.identity.memberListDigest)
-        for (node, memory) in start.peerMemories { registry.restore(memory, of: node) }
+        for (key, memory) in start.peerMemories { registry.restore(memory, underKey: key) }
+        standing = start.standing
         clock = NodeClock(
             AgreedClock(
                 me: me, members: members,
@@ -113,7 +114,8 @@ package final class Node {
         let founders = start.founders
         formation = Formation(
             me: me, members: founders?.map(\.id) ?? [me],
-            cluster: start.identity.cluster, hasEntries: start.hasEntries || founders == nil)
+            cluster: start.identity.cluster, hasEntries: start.hasEntries || founders == nil,
+            wait: start.configuration.foundingWait ?? .zero)
         log.append(
             start.newRecords.map {
                 .metadata(key: ReplicaRecord.metadataKey(of: $0.tablet), value: $0.encoded())

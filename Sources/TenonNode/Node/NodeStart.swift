@@ -67,7 +67,10 @@ package struct NodeStart {
     /// log needs a note about them, because a later start may no longer find the loss (Rule L2).
     private(set) var forgottenReplicas: [ReplicaRecord] = []
     private var lostEntryCount = 0
-    var peerMemories: [(NodeID, PeerMemory)] = []
+    var peerMemories: [(key: UInt64, memory: PeerMemory)] = []
+    let standing: FolderStanding
+    /// The nodes of a changed `--cluster` list, if the folder has no directory; otherwise empty.
+    private(set) var listedMembers: [ClusterMember] = []
     var logStatus: LogStatus
     /// Whether a replica of this node has taken part in an election, has stored entries or was
     /// removed. Each of these proves that the cluster has formed.
@@ -87,6 +90,11 @@ package struct NodeStart {
         identity = folder.identity
         generator = SeededGenerator(seed: seed)
         self.logStatus = logStatus
+        do throws(FileError) {
+            standing = try FolderStanding(of: folder, at: logStatus.lastBatch, fileSystem)
+        } catch {
+            throw .file(error)
+        }
         hasEntries =
             !recovery.tombstones.isEmpty
             || recovery.tablets.contains { tablet in
@@ -117,6 +125,7 @@ package struct NodeStart {
         do throws(FileError) {
             savedDirectory = try DirectoryFile.read(
                 from: dataFolder, fileSystem: fileSystem, keyring: folder.keys?.logKeyring)
+            try readListedMembers()
             try readRules()
             try readAbandonedTablets()
             try noteIgnoredFiles()
@@ -134,6 +143,16 @@ package struct NodeStart {
             }
             try open(record, recovered, now: now)
         }
+    }
+
+    private mutating func readListedMembers() throws(FileError) {
+        guard savedDirectory == nil, founders == nil, !configuration.isStartedWithJoin else {
+            return
+        }
+        listedMembers = try ChangedList(
+            configuration: configuration, identity: identity, directory: dataFolder,
+            fileSystem: opening.fileSystem, keyring: opening.folderKeys?.logKeyring
+        ).membersWithoutDirectory()
     }
 
     private mutating func readAbandonedTablets() throws(FileError) {
@@ -308,8 +327,7 @@ package struct NodeStart {
                 lossNote = try LossNote(decoding: value)
                 return
             }
-            let node = NodeID(UInt32(truncatingIfNeeded: key))
-            peerMemories.append((node, try PeerMemory(decoding: value)))
+            peerMemories.append((key, try PeerMemory(decoding: value)))
         } catch {
             if key == LossNote.key { isLossNoteLost = true }
             if let tablet = RepairNote.tablet(ofKey: key) { lostRepairNotes.insert(tablet) }

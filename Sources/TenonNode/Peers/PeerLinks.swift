@@ -21,6 +21,8 @@ struct PeerLinks {
         /// Whether the last connection was refused, or was closed before the link was up. Usually,
         /// no process listens there. But a peer that this node refuses also counts as gone.
         var isGone = false
+        /// Whether the first attempt of this process to reach the peer is still under way.
+        var isUntried = true
         var outbox = PeerOutbox()
         /// The last problem of the link, for the node's status; empty while the link works.
         var problem = "not connected yet"
@@ -34,6 +36,8 @@ struct PeerLinks {
     }
 
     private(set) var links: [Link]
+    /// Inquiries about peers. Until an inquiry ends, this node does not handle the peer's messages.
+    var inquiries = PeerInquiries()
     /// The number of messages that were dropped as too long for a frame, since the last call of
     /// ``takeDroppedAsTooLong()``.
     private var droppedAsTooLong = 0
@@ -56,6 +60,7 @@ struct PeerLinks {
         switch stream {
         case .consensus:
             links[place].isUp = true
+            links[place].isUntried = false
             links[place].isGone = false
             links[place].problem = ""
         case .bulk: links[place].isBulkUp = true
@@ -71,6 +76,7 @@ struct PeerLinks {
             // If the peer closes a working link, its process may still run.
             links[place].isGone = isReset && !links[place].isUp
             links[place].isUp = false
+            links[place].isUntried = false
             links[place].problem = problem
             links[place].outbox = PeerOutbox()
             links[place].unwrittenBytes = 0

@@ -19,7 +19,7 @@ package struct RelayedMessages: Sendable {
     private static let messagesMax = 65_536
 
     /// The length of the longest hello, in bytes.
-    private static let originBytesMax = 1_024
+    private static let originBytesMax = 4_096
 
     /// Layout: length 4 · origin as in a hello · count 4 · messages, each with its length 4.
     func encode(to writer: inout ByteWriter) {

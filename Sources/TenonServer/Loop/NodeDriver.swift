@@ -194,7 +194,7 @@ final class NodeDriver: @unchecked Sendable {
         do throws(FileError) {
             try node.recordFence()
         } catch {
-            logger.error("that a recovery ended this node's epoch is not written down: \(error)")
+            logger.error("the reason for this node's end is not saved in its folder: \(error)")
         }
     }
 
@@ -394,8 +394,8 @@ final class NodeDriver: @unchecked Sendable {
 
     /// Passes a peer's hello to the node. Returns the reason if the node refuses the peer,
     /// otherwise nil.
-    func peerHeard(_ hello: PeerHello) -> String? {
-        let refusal = node.heard(hello, now: clock.now)
+    func peerHeard(_ hello: PeerHello, isAnswer: Bool) -> String? {
+        let refusal = node.heard(hello, isAnswer: isAnswer, now: clock.now)
         wantTurn()
         return refusal
     }

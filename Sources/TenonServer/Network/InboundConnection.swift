@@ -21,7 +21,7 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
         case clientHello
         case client(ConnectionID)
         case peerHello
-        case peer(NodeID, PeerStream)
+        case peer(NodeID, PeerStream, nonce: UInt64)
         case closed
     }
 
@@ -89,7 +89,7 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
         case .client(let connection):
             driver.inbound.incompleteFrameChanged(from: countedBytes, to: 0)
             driver.clientClosed(connection)
-        case .peer(let node, let stream):
+        case .peer(let node, let stream, _):
             driver.peerClosed(PeerLinkKey(node: node, stream: stream), socket)
         case .preface, .clientHello, .peerHello, .closed: break
         }
@@ -148,7 +148,10 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
                 return
             }
             driver.clientSent(frame, connection, now: timeRead())
-        case .peer(let node, let stream):
+        case .peer(let node, let stream, let nonce):
+            guard driver.node.isSpeaker(nonce, of: node) else {
+                return close("no longer speaks for node \(node)", .debug)
+            }
             driver.peerSent(frame, from: node, stream, now: timeRead())
         case .clientHello:
             guard frame.kind == .clientHello else { throw unexpected(frame) }
@@ -175,7 +178,7 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
     }
 
     private func welcome(_ hello: PeerHello, _ socket: Socket) {
-        let refusal = driver.peerHeard(hello)
+        let refusal = driver.peerHeard(hello, isAnswer: false)
         var writer = ByteWriter()
         // The welcome names this node even if the peer is refused. A peer with an empty folder
         // learns from the welcome that its folder was wiped (Rule I1).
@@ -195,7 +198,7 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
         socket.becomePeerLink()
         // A failed write has already ended the connection.
         guard case .peerHello = phase else { return }
-        phase = .peer(hello.identity.node, hello.stream)
+        phase = .peer(hello.identity.node, hello.stream, nonce: hello.identity.nonce)
         driver.peerOpened(
             PeerLinkKey(node: hello.identity.node, stream: hello.stream), socket)
     }

@@ -205,7 +205,7 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
                     setting: "cluster",
                     problem: "at \(address) answers node \(hello.identity.node), not \(key.node)")
             }
-            if let refusal = driver.peerHeard(hello) {
+            if let refusal = driver.peerHeard(hello, isAnswer: true) {
                 throw SettingError(setting: "node \(key.node)", problem: refusal)
             }
             isUp = true

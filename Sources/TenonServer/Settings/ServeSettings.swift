@@ -19,6 +19,8 @@ package struct ServeSettings: Sendable {
     /// Addresses of nodes in the cluster to join, `HOST:PORT,…`; nil for a node that forms a
     /// cluster.
     package var join: String?
+    /// See `NodeConfiguration.foundingWait`. A running member connects at least every two seconds.
+    private var foundingWait: TimeSpan? = TimeSpan.seconds(3)
     /// Whether the node joins as a witness (Rule C7). This cannot change after the join.
     package var isWitness = false
     /// The address at which others reach this node, if it differs from `listen`.
@@ -79,7 +81,7 @@ package struct ServeSettings: Sendable {
     /// environment variable is `TENON_` and the name in capitals, with `_` instead of `-`.
     package static let kinds: [(name: String, kind: SettingKind)] = [
         ("name", .text), ("data", .text), ("listen", .text), ("cluster", .text),
-        ("join", .text), ("witness", .flag), ("advertise", .text),
+        ("join", .text), ("witness", .flag), ("advertise", .text), ("founding-wait", .text),
         ("locality", .text), ("tablets", .integer), ("retention", .text),
         ("scan-retention", .text), ("insecure", .flag),
         ("allow-volatile", .flag), ("segment-bytes", .size), ("segments", .integer),
@@ -159,6 +161,11 @@ package struct ServeSettings: Sendable {
 
     /// Reads the members of `--cluster`, which a node that joins does not need.
     private mutating func takeMembers(_ reader: SettingReader) async throws(SettingError) {
+        if let text = try await reader.text("founding-wait") {
+            foundingWait =
+                text == "never"
+                ? nil : .milliseconds(try Self.milliseconds(text, setting: "founding-wait"))
+        }
         let joinFile = CertificateFolder(certificateFolder, of: .node).joinFile
         if !isJoining, joinFile.exists {
             do throws(SecurityError) {
@@ -360,6 +367,7 @@ package struct ServeSettings: Sendable {
         var configuration = NodeConfiguration(
             name: name, members: ClusterMember.ranked(members.map { ($0.name, "\($0.address)") }))
         configuration.isStartedWithJoin = isJoining
+        configuration.foundingWait = foundingWait
         configuration.keyProvider = masterKeys
         if !isInsecure {
             configuration.auditSecret = Secret(.random(count: AccessRules.digestBytes))

@@ -286,6 +286,7 @@ final class ScheduleRunner {
             cluster.crash(node)
             checker.disksTakenOut[host.id] = host.disk
             host.disk = stranger
+            if isCopy { cluster.bootUnheard(node, times: lasts % 3) }
             startIfFree(node - 1)
         }
         return { [self] in

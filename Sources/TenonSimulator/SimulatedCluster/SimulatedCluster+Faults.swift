@@ -15,6 +15,11 @@ extension SimulatedCluster {
         observer?.ended(host, isPowerCut: false)
     }
 
+    /// Starts a stopped node and kills it before its first connection, so its boot number rises.
+    package func bootUnheard(_ node: Int, times: Int) {
+        for _ in 0..<times where start(node) { crash(node) }
+    }
+
     /// Stops the process (SIGTERM). The node hands over its leaderships, and the process ends after
     /// 300 ms.
     package func stop(_ node: Int) {

@@ -67,6 +67,22 @@ extension SimulatedCluster {
         return start(node) ? nil : host.endReason ?? "it does not start"
     }
 
+    /// Copies the folder of a founder to a spare machine, which then starts as the same node.
+    /// Only `peer` has links with the copy, and it has none with the original.
+    package func double(_ node: Int, on spare: Int, for peer: Int) {
+        let (original, copy) = (host(node), host(spare))
+        copy.disk = original.disk.copy(seed: generator.next())
+        (copy.nodeID, copy.isJoining) = (original.nodeID, false)
+        copy.adjust = { [name = original.name] in $0.name = name }
+        for link in links {
+            func joins(_ end: SimulatedHost) -> Bool { link.from === end || link.to === end }
+            guard joins(joins(host(peer)) ? original : copy) else { continue }
+            link.isRemoved = true
+            breakLink(link, "another address", isReset: false)
+        }
+        links.removeAll(where: \.isRemoved)
+    }
+
     /// Empties a machine whose node was removed, so that another node can join from the machine.
     package func reuse(_ node: Int, keepingName: Bool = false) {
         let host = host(node)

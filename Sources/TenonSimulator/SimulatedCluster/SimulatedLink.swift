@@ -20,6 +20,8 @@ final class SimulatedLink {
     var pause = SimulatedLink.pauseMin
     /// Whether the link waits before the next attempt to connect.
     var isWaiting = false
+    /// Whether the link never connects again.
+    var isRemoved = false
     var decoder = FrameDecoder()
     /// Bytes that were sent and have not arrived. The sending node counts them as unwritten.
     var unwrittenBytes = 0
@@ -46,7 +48,7 @@ extension SimulatedCluster {
     // MARK: Making a link
 
     func dial(_ link: SimulatedLink) {
-        guard let process = link.from.process, link.state == .down else { return }
+        guard let process = link.from.process, link.state == .down, !link.isRemoved else { return }
         link.state = .connecting
         link.isWaiting = false
         link.generation += 1
@@ -120,7 +122,8 @@ extension SimulatedCluster {
             return breakLink(link, "no welcome", isReset: true)
         }
         want(turnOf: dialer)
-        if let own = dialer.node.heard(hello, now: dialer.host.clock.local(at: now)) {
+        if let own = dialer.node.heard(hello, isAnswer: true, now: dialer.host.clock.local(at: now))
+        {
             return breakLink(link, own, isReset: true)
         }
         link.state = .up
@@ -240,6 +243,9 @@ extension SimulatedCluster {
     }
 
     private func deliver(_ bytes: [UInt8], _ link: SimulatedLink, _ target: SimulatedProcess) {
+        guard let sender = link.from.node?.identity,
+            target.node.isSpeaker(sender.nonce, of: sender.node)
+        else { return breakLink(link, "another process speaks for this node", isReset: true) }
         link.decoder.append(bytes)
         do throws(FrameError) {
             while let frame = try link.decoder.next() {

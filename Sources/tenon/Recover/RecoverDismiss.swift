@@ -5,11 +5,11 @@ import TenonNode
 import TenonServer
 
 /// `tenon recover dismiss`: lets a node start again after the node has met a copy of its cluster in
-/// a higher epoch (Rule C10).
+/// a higher epoch (Rule C10), or although its folder is outdated (Rule I2).
 struct RecoverDismiss: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "dismiss",
-        abstract: "Let a node start again after it met a copy of its cluster in a higher epoch.",
+        abstract: "Let a node start again that has met a higher epoch, or whose folder is old.",
         discussion: """
             A node stops for good when it meets a member of its cluster in a higher epoch, because a
             recovery may have gone on without it. Dismiss this only if no recovery took place in
@@ -18,8 +18,14 @@ struct RecoverDismiss: AsyncParsableCommand {
 
             If a recovery did take place, this command makes two clusters that both accept writes.
 
-            EXAMPLE
+            A node also stops for good if its folder was rolled back or cloned. Replace such a node,
+            or run `tenon recover` on the other nodes. Accept an old folder only if no other node
+            has its data, and stop all nodes first. The folder has forgotten votes and writes.
+
+            EXAMPLES
               tenon recover dismiss --data /var/lib/tenon --confirm 'no recovery took place'
+              tenon recover dismiss --data /var/lib/tenon \\
+                --confirm 'acknowledged writes may be lost'
 
             The exit code is 1 if there is nothing to dismiss, and 2 if the command changed nothing.
             """)
@@ -29,12 +35,13 @@ struct RecoverDismiss: AsyncParsableCommand {
 
     @OptionGroup var master: MasterKeyOption
 
-    @Option(help: "The text 'no recovery took place', as your statement.")
+    @Option(help: "Your statement: 'no recovery took place' or 'acknowledged writes may be lost'.")
     var confirm: String
 
     private static let statement = "no recovery took place"
 
     func run() async throws {
+        if confirm == FolderStanding.statement { return try acceptOldFolder() }
         guard confirm == RecoverDismiss.statement else {
             Console.error(
                 "nothing was changed: confirm with --confirm '\(RecoverDismiss.statement)'")
@@ -46,6 +53,23 @@ struct RecoverDismiss: AsyncParsableCommand {
             throw Exit.negative
         }
         print("\(folder): epoch \(epoch) is dismissed; start the node")
+    }
+
+    private func acceptOldFolder() throws {
+        let (folder, masterKey) = (LocalFile.absolute(data), try master.provider())
+        let isAccepted: Bool
+        do throws(FolderError) {
+            isAccepted = try FolderStanding.accept(
+                folder, fileSystem: PosixFileSystem(), masterKey: masterKey)
+        } catch {
+            Console.error("\(error)")
+            throw Exit.notApplied
+        }
+        guard isAccepted else {
+            Console.error("\(folder): the folder belongs to no cluster")
+            throw Exit.negative
+        }
+        print("\(folder): the folder is accepted; start the nodes, and run `tenon verify`")
     }
 
     private func dismissFence(in folder: String) throws -> Epoch? {
