@@ -244,6 +244,8 @@ package enum PlantedFault: Sendable {
     case expiryIgnoresLocks
     /// A command reads a value whose lifetime has ended (Rule S12).
     case dueValuePasses
+    /// A replica that starts takes all older lifetimes as adopted (Rule S12).
+    case restartEndsAdoption
     /// A purge drops a tombstone, although an older table still has the deleted value (Rule S13).
     case purgeDropsNeededTombstone
     /// A purge drops a version that was replaced only above the history floor (Rule S13).
@@ -272,6 +274,16 @@ package enum PlantedFault: Sendable {
     case mergeForgetsSessions
     /// A source hands its keys over while a transaction is open (Rule M4).
     case mergeWhileOpen
+    /// A source leaves out the lifetimes that clients write during the copy (Rule M9).
+    case mergeMissesLateLifetimes
+    /// Each merge gives the lifetime of a replaced value another row (Rule M9).
+    case mergeRenewsPastLifetimes
+    /// A frozen source searches its store for the last changes (Rule M9).
+    case frozenSourceSearches
+    /// A backup's walk through lifetimes or range deletions continues after a merge (Rule M9).
+    case backupKeepsPosition
+    /// A recovery counts a merged tablet as a tablet that loses writes (Rule M6).
+    case mergedTabletCountsAsLost
     /// No node answers the question for the vote of a merged tablet (Rule M4).
     case mergedTabletSilent
     /// A transaction aborts as soon as one of its tablets is abandoned (Rule C10).
@@ -357,6 +369,9 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
         /// known to reach them within a few seeds (Docs/Concepts/Simulation.md).
         package var isForTests: Bool {
             switch self {
+            case .restartEndsAdoption, .mergeMissesLateLifetimes, .mergeRenewsPastLifetimes,
+                .frozenSourceSearches, .backupKeepsPosition, .mergedTabletCountsAsLost:
+                true
             case .mergeKeepsForeignKeys, .frozenTabletServes, .thawedByTimeout,
                 .mergeForgetsSessions, .mergeWhileOpen, .mergedTabletSilent, .scanCrossesSeam,
                 .mergeEndsHistory, .sourceRemovedEarly:

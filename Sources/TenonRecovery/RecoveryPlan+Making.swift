@@ -49,7 +49,11 @@ extension RecoveryPlan {
             guard plan.newTablets.isEmpty else { throw .notCreatedYet(plan.newTablets) }
             throw .nothingToDo(lost: survey.lost.map(\.name))
         }
-        plan.torn = TornTransaction.all(in: plan, from: reports, standing: standing)
+        if !isPlanted(.mergedTabletCountsAsLost) {
+            standing.formUnion(survey.tablets.filter(survey.isMerged))
+        }
+        plan.torn = TornTransaction.all(
+            in: plan, from: reports, standing: standing, vanished: survey.vanishedTablets(of: plan))
         plan.unchecked = survey.uncheckedTablets(of: plan)
         return plan
     }
@@ -178,12 +182,29 @@ private struct SurvivorSurvey {
             $0.generation > generation && $0.keyspace == keyspace && $0.hasData
                 && KeyInterval(lower: $0.lower, upper: $0.upper).contains(lower)
         }
+        // The receiver may have all its replicas on nodes without a report.
+        if recorded.isEmpty, let heir = directory.tablet(of: keyspace, holding: lower),
+            heir.generation > generation, case .standsByItself? = try? judge(heir.id)
+        {
+            return true
+        }
         // The last page may be in a copy that the recovery cuts.
         return heirs.contains { heir in
             copies(of: heir.tablet).filter(\.copy.hasData).newest.map {
                 $0.copy.generation >= heir.generation
             } ?? false
         }
+    }
+
+    /// Returns the facts that decide about the tablets that no survivor knows.
+    func vanishedTablets(of plan: RecoveryPlan) -> VanishedTablets {
+        let setBack = plan.tablets.filter { tablet in
+            copies(of: tablet.tablet).contains {
+                $0.node == tablet.chosen.node && lacksMerge($0.copy)
+            }
+        }
+        return VanishedTablets(
+            besides: tablets, plan, reports, directory, lackingMerges: setBack.map(\.tablet))
     }
 
     /// Whether the directory records a merge that a copy lacks. If the source is removed, its keys

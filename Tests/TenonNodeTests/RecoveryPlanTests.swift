@@ -1,11 +1,11 @@
 import TenonCore
 import TenonDirectory
 import TenonRaft
-import TenonRecovery
 import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonRecovery
 
 /// The plan of an operator's recovery, as a function of reports (Rule C10).
 @Suite struct RecoveryPlanTests {
@@ -143,6 +143,34 @@ import Testing
         let trimmed = try plan(reports, lost: ["n1", "n3", "n4"])
         #expect(trimmed.unchecked == [TabletID(3)])
         #expect(try RecoveryPlan(decoding: trimmed.encoded()) == trimmed)
+    }
+
+    @Test func `a vanished participant loses its part if it may be new, or lack a receiver`() throws {
+        let reports = try twoOfFive
+        let made = try plan(reports, lost: ["n1", "n3", "n4"])
+        let (known, gone, version) = (TabletID(2), TabletID(9), Timestamp(now))
+        var reader = ByteReader([UInt8](repeating: 1, count: 24))
+        let commit = SurvivorTransactions.Commit(
+            id: try TransactionID(from: &reader), version: version, tablets: [known, gone])
+        func keeps(listedAt time: Timestamp, lacking: [TabletID] = []) -> Bool {
+            var listed = directory
+            listed.version = time
+            return VanishedTablets(besides: [known], made, reports, listed, lackingMerges: lacking)
+                .keeps(commit, in: gone)
+        }
+        let later = Timestamp(WallTime(milliseconds: now.milliseconds + 1_000))
+        #expect(keeps(listedAt: later))
+        #expect(!keeps(listedAt: version) && !keeps(listedAt: later, lacking: [known]))
+    }
+
+    @Test func `the last copy of a source is left out if its receiver has a majority`() throws {
+        var source = try copy(3, on: 2, terms: [1], voters: [1, 2, 3])
+        (source.lower, source.generation) = ("m", Generation(2))
+        var only = report(2, [try copy(1, on: 2, terms: [1], voters: [1, 2, 3]), source])
+        only.directory.tablets[1].voters = [3, 4, 5].map(member)
+        #expect(try plan([only], lost: ["n1", "n3"]).tablets.count == 2)
+        only.directory.tablets[1].generation = Generation(3)
+        #expect(try plan([only], lost: ["n1", "n3"]).tablets.map(\.tablet) == [.directory])
     }
 
     @Test func `a survivor without a copy of the recovered directory is named`() throws {
