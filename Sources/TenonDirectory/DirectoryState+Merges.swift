@@ -42,9 +42,7 @@ extension DirectoryState {
             throw invalid("the order needs logic version 4: see `tenon upgrade status`")
         }
         guard version(of: .merge(id)) == nil, !isDeleted(id) else { return }
-        guard let source = tablet(id) else {
-            throw invalid("there is no tablet \(id): see `tenon tablet list`")
-        }
+        guard let source = tablet(id) else { throw noTablet(id) }
         change.put(MergeRecord(try planMerge(of: source)))
         change.dependOnNodes()
     }
@@ -101,6 +99,12 @@ extension DirectoryState {
             change.put(MergeRecord(plan(merging: source, into: record), retired: source))
             border = source.upper
         }
+    }
+
+    /// Returns the refusal of an order that names a tablet without a record.
+    func noTablet(_ id: TabletID) -> Refusal {
+        let cause = id > .directory && isDeleted(id) ? ", because it was merged or dropped" : ""
+        return invalid("there is no tablet \(id)\(cause): see `tenon tablet list`")
     }
 
     /// Whether a tablet has had its number, and no longer has any keys.

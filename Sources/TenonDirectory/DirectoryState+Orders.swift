@@ -248,7 +248,7 @@ extension DirectoryState {
     private func move(
         _ id: TabletID, _ from: String, _ to: String, _ change: inout DirectoryChange
     ) throws(Refusal) {
-        guard var tablet = tablet(id) else { throw invalid("there is no tablet \(id)") }
+        guard var tablet = tablet(id) else { throw noTablet(id) }
         let source = try node(named: from)
         let destination = try node(named: to)
         guard tablet.isSettled else {

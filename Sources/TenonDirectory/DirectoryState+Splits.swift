@@ -22,11 +22,8 @@ extension DirectoryState {
         _ id: TabletID, at key: Bytes, _ numbers: DirectoryNumbers,
         _ change: inout DirectoryChange
     ) throws(Refusal) {
-        guard let tablet = tablet(id), tablet.id != .directory else {
-            throw invalid(
-                id == .directory
-                    ? "the directory, tablet 1, cannot be split" : "there is no tablet \(id)")
-        }
+        guard id != .directory else { throw invalid("the directory, tablet 1, cannot be split") }
+        guard let tablet = tablet(id) else { throw noTablet(id) }
         guard tablet.keyspace != .audit else { throw invalid("the audit log cannot be split") }
         guard let keyspace = directory.keyspace(tablet.keyspace), !keyspace.isDropped else {
             throw invalid("the keyspace of tablet \(id) is dropped")

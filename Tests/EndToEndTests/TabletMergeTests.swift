@@ -4,6 +4,18 @@ import Testing
 /// `tenon tablet merge`, and a client that still knows the tablets from before.
 @Suite(.serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
 struct TabletMergeTests {
+    @Test func `a split behind a merge finds its key again`() async throws {
+        try await TestCluster.with(nodes: 1, tablets: 1) { cluster in
+            try await cluster.succeed("tablet", "split", "default", "--at", "m")
+            for (border, next) in [("m", "p"), ("p", "t"), ("t", "x")] {
+                try await cluster.succeed("tablet", "merge", "default", "--at", border, "--no-wait")
+                try await cluster.succeed("tablet", "split", "default", "--at", next)
+            }
+            let again = try await cluster.failure("tablet", "split", "default", "--at", "x")
+            #expect(again.contains("at this key already"))
+        }
+    }
+
     @Test func `a transfer, a scan and a watch continue after a merge`() async throws {
         try await TestCluster.with(nodes: 1, tablets: 1) { cluster in
             try await cluster.succeed("tablet", "split", "default", "--at", "m")

@@ -21,6 +21,18 @@ struct TabletCommand: AsyncParsableCommand {
 }
 
 extension TabletCommand {
+    /// Throws if a tablet has vanished while a command waits for it.
+    private static func require(_ id: TabletID, in directory: Directory, _ client: TenonClient)
+        async throws
+    {
+        guard !directory.tablets.contains(where: { $0.id == id }),
+            try await !client.describeAtLeader().tablets.contains(where: { $0.id == id })
+        else { return }
+        throw TenonError(
+            .invalid, .unknown,
+            "tablet \(id) was merged or dropped meanwhile: see `tenon tablet list`")
+    }
+
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show each tablet with its keys, replicas, leader and load.",
@@ -79,6 +91,7 @@ extension TabletCommand {
                     "tablet \(tablet) is still moving",
                     success: "tablet \(tablet) has moved to \(to)", client
                 ) { directory in
+                    try await TabletCommand.require(id, in: directory, client)
                     guard let own = directory.tablets.first(where: { $0.id == id }),
                         let node = directory.node(named: to)
                     else { return "tablet \(tablet) or node \(to) does not exist" }
@@ -121,6 +134,7 @@ extension TabletCommand {
                     success: "\(to) leads tablet \(tablet)", client,
                     needsLeaders: true
                 ) { directory in
+                    try await TabletCommand.require(id, in: directory, client)
                     let own = directory.tablets.first { $0.id == id }
                     if own?.leader == node.id { return nil }
                     // A leader gives a transfer up if its successor does not take over in time.

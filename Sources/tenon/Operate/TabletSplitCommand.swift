@@ -31,19 +31,7 @@ extension TabletCommand {
         func run() async throws {
             let key = try form.bytes(of: at, "--at")
             try await connection.withClient { client in
-                let before = try await client.describe()
-                let id = try self.id(of: key, in: before)
-                do throws(TenonError) {
-                    try await client.direct(.splitTablet(id, at: key))
-                } catch {
-                    // If the answer to an order is lost, the client repeats the order. The
-                    // directory refuses the repetition if the tablet is already split.
-                    guard error.kind == .invalid, error.outcome == .unknown else { throw error }
-                    let directory = try await client.describe()
-                    guard Split.newTablet(at: key, of: id, in: directory, before) != nil else {
-                        throw error
-                    }
-                }
+                let (id, before) = try await order(at: key, client)
                 try await wait.wait("tablet \(id) is not split", client) { directory in
                     guard let newTablet = Split.newTablet(at: key, of: id, in: directory, before)
                     else {
@@ -54,6 +42,35 @@ extension TabletCommand {
                 }
                 guard !wait.noWait || json else { return }
                 show(try await client.describe(), id, key, before)
+            }
+        }
+
+        /// Orders the split. Returns the tablet, and the directory by which it was chosen.
+        private func order(at key: Bytes, _ client: TenonClient) async throws
+            -> (TabletID, Directory)
+        {
+            var before = try await client.describe()
+            while true {
+                let id = try self.id(of: key, in: before)
+                do throws(TenonError) {
+                    try await client.direct(.splitTablet(id, at: key))
+                    return (id, before)
+                } catch {
+                    guard error.kind == .invalid else { throw error }
+                    let directory = try await client.describeAtLeader()
+                    // If the answer to an order is lost, the client repeats the order. The
+                    // directory refuses the repetition if the tablet is already split.
+                    if error.outcome == .unknown,
+                        Split.newTablet(at: key, of: id, in: directory, before) != nil
+                    {
+                        return (id, before)
+                    }
+                    // The order may have waited for a merge or a split that has moved the key.
+                    guard directory.version > before.version,
+                        try self.id(of: key, in: directory) != id
+                    else { throw error }
+                    before = directory
+                }
             }
         }
 
