@@ -176,12 +176,19 @@ import Testing
         #expect(try rowCount() == 3 && secondsLeft("a") == nil)
         #expect(tablet.state.expiries.isAdopting)
         try reopen()
+        #expect(tablet.state.expiries.isAdopting)
         tablet.logic = .aging
         try tidy()
         #expect(try rowCount() == 2 && secondsLeft("a") == 20)
         #expect(!tablet.state.expiries.isAdopting)
         try reopen()
-        #expect(!tablet.state.expiries.isAdopting, "a restart delays no addition")
+        #expect(tablet.state.expiries.isAdopting, "logic version 4 cannot store the progress")
+        tablet.logic = .combining
+        try tidy()
+        for _ in 1...2 {
+            try reopen()
+            #expect(!tablet.state.expiries.isAdopting, "a restart delays no addition")
+        }
     }
 
     @Test func `after a split, a tablet keeps only the expiries of its own keys`() throws {

@@ -35,6 +35,15 @@ struct MergeFormatTests {
         ]
     }
 
+    private static func page(of lifetime: CopiedLifetime) -> MergePage {
+        var next = MergePosition(stage: .lifetimes, key: [4], version: Timestamp(7))
+        next.lifetimes = MergePosition.Lifetimes(floor: Timestamp(2), through: Timestamp(3))
+        return MergePage(content: .lifetimes([lifetime]), version: Timestamp(8), next: next)
+    }
+
+    private static let lifetime = CopiedLifetime(
+        key: "n", version: Timestamp(5), due: Timestamp(9), endedAt: Timestamp(6))
+
     private func decoded(_ bytes: some Sequence<UInt8>) -> MergeMessage.Body? {
         var reader = ByteReader(Array(bytes))
         return try? MergeMessage(from: &reader).body
@@ -51,7 +60,8 @@ struct MergeFormatTests {
             .measure, .small, .order, .want(.start), .refuse(.tooLarge), .thaw(.oldScan),
             .thawed(.manySeams), .frozen, .confirm(Generation(6)), .confirmed,
         ]
-        for body in bodies + Self.pages.map({ .page($0, at: .start, hold: .newest) }) {
+        let pages = Self.pages + [Self.page(of: Self.lifetime)]
+        for body in bodies + pages.map({ .page($0, at: .start, hold: .newest) }) {
             let bytes = encoded(body)
             #expect(decoded(bytes) == body)
             #expect(bytes.indices.allSatisfy { decoded(bytes[..<$0]) == nil })
@@ -64,6 +74,29 @@ struct MergeFormatTests {
     ])
     func `a page with other keys or later versions is refused`(item: BackupItem) {
         #expect(decoded(encoded(.page(Self.page(item), at: .start, hold: .newest))) == nil)
+    }
+
+    @Test func `a page with an impossible lifetime is refused`() {
+        var wrong = [CopiedLifetime](repeating: Self.lifetime, count: 4)
+        wrong[0].key = "a"
+        wrong[1].version = .zero
+        wrong[2].endedAt = Timestamp(5)
+        (wrong[3].version, wrong[3].endedAt) = (Timestamp(9), .newest)
+        for page in wrong.map(Self.page(of:)) {
+            #expect(decoded(encoded(.page(page, at: .start, hold: .newest))) == nil)
+        }
+    }
+
+    @Test func `a page of lifetimes keeps its bytes`() {
+        func wide(_ numbers: UInt8...) -> [UInt8] { numbers.flatMap { [$0, 0, 0, 0, 0, 0, 0, 0] } }
+        let parts: [[UInt8]] = [
+            wide(8), [4, 1, 0, 0, 0], [1, 0, 0, 0, 110], wide(5, 9, 6), [0x86, 1, 0, 0, 0, 4],
+            wide(7, 2, 3),
+        ]
+        var writer = ByteWriter()
+        Self.page(of: Self.lifetime).encode(to: &writer)
+        let bytes = writer.take()
+        #expect(bytes == Array(parts.joined()))
     }
 
     @Test func `the steps keep their bytes, and no client can send one`() {

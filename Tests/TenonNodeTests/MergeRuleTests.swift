@@ -195,44 +195,33 @@ struct MergeRuleTests {
     }
 
     #if PLANTED_FAULTS
-        private func find(
-            _ fault: PlantedFault, breaking promise: String, by run: () throws -> Void
-        ) {
-            unsafe plantedFault = fault
-            guard case .failure(let error) = Result(catching: run) else {
-                preconditionFailure("\(fault) is not found")
-            }
-            precondition(
-                error as? BrokenPromise == BrokenPromise(promise: promise), "\(fault): \(error)")
-        }
-
         private func findAll() {
-            find(.mergeKeepsForeignKeys, breaking: "deleted values stay deleted") {
+            BrokenPromise.find(.mergeKeepsForeignKeys, breaking: "deleted values stay deleted") {
                 try `no deleted value returns`()
             }
             for fault in [PlantedFault.frozenTabletServes, .thawedByTimeout] {
-                find(fault, breaking: "keys have one owner") {
+                BrokenPromise.find(fault, breaking: "keys have one owner") {
                     try `a client with an old directory cannot use the source`()
                 }
             }
-            find(.mergeForgetsSessions, breaking: "a write runs once") {
+            BrokenPromise.find(.mergeForgetsSessions, breaking: "a write runs once") {
                 try `a repeated write gets its outcome from the receiver`()
             }
-            find(.mergeWhileOpen, breaking: "a committed transaction stays") {
+            BrokenPromise.find(.mergeWhileOpen, breaking: "a committed transaction stays") {
                 try `the source ends its open transaction first`()
             }
-            find(.mergedTabletSilent, breaking: "locks end") {
+            BrokenPromise.find(.mergedTabletSilent, breaking: "locks end") {
                 try `a transaction that waits for a vanished tablet ends`()
             }
             for isReversed in [false, true] {
-                find(.scanCrossesSeam, breaking: "a scan misses no key") {
+                BrokenPromise.find(.scanCrossesSeam, breaking: "a scan misses no key") {
                     try `a scan sees the writes from before its start`(isReversed: isReversed)
                 }
             }
-            find(.mergeEndsHistory, breaking: "a watch continues") {
+            BrokenPromise.find(.mergeEndsHistory, breaking: "a watch continues") {
                 try `a watch of an idle source continues below the receiver's floor`()
             }
-            find(.sourceRemovedEarly, breaking: "a recovery keeps old values") {
+            BrokenPromise.find(.sourceRemovedEarly, breaking: "a recovery keeps old values") {
                 try `a receiver from before the merge gets its source back`()
             }
         }

@@ -11,6 +11,19 @@ import TenonWire
 /// A broken promise in a scenario. The search for a planted fault compares the promise.
 struct BrokenPromise: Error, Equatable {
     let promise: String
+
+    #if PLANTED_FAULTS
+        /// Plants a fault, and ends the process unless `run` then breaks `promise`.
+        static func find(_ fault: PlantedFault, breaking promise: String, by run: () throws -> Void)
+        {
+            unsafe plantedFault = fault
+            guard case .failure(let error) = Result(catching: run) else {
+                preconditionFailure("\(fault) is not found")
+            }
+            precondition(
+                error as? BrokenPromise == BrokenPromise(promise: promise), "\(fault): \(error)")
+        }
+    #endif
 }
 
 /// A cluster for scenarios of merges, under the simulator's checks. Tablet 3 begins at `m`.
@@ -22,10 +35,10 @@ struct MergeStage {
 
     init(
         seed: UInt64 = 1, retention: TimeSpan = .seconds(60), hasWitness: Bool = false,
-        balanceAbove rate: Int = 0
+        balanceAbove rate: Int = 0, logic: LogicVersion = .newest, memtableBytes: Int = 16 << 10
     ) throws {
         var options = ClusterOptions(seed: seed)
-        (options.store.memtableBytesMax, options.store.blockBytes) = (16 << 10, 512)
+        (options.store.memtableBytesMax, options.store.blockBytes) = (memtableBytes, 512)
         options.retention = retention
         if hasWitness { (options.nodeCount, options.spareCount) = (2, 1) }
         cluster = SimulatedCluster(options)
@@ -34,6 +47,7 @@ struct MergeStage {
         for host in cluster.hosts {
             host.adjust = { [name = host.name] in
                 $0.balanceAboveRate = rate
+                $0.logicVersions = .first...logic
                 if hasWitness { $0.locality = "city=\(name),dc=\(name)" }
                 // A replica without space for entries ignores its leader in quarantine.
                 if name == "n3" { $0.retainedLogBytes = 0 }
@@ -126,7 +140,10 @@ struct MergeStage {
     }
 
     @discardableResult
-    func write(_ steps: Operation...) throws -> Timestamp {
+    func write(_ steps: Operation...) throws -> Timestamp { try write(all: steps) }
+
+    @discardableResult
+    func write(all steps: [Operation]) throws -> Timestamp {
         let body = cluster.client.write(.transaction(Transaction(conditions: [], then: steps)))
         guard case .transaction(let version, true, _) = outcome(of: body) else {
             throw BrokenPromise(promise: "a write succeeds")
@@ -152,6 +169,33 @@ struct MergeStage {
         (request.mayWait, request.staleness) = (false, .none)
         guard case .changes(let batch) = answer(to: .watch(request)) else { return nil }
         return batch.changes
+    }
+
+    /// Returns a page of a backup from the tablet of the request's first key.
+    func page(_ request: BackupRequest) throws -> BackupPage {
+        guard case .document(let bytes) = answer(to: .backup(request)) else {
+            throw BrokenPromise(promise: "a backup gets its page")
+        }
+        var reader = ByteReader(bytes)
+        return try BackupPage(from: &reader)
+    }
+
+    /// Returns the items of all remaining pages of a walk that does not follow the keys.
+    func items(_ first: BackupRequest) throws -> [BackupItem] {
+        var (request, items) = (first, [BackupItem]())
+        repeat {
+            let page = try page(request)
+            items += page.items
+            request.position = page.position
+        } while request.position != nil
+        return items
+    }
+
+    /// Returns the lifetimes of the source's keys, as a backup gets them.
+    func lifetimes() throws -> Set<BackupItem> {
+        let keys = KeyInterval(lower: "m")
+        let now = try page(BackupRequest(.present, of: keys, after: nil, through: .zero)).present
+        return Set(try items(BackupRequest(.expiries, of: keys, after: nil, through: now)))
     }
 
     /// Sends a request to the leader of `tablet`, as a client does whose directory lists it.

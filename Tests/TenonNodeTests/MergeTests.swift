@@ -12,8 +12,8 @@ import Testing
 struct MergeTests {
     /// The moments of a merge, in their order.
     enum Step: CaseIterable {
-        case planned, opening, values, changes, freezing, expiries, sessions, finishing, merged
-        case recorded, confirmed
+        case planned, opening, values, changes, lifetimes, freezing, expiries, sessions, finishing
+        case merged, recorded, confirmed
     }
 
     enum Failure: CaseIterable {
@@ -26,6 +26,7 @@ struct MergeTests {
         case .opening: stage.wanted == .seams
         case .values: stage.wanted == .values
         case .changes: stage.wanted == .changes
+        case .lifetimes: stage.wanted == .lifetimes
         case .freezing: stage.replicas(of: MergeStage.source).contains { $0.machine.merge.isFrozen }
         case .expiries: stage.wanted == .expiries
         case .sessions: stage.wanted == .sessions
@@ -57,6 +58,7 @@ struct MergeTests {
         for victim in victims.prefix(failure == .blackout ? 1 : 3) {
             let stage = try filled(seed: victim.rawValue)
             let (cluster, history) = (stage.cluster, stage.changes(after: .zero))
+            let lifetimes = try stage.lifetimes()
             let former = cluster.leader(of: victim)
             let administrator = cluster.makeClient()
             defer { withExtendedLifetime(administrator) {} }
@@ -83,6 +85,7 @@ struct MergeTests {
             #expect(changes == (try #require(history)) + [sum])
             let values = (["a", "n", "o", "p"] as [Bytes]).map { stage.value(of: $0) }
             #expect(values == ["old", nil, "new", "old"])
+            #expect(try lifetimes.count == 2 && stage.lifetimes() == lifetimes)
             try stage.check(cluster.awaitEqualReplicas(), "the replicas are equal")
         }
     }

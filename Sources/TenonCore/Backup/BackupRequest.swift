@@ -64,7 +64,7 @@ package struct BackupRequest: Hashable, Sendable {
 
 /// The answer to a ``BackupRequest``.
 package struct BackupPage: Hashable, Sendable {
-    /// A place in the walk of a replica. It stays valid after a split.
+    /// A place in the walk of a replica. After a split or a merge, the walk may repeat items.
     package struct Position: Hashable, Sendable {
         /// The key of a system row; empty in a walk through the keys of users.
         package var row: Bytes

@@ -17,9 +17,10 @@ package struct ExpiryHints {
     private var skipped: Timestamp?
     /// The first row that may lack its ``LifetimeRow``, or belong to another tablet.
     private(set) var reviewStart: StoreKey?
-    /// Whether the review is expected to find expiries without a ``LifetimeRow``. A restart or a
-    /// split alone gives no reason to expect them.
+    /// False only if each expiry has its ``LifetimeRow``.
     package private(set) var isAdopting = false
+    /// Whether the flush record from which the replica started states the end of the adoption.
+    var wasAdopted = false
 
     /// Whether ``StateMachine/strayExpiries(blocks:)`` may find an expiry.
     package var needsReview: Bool { reviewStart != nil }
@@ -27,6 +28,7 @@ package struct ExpiryHints {
     /// Notes that a restored store has expiries. The leader's first search finds the earliest.
     mutating func noteUnknownRows() {
         (mayExist, next) = (true, .zero)
+        isAdopting = !wasAdopted && !isPlanted(.restartEndsAdoption)
         restartReview()
     }
 
@@ -44,7 +46,16 @@ package struct ExpiryHints {
         (next, searchStart, skipped) = (min(next ?? due, due), nil, nil)
     }
 
-    mutating func expectOlderRows() { isAdopting = needsReview }
+    /// Notes an expiry that was recorded without a ``LifetimeRow``.
+    mutating func noteOlderRow() {
+        isAdopting = true
+        restartReview()
+    }
+
+    /// Whether a flush record may state the end of the adoption (Rule U1).
+    func isAdopted(under logic: LogicVersion) -> Bool {
+        mayExist && !isAdopting && (wasAdopted || logic >= .combining)
+    }
 
     /// Moves the review on to `row`, or ends it if `row` is nil.
     mutating func continueReview(at row: StoreKey?) {

@@ -9,12 +9,23 @@ package struct MergePosition: Hashable, Sendable {
         case values
         /// The later changes, in the order of versions. The source still serves.
         case changes
+        /// The lifetimes of the values so far. Further ``changes`` follow, unless few are left.
+        case lifetimes = 6
         /// The remaining changes. From this stage on, the source is frozen.
-        case lastChanges
+        case lastChanges = 3
+        /// The remaining lifetimes.
         case expiries
         case sessions
 
-        package var needsFreeze: Bool { rawValue >= Stage.lastChanges.rawValue }
+        package var needsFreeze: Bool { [.lastChanges, .expiries, .sessions].contains(self) }
+    }
+
+    /// The progress in copying the lifetimes.
+    struct Lifetimes: Hashable, Sendable {
+        /// The source's history floor at the start. A higher floor can drop needed rows.
+        var floor: Timestamp
+        /// The version up to which the receiver's values have their lifetimes.
+        var through = Timestamp.zero
     }
 
     package static let start = MergePosition(stage: .seams)
@@ -24,24 +35,41 @@ package struct MergePosition: Hashable, Sendable {
     var key = Bytes()
     /// The version up to which the receiver has all changes, or the version of the next row.
     var version = Timestamp.zero
+    /// Nil if the merge has begun before logic version 5. All lifetimes then follow the freeze.
+    var lifetimes: Lifetimes?
+
+    /// Returns another position of the same merge.
+    func moved(to stage: Stage, key: Bytes = Bytes(), version: Timestamp? = nil) -> MergePosition {
+        MergePosition(
+            stage: stage, key: key, version: version ?? self.version, lifetimes: lifetimes)
+    }
 }
 
 extension MergePosition {
-    /// Layout: stage 1 · key · version 8.
+    private static let lifetimesFlag: UInt8 = 0x80
+
+    /// Layout: stage and flag 1 · key · version 8 · (floor 8 · through 8) if flagged.
     package func encode(to writer: inout ByteWriter) {
-        writer.uint8(stage.rawValue)
+        writer.uint8(stage.rawValue | (lifetimes == nil ? 0 : MergePosition.lifetimesFlag))
         writer.lengthPrefixed(key)
         writer.identifier(version)
+        guard let lifetimes else { return }
+        writer.identifier(lifetimes.floor)
+        writer.identifier(lifetimes.through)
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
         let byte = try reader.uint8()
-        guard let stage = Stage(rawValue: byte) else {
+        guard let stage = Stage(rawValue: byte & ~MergePosition.lifetimesFlag) else {
             throw .unknownKind(field: "stage of a merge", value: UInt64(byte))
         }
         self.init(
             stage: stage, key: try reader.rangeBound(),
             version: try reader.identifier(Timestamp.self))
+        guard byte & MergePosition.lifetimesFlag != 0 else { return }
+        lifetimes = Lifetimes(
+            floor: try reader.identifier(Timestamp.self),
+            through: try reader.identifier(Timestamp.self))
     }
 }
 
@@ -50,6 +78,7 @@ package struct MergePage: Hashable, Sendable {
     enum Content: Hashable, Sendable {
         case seams(Seams)
         case items([BackupItem])
+        case lifetimes([CopiedLifetime])
         /// The last page, with which the receiver takes the keys over.
         case end(SessionCopy, rulesFloor: Timestamp)
     }
@@ -65,13 +94,23 @@ package struct MergePage: Hashable, Sendable {
 
     var items: [BackupItem] { if case .items(let items) = content { items } else { [] } }
 
+    var lifetimes: [CopiedLifetime] { if case .lifetimes(let all) = content { all } else { [] } }
+
+    /// The logic version that the page's entry needs (Rule U1).
+    package var logic: LogicVersion { next?.lifetimes == nil ? .aging : .combining }
+
     /// An upper bound for the size of the items, in bytes.
-    package var byteCount: Int { items.reduce(0) { $0 + $1.byteCount } }
+    package var byteCount: Int {
+        items.reduce(0) { $0 + $1.byteCount } + lifetimes.reduce(0) { $0 + $1.byteCount }
+    }
 
     /// Whether the page concerns only `keys`, and no version above its own.
     func isWithin(_ keys: KeyInterval) -> Bool {
         if case .seams(let seams) = content {
             return seams.all.allSatisfy { keys.contains($0.key) }
+        }
+        if case .lifetimes(let all) = content {
+            return all.allSatisfy { keys.contains($0.key) && $0.version <= version }
         }
         return items.allSatisfy { item in
             guard keys.contains(item.key), item.version > .zero, item.version <= version else {
@@ -101,6 +140,10 @@ extension MergePage {
             writer.uint8(3)
             sessions.encode(to: &writer)
             writer.identifier(rulesFloor)
+        case .lifetimes(let lifetimes):
+            writer.uint8(4)
+            writer.uint32(UInt32(lifetimes.count))
+            for lifetime in lifetimes { lifetime.encode(to: &writer) }
         }
         next?.encode(to: &writer)
     }
@@ -120,6 +163,12 @@ extension MergePage {
         case 3:
             content = .end(
                 try SessionCopy(from: &reader), rulesFloor: try reader.identifier(Timestamp.self))
+        case 4:
+            let count = try reader.count(
+                "lifetimes", itemBytes: CopiedLifetime.fieldBytes, atMost: CopiedLifetime.countMax)
+            var lifetimes: [CopiedLifetime] = []
+            for _ in 0..<count { lifetimes.append(try CopiedLifetime(from: &reader)) }
+            content = .lifetimes(lifetimes)
         default: throw .unknownKind(field: "page of a merge", value: UInt64(kind))
         }
         next = kind == 3 ? nil : try MergePosition(from: &reader)

@@ -20,14 +20,19 @@ package struct MergeReader {
     private static let pageItemsMax = 2_048
 
     private let pageBytes: Int
-    /// The position to which ``scan`` and ``unsent`` belong.
+    private let logic: LogicVersion
+    /// The position to which the scans and ``unsent`` belong.
     private var position = MergePosition.start
     private var scan: ChangeScan?
+    private var lifetimeScan: LifetimeScan?
     /// The rest of the last scan. Each scan visits all keys, so it fills many pages.
     private var unsent: ChangeBatch?
 
-    /// - Parameter pageBytes: the size at which a page ends, if it is below the usual size.
-    package init(pageBytes: Int) {
+    /// - Parameters:
+    ///   - pageBytes: the size at which a page ends, if it is below the usual size.
+    ///   - logic: the version in force. The first page decides the format of the whole merge.
+    package init(pageBytes: Int, logic: LogicVersion) {
+        self.logic = logic
         self.pageBytes = max(1, min(pageBytes, MergeReader.pageBytesMax))
     }
 
@@ -38,17 +43,26 @@ package struct MergeReader {
     package mutating func step(
         at wanted: MergePosition, of machine: StateMachine, blocks: PinnedBlocks
     ) throws(KVError) -> Step {
-        if wanted != position { (position, scan, unsent) = (wanted, nil, nil) }
+        if wanted != position { (position, scan, lifetimeScan, unsent) = (wanted, nil, nil, nil) }
+        if let copied = wanted.lifetimes {
+            guard machine.readFloor <= max(copied.floor, copied.through) else {
+                return .refused(.interrupted)
+            }
+            machine.journal.keep(after: copied.through, last: machine.lastVersion)
+        }
         switch wanted.stage {
         case .seams:
             let (keys, floor) = (machine.bounds, machine.readFloor)
             guard machine.closedVersion(in: keys) >= floor else { return .refused(.interrupted) }
-            let next = MergePosition(stage: .values, key: keys.lower, version: floor)
+            var next = MergePosition(stage: .values, key: keys.lower, version: floor)
+            if logic >= .combining { next.lifetimes = MergePosition.Lifetimes(floor: floor) }
             return page(
                 .seams(machine.merge.seams.handedOver(with: keys, under: floor)), next, machine)
         case .values: return values(of: machine, blocks)
         case .changes, .lastChanges: return changes(of: machine, blocks)
-        case .expiries: return try expiries(of: machine, blocks)
+        case .lifetimes, .expiries:
+            guard let copied = wanted.lifetimes else { return try expiries(of: machine, blocks) }
+            return try lifetimes(after: copied.through, of: machine, blocks)
         case .sessions:
             guard SessionCopy.fits(machine.sessions) else { return .refused(.manySessions) }
             let sessions = SessionCopy(machine.sessions)
@@ -67,7 +81,7 @@ package struct MergeReader {
     private mutating func values(of machine: StateMachine, _ blocks: PinnedBlocks) -> Step {
         let version = position.version
         guard version >= machine.readFloor else { return .refused(.interrupted) }
-        let changes = MergePosition(stage: .changes, version: version)
+        let changes = position.moved(to: .changes)
         guard version > .zero, machine.bounds.contains(position.key) else {
             return page(.items([]), changes, machine)
         }
@@ -80,9 +94,7 @@ package struct MergeReader {
             let items = found.items.map {
                 BackupItem($0.key.bytes, at: $0.stored.version, .put($0.stored.bytes))
             }
-            let rest = found.rest.map {
-                MergePosition(stage: .values, key: $0.lower.bytes, version: version)
-            }
+            let rest = found.rest.map { position.moved(to: .values, key: $0.lower.bytes) }
             return page(.items(items), rest ?? changes, machine)
         }
     }
@@ -90,8 +102,8 @@ package struct MergeReader {
     private mutating func changes(of machine: StateMachine, _ blocks: PinnedBlocks) -> Step {
         if let batch = unsent.take() { return firstPage(of: batch, isFresh: false, machine) }
         let (after, closed) = (position.version, machine.closedVersion(in: machine.bounds))
-        guard after < closed else {
-            return firstPage(of: ChangeBatch(through: after), isFresh: true, machine)
+        if scan == nil, let batch = machine.journal.changes(after: after, through: closed) {
+            return firstPage(of: batch, isFresh: true, machine)
         }
         var running = scan.take() ?? ChangeScan(ofStoreOf: machine, after: after, through: closed)
         switch running.step(machine, blocks: blocks) {
@@ -106,16 +118,18 @@ package struct MergeReader {
         }
     }
 
-    /// The freeze begins when all changes that the receiver lacks have fitted into a single page.
+    /// Before logic version 5, the freeze begins when all changes have fitted into a single page.
     private mutating func firstPage(of batch: ChangeBatch, isFresh: Bool, _ machine: StateMachine)
         -> Step
     {
         var first = batch
         first.cut(at: pageBytes)
-        var next = MergePosition(stage: position.stage, version: first.through)
+        var next = position.moved(to: position.stage, version: first.through)
         if first.changes.count < batch.changes.count {
             unsent = batch
             unsent?.changes.removeFirst(first.changes.count)
+        } else if !batch.isCut, next.lifetimes != nil {
+            next.stage = next.stage.needsFreeze ? .expiries : .lifetimes
         } else if !batch.isCut, next.stage == .lastChanges {
             next = MergePosition(stage: .expiries, version: .newest)
         } else if !batch.isCut, isFresh {
@@ -124,6 +138,61 @@ package struct MergeReader {
         return page(.items(first.changes.map(BackupItem.init)), next, machine)
     }
 
+    /// Continues the lifetimes of the values that the receiver has got since `after` (Rule M9).
+    private mutating func lifetimes(
+        after: Timestamp, of machine: StateMachine, _ blocks: PinnedBlocks
+    ) throws(KVError) -> Step {
+        if lifetimeScan == nil,
+            let all = machine.journal.lifetimes(after: after, through: position.version)
+        {
+            return firstPage(of: all, machine)
+        }
+        var running =
+            lifetimeScan.take()
+            ?? LifetimeScan(
+                from: position.key, of: after.next...position.version, bytesMax: lifetimeBytes)
+        switch try running.step(machine, blocks: blocks) {
+        case .needs(let read):
+            lifetimeScan = running
+            return .needs(read)
+        case .more:
+            lifetimeScan = running
+            return .more
+        case .done(let found, let row):
+            let rest = row.map { position.moved(to: position.stage, key: $0) }
+            return page(.lifetimes(found), rest ?? afterLifetimes(of: machine), machine)
+        }
+    }
+
+    /// The size of a page of lifetimes. Each costs the receiver two look-ups and two rows.
+    private var lifetimeBytes: Int { pageBytes / 4 }
+
+    private mutating func firstPage(of all: [CopiedLifetime], _ machine: StateMachine) -> Step {
+        var (bytes, through) = (0, Timestamp.zero)
+        let first = all.prefix { [lifetimeBytes] in
+            guard bytes <= lifetimeBytes || $0.version == through else { return false }
+            (bytes, through) = (bytes + $0.byteCount, $0.version)
+            return true
+        }
+        var rest = position
+        rest.lifetimes?.through = through
+        let next = first.count < all.count ? rest : afterLifetimes(of: machine)
+        return page(.lifetimes(Array(first)), next, machine)
+    }
+
+    /// The freeze begins when all changes that the receiver lacks fit into a single page.
+    private func afterLifetimes(of machine: StateMachine) -> MergePosition {
+        var next = position.moved(to: .sessions)
+        next.lifetimes?.through = position.version
+        guard !position.stage.needsFreeze else { return next }
+        var missing = machine.journal.changes(
+            after: position.version, through: machine.closedVersion(in: machine.bounds))
+        missing?.cut(at: pageBytes)
+        next.stage = missing?.isCut == false ? .lastChanges : .changes
+        return next
+    }
+
+    /// Continues all lifetimes of a merge that has begun before logic version 5.
     private mutating func expiries(of machine: StateMachine, _ blocks: PinnedBlocks) throws(KVError)
         -> Step
     {

@@ -38,12 +38,17 @@ package struct MergeStep: Hashable, Sendable {
         if case .page(let page) = action { page.next == nil } else { false }
     }
 
-    /// The keys whose values decide about copied expiries.
+    /// The keys whose values decide about copied expiries, and the keys that lose theirs.
     var reads: [KeyRead] {
         guard case .page(let page) = action else { return [] }
-        return page.items.compactMap {
-            if case .expiry = $0.content { KeyRead($0.key, for: .version) } else { nil }
+        let ofItems: [KeyRead] = page.items.compactMap {
+            switch $0.content {
+            case .expiry: KeyRead($0.key, for: .version)
+            case .delete: KeyRead($0.key, for: .lifetime)
+            case .put, .deleteRange: nil
+            }
         }
+        return ofItems + page.lifetimes.map { KeyRead($0.key, for: .version) }
     }
 
     /// The encoded command. Layout: kind 1 · flags 1 · plan · action 1 · page or obstacle.

@@ -62,6 +62,7 @@ extension StateMachine {
 
     private func end(_ plan: TabletMerge) {
         merge.lastNumber = max(merge.lastNumber, plan.number)
+        journal = MergeJournal()
         guard merge.plan == plan else { return }
         (merge.plan, merge.isFrozen, merge.incoming) = (nil, false, Seams())
         expiries.revisitSkipped()
@@ -72,6 +73,7 @@ extension StateMachine {
         switch content {
         case .seams(let seams): merge.incoming = seams
         case .items(let items): copy(items, at: version, run)
+        case .lifetimes(let lifetimes): copy(lifetimes, at: version, run)
         case .end(let copy, let floor):
             rulesFloor = max(rulesFloor, floor)
             if !isPlanted(.mergeForgetsSessions) { sessions.join(copy) }
@@ -84,7 +86,9 @@ extension StateMachine {
         for (place, item) in items.enumerated() {
             switch item.content {
             case .put(let value): store.writeLate(.user(item.key), value, at: item.version)
-            case .delete: store.writeLate(.user(item.key), nil, at: item.version)
+            case .delete:
+                store.writeLate(.user(item.key), nil, at: item.version)
+                if logic >= .combining { replaceExpiry(of: item.key, by: nil, at: version, run) }
             case .deleteRange(let end):
                 ranges.append((item.key, end ?? KeyInterval.aboveAllKeys, item.version))
             case .expiry(let due):
@@ -97,5 +101,26 @@ extension StateMachine {
             merge.incoming.note(item, under: historyFloor)
         }
         store.deleteLate(ranges)
+    }
+
+    /// Records the lifetimes of values that earlier pages have brought (Rule M9).
+    ///
+    /// If the value is gone, only the history gets a row: a backup may still lack the value.
+    private func copy(_ lifetimes: [CopiedLifetime], at version: Timestamp, _ run: EntryRun) {
+        for (place, lifetime) in lifetimes.enumerated() {
+            let key = lifetime.key
+            let expiry = Expiry(
+                due: lifetime.due, recordedAt: version, place: UInt16(place), key: key,
+                version: lifetime.version)
+            if run.reads.value(of: key, in: store)?.version != expiry.version {
+                let end =
+                    isPlanted(.mergeRenewsPastLifetimes) ? version : min(lifetime.endedAt, version)
+                writePast(expiry, in: lifetime.pastRow(endingAt: end), endingAt: end)
+            } else if run.reads.lifetimeRow(of: key, in: store).due(of: expiry.version)
+                != expiry.due
+            {
+                replaceExpiry(of: key, by: expiry, at: version, run)
+            }
+        }
     }
 }

@@ -24,6 +24,8 @@ struct FlushedState {
     var sessionFloor: Timestamp
     var rulesFloor = Timestamp.zero
     var merge = MergeState()
+    /// Whether the replica knows that each expiry has its ``LifetimeRow`` (Rule S12).
+    var isAdopted = false
     var logDigest: Digest
     /// The Raft group's membership. The state machine does not interpret these bytes.
     var configuration: Bytes
@@ -35,13 +37,17 @@ struct FlushedState {
     private static let rulesFloorFlag: UInt16 = 1
     /// The flag of a tablet that has taken part in a merge, which needs logic version 4.
     private static let mergeFlag: UInt16 = 0x100
+    /// The flag for ``isAdopted``, which needs logic version 5.
+    private static let adoptedFlag: UInt16 = 0x200
+    private static let knownFlags = rulesFloorFlag | mergeFlag | adoptedFlag
 
     func encoded() -> Bytes {
         var writer = ByteWriter(capacity: 96 + configuration.count)
         writer.uint16(extent == nil ? 1 : FlushedState.format)
         writer.uint16(
             (rulesFloor > .zero ? FlushedState.rulesFloorFlag : 0)
-                | (merge.isUsed ? FlushedState.mergeFlag : 0))
+                | (merge.isUsed ? FlushedState.mergeFlag : 0)
+                | (isAdopted ? FlushedState.adoptedFlag : 0))
         writer.identifier(tablet)
         writer.identifier(lastVersion)
         writer.identifier(historyFloor)
@@ -61,6 +67,7 @@ struct FlushedState {
         sessionFloor = state.sessionFloor
         rulesFloor = state.rulesFloor
         merge = state.merge
+        isAdopted = state.expiries.isAdopted(under: state.logic)
         logDigest = state.logDigest
         self.configuration = configuration
         extent = Extent(
@@ -74,9 +81,10 @@ struct FlushedState {
             throw .unknownKind(field: "flush record format", value: UInt64(format))
         }
         let flags = try reader.uint16()
-        guard flags & ~(FlushedState.rulesFloorFlag | FlushedState.mergeFlag) == 0 else {
+        guard flags & ~FlushedState.knownFlags == 0 else {
             throw .malformed("flags of a flush record")
         }
+        isAdopted = flags & FlushedState.adoptedFlag != 0
         tablet = try reader.identifier(TabletID.self)
         lastVersion = try reader.identifier(Timestamp.self)
         historyFloor = try reader.identifier(Timestamp.self)

@@ -334,11 +334,11 @@ extension StateMachine {
         } else {
             store.delete(.user(key), at: version)
         }
-        guard collectsChanges else { return }
+        guard collectsChanges || journal.isOn else { return }
         let key = key.compacted()
         let change: Change =
             value.map { .put(key: key, value: $0.compacted()) } ?? .delete(key: key)
-        changes.append(VersionedChange(change, at: version))
+        collect(VersionedChange(change, at: version))
     }
 
     /// Writes a range tombstone for the part of `interval` that belongs to the tablet.
@@ -348,10 +348,15 @@ extension StateMachine {
         store.deleteRange(
             from: .user(clipped.lower), to: .user(clipped.upper ?? KeyInterval.aboveAllKeys),
             at: version, logic: logic)
-        guard collectsChanges else { return }
+        guard collectsChanges || journal.isOn else { return }
         let change = Change.deleteRange(
             from: clipped.lower.compacted(), to: clipped.upper?.compacted())
-        changes.append(VersionedChange(change, at: version))
+        collect(VersionedChange(change, at: version))
+    }
+
+    private func collect(_ change: VersionedChange) {
+        if collectsChanges { changes.append(change) }
+        journal.note(change)
     }
 
     private func raiseHistoryFloor(to floor: Timestamp) {

@@ -43,10 +43,11 @@ extension StateMachine {
     /// A time before which no value expires; nil if no value expires.
     package var nextExpiry: Timestamp? { expiries.next }
 
-    /// Notes that any expiry of the tablet may be older than logic version 4.
-    package func beginAdoption() {
-        expiries.restartReview()
-        expiries.expectOlderRows()
+    /// An estimate of the bytes that a merge reads: values, lifetimes, and their history.
+    package var bytesToCopy: Int {
+        let rows = StoreRange(
+            from: .system([StateMachine.expiryTag]), to: .system([LifetimeRow.tag + 1]))
+        return store.bytes(of: bounds) + store.bytesOnDisk(in: rows)
     }
 
     // MARK: Commands
@@ -62,7 +63,8 @@ extension StateMachine {
         var writer = ByteWriter(capacity: StateMachine.expiryFieldBytes + 1 + key.count)
         expiry.encode(to: &writer)
         expiries.noteRecorded(expiry, in: row(of: expiry))
-        if logic >= .aging { writer.flag(true) } else { beginAdoption() }
+        if logic >= .aging { writer.flag(true) } else { expiries.noteOlderRow() }
+        journal.note(expiry)
         store.put(row(of: expiry), Bytes(writer.take()), at: version)
     }
 
@@ -116,17 +118,22 @@ extension StateMachine {
         }
     }
 
-    /// Records an expiry of a merge's source, whose values are complete in the store.
+    /// Records an expiry of a merge from before logic version 5. All values are in the store.
     ///
     /// If the value is gone, only the history gets the row: a backup may still lack the value.
     func adopt(_ expiry: Expiry, at version: Timestamp, _ run: EntryRun) {
         guard run.reads.value(of: expiry.key, in: store)?.version != expiry.version else {
             return replaceExpiry(of: expiry.key, by: expiry, at: version, run)
         }
+        writePast(expiry, in: row(of: expiry), endingAt: version)
+    }
+
+    /// Writes a row that stays in the history until the floor reaches `end`.
+    func writePast(_ expiry: Expiry, in row: StoreKey, endingAt end: Timestamp) {
         var writer = ByteWriter()
         expiry.encode(to: &writer)
-        store.writeLate(row(of: expiry), Bytes(writer.take()), at: version.previous)
-        store.delete(row(of: expiry), at: version)
+        store.writeLate(row, Bytes(writer.take()), at: end.previous)
+        store.writeLate(row, nil, at: end)
     }
 
     private func remove(_ expiry: Expiry, at version: Timestamp, _ run: EntryRun) {
@@ -185,9 +192,11 @@ extension StateMachine {
             var strays: [Expiry] = []
             for value in page.items.map(\.stored.bytes) {
                 let expiry = try StateMachine.expiry(in: value)
-                guard !merge.isInTransit(expiry.key) else { continue }
                 let isMarked = value.count > StateMachine.expiryFieldBytes + expiry.key.count
-                if !isMarked { expiries.expectOlderRows() }
+                if merge.isInTransit(expiry.key) {
+                    // The merge may be cancelled, so the adoption must not pass this row.
+                    if isMarked { continue } else { return .ready(strays) }
+                }
                 if !isMarked || !bounds.contains(expiry.key) { strays.append(expiry) }
             }
             expiries.continueReview(at: strays.first.map(row) ?? page.rest?.lower)

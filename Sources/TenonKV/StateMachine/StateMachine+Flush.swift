@@ -74,6 +74,7 @@ extension StateMachine {
             historyFloor = flushed.historyFloor
             rulesFloor = flushed.rulesFloor
             merge = flushed.merge
+            expiries.wasAdopted = flushed.isAdopted
             logDigest = flushed.logDigest
             if let extent = flushed.extent {
                 bounds = extent.bounds

@@ -61,6 +61,7 @@ extension StateMachine {
         generation = split.newGeneration
         merge.seams.remove(from: split.at)
         expiries.restartReview()
+        journal = MergeJournal()
     }
 
     /// Returns the last split of the tablet in a snapshot; nil if that tablet was never split.

@@ -102,6 +102,8 @@ package final class StateMachine {
     /// The due values for which commands of the last step did not run (Rule S12).
     package internal(set) var metExpiries: [Expiry] = []
     package internal(set) var expiries = ExpiryHints()
+    /// The last writes of a merge's source. Like ``changes``, they have no influence on the state.
+    var journal = MergeJournal()
 
     /// The logic version of the entry that is being applied, or was applied last (Rule S6).
     package internal(set) var logic = LogicVersion.first

@@ -203,8 +203,8 @@ extension Node {
     func applyKeyspace(to tablet: Tablet) {
         tablet.settings.isRemote = cluster.homes.isRemote(id, tablet.id)
         let logic = isPlanted(.newestLogicAtOnce) ? .newest : logicInForce
-        if tablet.settings.logicVersion == .backups, logic >= .aging {
-            tablet.machine.beginAdoption()
+        if tablet.proposalLogic < .aging, logic >= .aging {
+            tablet.pending.expiry.lastOlderEntry = tablet.raft.lastPosition
         }
         // A new logic version can start the review of the tablet's expiries.
         if exchange(&tablet.settings.logicVersion, with: logic) != logic,

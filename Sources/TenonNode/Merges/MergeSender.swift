@@ -18,10 +18,10 @@ final class MergeSender {
     private var proposed = LogIndex.zero
     private var lastHeard: Instant
 
-    init(of plan: TabletMerge, in term: Term, pageBytes: Int, now: Instant) {
+    init(of plan: TabletMerge, in term: Term, reader: MergeReader, now: Instant) {
         self.plan = plan
         self.term = term
-        reader = MergeReader(pageBytes: pageBytes)
+        self.reader = reader
         lastHeard = now
     }
 

@@ -139,7 +139,7 @@ extension Node {
         guard let tablet = led(plan.source), tablet.machine.canBegin(plan) else { return }
         guard !tablet.isSmallEnough(for: plan) else { return tell(.small, of: plan, to: [node]) }
         let (store, machine) = (tablet.store, tablet.machine)
-        guard store.hasUnpurgedHistory, store.bytes(of: machine.bounds) <= Node.purgedBytesMax,
+        guard store.hasUnpurgedHistory, machine.bytesToCopy <= Node.purgedBytesMax,
             !tablet.history.isBehind(machine.historyFloor, last: machine.lastVersion)
         else { return }
         disk.reclaiming.purgeFully([tablet])
@@ -153,7 +153,8 @@ extension Node {
             // A page takes only a small part of a memtable and of a log.
             let bytes = min(configuration.store.memtableBytesMax / 8, log.status.capacityBytes / 64)
             merges.senders[tablet.id] = MergeSender(
-                of: plan, in: tablet.raft.term, pageBytes: bytes, now: now)
+                of: plan, in: tablet.raft.term,
+                reader: MergeReader(pageBytes: bytes, logic: tablet.proposalLogic), now: now)
         }
         return merges.senders[tablet.id]
     }

@@ -12,11 +12,11 @@ extension Tablet {
 
     /// Proposes a step. Returns the index of its entry; nil if no entry can be proposed now.
     func propose(_ step: MergeStep) -> LogIndex? {
-        var version = Timestamp.zero
-        if case .page(let page) = step.action { version = page.version }
+        var (version, logic) = (Timestamp.zero, LogicVersion.aging)
+        if case .page(let page) = step.action { (version, logic) = (page.version, page.logic) }
         // Voters accept only versions that are near their clocks (Rule S2).
         guard version <= max(clock.last, times.newestAcceptable.earlier(by: .milliseconds(1))),
-            proposalLogic >= .aging, split.proposed == nil
+            proposalLogic >= logic, split.proposed == nil
         else { return nil }
         return proposeUpkeep(encoded: [step.command], above: version)
     }
@@ -28,7 +28,7 @@ extension Tablet {
     }
 
     func isSmallEnough(for plan: TabletMerge) -> Bool {
-        store.bytes(of: machine.bounds) <= plan.bytesMax
+        machine.bytesToCopy <= plan.bytesMax
     }
 
     /// Whether this leader knows that all members have its last merge on disk (Rule M6).

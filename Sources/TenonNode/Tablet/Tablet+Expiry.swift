@@ -10,8 +10,10 @@ struct ExpirySearch {
     static let interval = TimeSpan.milliseconds(100)
     /// The longest time between two looks at the clock. The agreed clock can step.
     static let sleepMax = TimeSpan.seconds(5)
-    /// The time between two pages of the review for stray expiries, which is never urgent.
+    /// The time between two pages of the review for stray expiries.
     static let reviewInterval = TimeSpan.milliseconds(10)
+    /// The same during an adoption, for which additions may wait.
+    static let adoptionInterval = TimeSpan.milliseconds(1)
 
     var blocks: PinnedBlocks?
     var isLoading = false
@@ -21,6 +23,8 @@ struct ExpirySearch {
     var reviewNotBefore = Instant.zero
     /// Whether logic version 4 was in force at the last turn.
     var mayReview = false
+    /// The end of the log when this replica learnt of logic version 4 or a later one.
+    var lastOlderEntry = LogPosition.zero
     /// Whether the keyspace is under a legal hold, by the access rules of ``rulesVersion``.
     private(set) var isHeld = false
     private(set) var rulesVersion = Timestamp.zero
@@ -77,7 +81,10 @@ extension Tablet {
                 pending.expiry.blocks = nil
                 let isProposed = !expiries.isEmpty && propose(expiries)
                 if isReview {
-                    pending.expiry.reviewNotBefore = now + ExpirySearch.reviewInterval
+                    let isUrgent = machine.expiries.isAdopting && machine.merge.plan == nil
+                    let pause =
+                        isUrgent ? ExpirySearch.adoptionInterval : ExpirySearch.reviewInterval
+                    pending.expiry.reviewNotBefore = now + pause
                 } else if !expiries.isEmpty, !isProposed || !machine.expiries.isSearchCut {
                     pending.expiry.notBefore = now + ExpirySearch.interval
                 }
@@ -108,11 +115,15 @@ extension Tablet {
 
     /// Returns a refusal if a command could miss an older lifetime, and so make a value permanent.
     func adoptionRefusal(of command: CheckedCommand) -> Refusal? {
-        guard command.keepsLifetime, machine.expiries.isAdopting, raft.role == .leader else {
-            return nil
-        }
+        guard command.keepsLifetime, raft.role == .leader else { return nil }
+        // An entry that is not applied yet can record an older lifetime, too.
+        let older = pending.expiry.lastOlderEntry
+        let isBehind =
+            machine.appliedTerm != raft.term
+            || older.term == raft.term && older.index > machine.appliedIndex
+        guard machine.expiries.isAdopting || isBehind else { return nil }
         return Refusal(
-            .unavailable, "tablet \(id) still adopts lifetimes from before the upgrade: try again",
+            .unavailable, "tablet \(id) still looks for lifetimes of older releases: try again",
             retryAfterMilliseconds: 50)
     }
 

@@ -163,8 +163,9 @@ extension Tablet {
         _ request: BackupRequest, _ blocks: PinnedBlocks, into output: inout TabletOutput
     ) -> StoreRead<Answer> {
         do throws(KVError) {
+            let request = request.resumed(in: generation, logic: proposalLogic)
             return Tablet.makeAnswer(try machine.backupPage(request, blocks: blocks)) { page in
-                var page = page
+                var page = request.tying(page, to: generation, logic: proposalLogic)
                 page.present = max(machine.lastVersion, times.agreed.map(Timestamp.init) ?? .zero)
                 return .document(page.encoded())
             }

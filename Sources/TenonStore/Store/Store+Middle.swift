@@ -22,7 +22,12 @@ extension Store {
     ///
     /// - Complexity: O(tables · log blocks).
     package func bytesOnDisk(from lower: Bytes, upTo upper: Bytes?) -> Int {
-        let (first, end) = Store.bounds(lower, upper)
+        bytesOnDisk(in: StoreRange(from: .user(lower), to: upper.map { .user($0) }))
+    }
+
+    /// Returns the bytes on disk of a range in either key space.
+    package func bytesOnDisk(in range: StoreRange) -> Int {
+        let (first, end) = range.prefixedBounds
         return levels.tables.joined().reduce(0) { $0 + $1.bytes(from: first, upTo: end) }
     }
 
