@@ -145,7 +145,8 @@ import Testing
         #expect(try RecoveryPlan(decoding: trimmed.encoded()) == trimmed)
     }
 
-    @Test func `a vanished participant loses its part if it may be new, or lack a receiver`() throws {
+    @Test func `a vanished participant loses its part if it may be new, or lack a receiver`() throws
+    {
         let reports = try twoOfFive
         let made = try plan(reports, lost: ["n1", "n3", "n4"])
         let (known, gone, version) = (TabletID(2), TabletID(9), Timestamp(now))

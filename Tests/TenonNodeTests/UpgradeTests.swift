@@ -9,7 +9,7 @@ import Testing
 /// The logic version rises only by an order, and only after all folders name it (Rule U1).
 @Suite struct UpgradeTests {
     private var old = LogicVersion(LogicVersion.newest.rawValue - 1)
-    private let new = LogicVersion.newest
+    private var new = LogicVersion.newest
 
     /// Returns a cluster that the previous release has founded.
     private func oldCluster(seed: UInt64, spares: Int = 0) -> SimulatedCluster {
@@ -75,9 +75,11 @@ import Testing
         #expect(cluster.text(of: "a") == "new")
     }
 
-    @Test func `lifetimes can be read and kept only after the upgrade, also those from before`()
+    @Test
+    mutating func `lifetimes can be read and kept only after the upgrade, also those from before`()
         throws
     {
+        (old, new) = (.backups, .aging)
         let cluster = oldCluster(seed: 1)
         let tablet = cluster.tablet(holding: "n")
         func runs(_ step: Operation) -> Bool {
