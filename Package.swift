@@ -193,7 +193,7 @@ let package = Package(
                 "TenonAudit", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonRequests",
                 "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
                 "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
-                "TenonChecker", "TenonTransfer", "TenonCore",
+                "TenonChecker", "TenonTransfer", "TenonDispatch", "TenonCore",
                 .product(name: "ArgumentParser", package: "swift-argument-parser"),
                 .product(name: "Histogram", package: "hdrhistogram-swift"),
                 .product(name: "Logging", package: "swift-log"),

@@ -1,5 +1,5 @@
 package import TenonCore
-internal import TenonDispatch
+package import TenonDispatch
 package import TenonWire
 
 /// The requests of backups and restores, for tools of this package (Rule B1).
@@ -41,21 +41,33 @@ extension TenonClient {
     private func backupPage(
         _ request: BackupRequest, from tablet: TabletDescriptor, _ deadline: Instant
     ) async throws(TenonError) -> BackupPage {
-        var part = request
-        part.keys = request.keys.clipped(to: tablet.keys)
+        let step = BackupStep(of: request, in: tablet)
         var call = Call(
-            work: .ask(.backup(part)), route: .part(tablet.id, tablet.generation),
+            work: .ask(.backup(step.request)), route: .part(tablet.id, tablet.generation),
             deadline: deadline)
         let copies = (tablet.voters + tablet.learners).withData.map(\.node)
         let second = copies.last { $0 != tablet.leader }
         call.avoided = copies.filter { ($0 == second) != (request.subject == .digest) }
-        var page: BackupPage = try await loop.perform(call).get().value()
-        if page.next == nil, part.keys != request.keys { page.next = tablet.upper }
-        return page
+        return step.completing(try await loop.perform(call).get().value())
     }
 }
 
 extension Keyspace {
+    /// Reads the expiries that the first keys of a range had at `version`. The window contains the
+    /// first key, and ends at the latest with its tablet. The caller needs the verb `export`.
+    package func expiries(of keys: KeyInterval, at version: Version) async throws(TenonError)
+        -> ExpiryWindow
+    {
+        guard let tablet = try await tablets(client.deadline(after: nil)).first else {
+            throw noTablet
+        }
+        var walk = ExpiryWalk(of: keys, at: version)
+        while let request = walk.request {
+            walk.take(try await client.backupPage(request, of: tablet.keyspace))
+        }
+        return walk.window
+    }
+
     /// Makes all tablets refuse the writes that were first issued before `version` (Rule S3).
     package func expireSessions(before version: Timestamp) async throws(TenonError) {
         try await following { () async throws(TenonError) in

@@ -290,6 +290,10 @@ package enum PlantedFault: Sendable {
     case lostVoteCountsAsNo
     /// A scan continues into the keys of another former tablet at its old version (Rule M5).
     case scanCrossesSeam
+    /// A scan whose border has vanished reads the merged tablet from its start (Rule M7).
+    case scanRestartsTablet
+    /// Tablets merge while a client from before logic version 5 relies on their border (Rule M8).
+    case oldReadersIgnored
     /// The receiver's history floor also applies to the readers of the source (Rule M5).
     case mergeEndsHistory
     /// A source is removed while a replica of the receiver lacks the merge (Rule M6).
@@ -381,6 +385,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
                 true
             case .loadIgnoresPolicy: true
             case .approvalFitsNamesake, .agentApprovedByOne: true
+            case .scanRestartsTablet, .oldReadersIgnored: true
             case .freeSpaceTrusted: true
             case .newLifeUnasked, .outdatedFolderRuns, .bootsForgotten, .refusalNotSaved,
                 .rivalConcealed, .joinedMemberIgnored, .newestHeaderOverwritten:

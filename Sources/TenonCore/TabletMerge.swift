@@ -73,6 +73,8 @@ package enum MergeObstacle: UInt8, Hashable, Sendable {
     case oldScan = 2
     case manySessions = 3
     case manySeams = 4
+    /// A client from before logic version 5 relies on the borders (Rule M8). Needs that version.
+    case oldClient = 9
 
     /// Layout: reason 1.
     package init(from reader: inout ByteReader) throws(DecodingError) {

@@ -30,3 +30,4 @@
 // - `Dispatch/Dispatch.swift`: the state of the client, and its events.
 // - `Dispatch/Dispatch+Routing.swift`: the choice of a node for each request.
 // - `Calls/Attempts.swift`: the retries, and the outcome of a failed write.
+// - `Reading/ScanStep.swift`: the pages of a scan over tablets.

@@ -34,6 +34,7 @@ package enum WorkloadCatalogue {
         (SessionWorkload.name, { SessionWorkload($0) }),
         (LifetimeWorkload.name, { LifetimeWorkload($0) }),
         (StaleWorkload.name, { StaleWorkload($0) }),
+        (ExportWorkload.name, { ExportWorkload($0) }),
         (LedgerWorkload.name, { LedgerWorkload($0) }),
         (PaydayWorkload.name, { PaydayWorkload($0) }),
         (BookingWorkload.name, { BookingWorkload($0) }),

@@ -43,6 +43,7 @@ package struct ProtocolRange: Hashable, Sendable {
 /// The first frame of a client.
 ///
 /// Layout: versions 4 · cluster id 16 (0 = any) · highest epoch seen 8 · token, from version 3 ·
+/// logic version of the library 1, from logic version 5 ·
 /// fields of later versions, which this version ignores.
 package struct ClientHello: Hashable, Sendable {
     package var versions: ProtocolRange
@@ -50,6 +51,8 @@ package struct ClientHello: Hashable, Sendable {
     package var epoch: Epoch
     /// The service token as whose principal the client acts; empty for none.
     package var token: Secret
+    /// Whether the library's scans and exports keep their positions in a merge (Rules M7, M8).
+    package var followsMerges = false
 
     /// The longest token, in bytes.
     package static let tokenBytesMax = 256
@@ -68,6 +71,7 @@ package struct ClientHello: Hashable, Sendable {
         writer.identifier(cluster)
         writer.identifier(epoch)
         if versions.newest >= 3 { writer.lengthPrefixed(token.revealed) }
+        if followsMerges { writer.uint8(UInt8(LogicVersion.combining.rawValue)) }
     }
 
     package init(from body: Bytes) throws(DecodingError) {
@@ -79,6 +83,7 @@ package struct ClientHello: Hashable, Sendable {
             versions.newest < 3
             ? .empty
             : Secret(try reader.lengthPrefixedBytes("token", atMost: ClientHello.tokenBytesMax))
+        if !reader.isAtEnd { followsMerges = try reader.uint8() >= LogicVersion.combining.rawValue }
     }
 }
 

@@ -159,7 +159,7 @@ package struct ScanRequest: Hashable, Sendable {
     /// The token of the previous page; nil for the first page.
     package var page: Bytes?
     /// Whether the tablet keeps the page's version readable for the next page (Rule S4). False
-    /// needs ``LogicVersion/aging``.
+    /// needs ``LogicVersion/aging``. With a limit of 0, false ends the connection's holds of ``at``.
     package var holdsHistory = true
 
     package static let pageTokenBytesMax = Limits.keyBytesMax + 64

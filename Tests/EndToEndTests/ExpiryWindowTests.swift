@@ -1,5 +1,5 @@
-import TenonClient
 import TenonCore
+import TenonDispatch
 import Testing
 
 @Suite struct ExpiryWindowTests {
@@ -10,10 +10,10 @@ import Testing
         while let lower = start {
             var window = ExpiryWindow(of: KeyInterval(lower: lower), bytesMax: 2_000)
             for number in numbers {
-                window.add(WallTime(milliseconds: number), of: Bytes("\(number)"), Version(1))
+                window.add(WallTime(milliseconds: number), of: Bytes("\(number)"), Timestamp(1))
             }
-            let held = numbers.compactMap { window[Bytes("\($0)"), Version(1)]?.milliseconds }
-            #expect(held.count <= 20 && window[lower, Version(2)] == nil)
+            let held = numbers.compactMap { window[Bytes("\($0)"), Timestamp(1)]?.milliseconds }
+            #expect(held.count <= 20 && window[lower, Timestamp(2)] == nil)
             found += held.sorted()
             start = window.keys.upper
         }

@@ -27,11 +27,18 @@ struct TabletMergeTests {
                 for key in ["a", "b", "y"] { try await keys.put(key, "1") }
                 var scan = keys.scan(pageLimit: 1).makeAsyncIterator()
                 #expect(try await scan.next()?.key == "a")
+                let ranges = [ScanRange(), ScanRange(isReversed: true)]
+                let atBorder = try await [keys.scanPage(ranges[0]), keys.scanPage(ranges[1])]
                 var watch = try await keys.watch(prefix: "").makeAsyncIterator()
                 try await cluster.succeed("tablet", "merge", "default", "--at", "m")
                 let result = try await keys.transaction(then: [.put("a", "0"), .put("y", "2")])
                 #expect(try await watch.next()?.version == result.version)
                 #expect(try await [scan.next()?.key, scan.next()?.key] == ["b", "y"])
+                for (range, first) in zip(ranges, atBorder) {
+                    let items = try await first.items + keys.scanPage(range, page: first.next).items
+                    let found = items.map(\.key)
+                    #expect((range.isReversed ? found.reversed() : found) == ["a", "b", "y"])
+                }
             }
             try await cluster.succeed("verify")
             let again = try await cluster.failure("tablet", "merge", "default", "--at", "m")

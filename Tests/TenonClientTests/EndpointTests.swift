@@ -1,3 +1,4 @@
+import TenonDispatch
 import Testing
 
 @testable import TenonClient
@@ -31,7 +32,7 @@ import Testing
 
 @Suite struct PageTokenTests {
     @Test func `Both kinds go round`() throws {
-        for place: ScanToken.Place in [.border("m"), .border(""), .within(.init(7), token: "t")] {
+        for place: ScanPlace in [.border("m"), .border(""), .within(.init(7), token: "t")] {
             let token = ScanToken(place)
             #expect(try ScanToken(bytes: token.bytes) == token)
         }

@@ -35,6 +35,7 @@ import Testing
             QuotaUse(
                 demands: [.init(keyspace: KeyspaceID(3), rate: 4)],
                 sizes: [.init(tablet: TabletID(2), generation: Generation(4), bytes: 5)])),
+        .mergeBan(MergeBan(keyspace: KeyspaceID(3), lasts: .seconds(600))),
         .requestSplit(
             SplitRequest(
                 tablet: TabletID(2), generation: Generation(4), at: "m", bytesBelow: 5,

@@ -214,6 +214,21 @@ import Testing
         #expect(cluster.call(.scan(ScanRequest(from: "a", to: nil, limit: 9, at: version))).isPage)
     }
 
+    @Test func `a hold ends when all its owners have released it`() {
+        var holds = HistoryHolds()
+        let (first, second) = (ConnectionID(1), ConnectionID(2))
+        for owner in [first, second, first] { holds.renew(version, for: owner, now: start) }
+        holds.served(version, after: nil, next: token("b"), to: first, now: start)
+        for _ in 0..<2 { holds.release(version, for: first) }
+        holds.release(version.next, for: second)
+        #expect(holds.oldest(now: start) == version)
+        holds.release(version, for: second)
+        #expect(holds.isEmpty)
+        for owner in [nil, first] { holds.renew(version, for: owner, now: start) }
+        holds.release(version, for: first)
+        #expect(holds.oldest(now: start) == version)
+    }
+
     @Test func `a scan that is given up holds nothing for ever`() {
         var holds = HistoryHolds()
         holds.served(version, after: nil, next: token("b"), now: start)

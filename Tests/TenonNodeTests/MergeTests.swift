@@ -140,6 +140,19 @@ struct MergeTests {
         try stage.put("y", "3")
     }
 
+    @Test(arguments: [false, true])
+    func `a held version prevents a merge until its release`(isReleased: Bool) throws {
+        let stage = try MergeStage(retention: .milliseconds(500))
+        try stage.split()
+        var hold = ScanRequest(from: "m", to: nil, limit: 0, at: try stage.put("y", "1"))
+        _ = stage.answer(to: .scan(hold))
+        hold.holdsHistory = !isReleased
+        _ = stage.answer(to: .scan(hold))
+        for key in ["y", "a"] as [Bytes] { try stage.put(key, "2") }
+        stage.cluster.run(for: .seconds(3))
+        #expect(((try? stage.merge()) != nil) == isReleased)
+    }
+
     @Test func `a witness follows a merge, and the next split`() throws {
         let stage = try MergeStage(hasWitness: true)
         try stage.check(stage.cluster.join(3) == nil, "the witness joins")

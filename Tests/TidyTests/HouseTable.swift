@@ -108,6 +108,7 @@ enum HouseTable {
             targets: [
                 "TenonAudit", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonRequests",
                 "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
+                "TenonDispatch",
                 "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
                 "TenonChecker", "TenonTransfer", "TenonCore",
             ],

@@ -77,21 +77,24 @@ extension Keyspace {
         _ page: ScanToken?, _ deadline: Instant
     ) async throws(TenonError) -> ScanPage {
         let lineage = try await lineage(continuing: page?.origin, of: "the page token", deadline)
-        let tablet = try Keyspace.tablet(of: range, page, in: lineage.tablets)
-        let part = tablet.part(from: range.from, to: range.to)
-        var request = ScanRequest(
-            from: part.from, to: part.to, limit: limit, isReversed: range.isReversed, at: version,
+        let scan = ScanRequest(
+            from: range.from, to: range.to, limit: limit, isReversed: range.isReversed, at: version,
             staleness: staleness)
-        if case .within(_, let token)? = page?.place { request.page = token }
+        let step: ScanStep
+        do throws(CallError) {
+            step = try ScanStep(of: scan, at: page?.place, in: lineage.tablets)
+        } catch {
+            throw TenonError(error)
+        }
         let answer = try await perform(
-            .ask(.scan(request)), .part(tablet.id, tablet.generation), deadline: deadline)
+            .ask(.scan(step.request)), .part(step.tablet.id, step.tablet.generation),
+            deadline: deadline)
         guard case .page(let items, let next, let point) = answer else {
             throw answer.unexpectedAnswer
         }
-        let place = next.map { .within(tablet.id, token: $0) } ?? Keyspace.border(of: tablet, range)
         return ScanPage(
             items: items.map { Item(key: $0.key, value: $0.value) },
-            next: place.map { ScanToken($0, origin: lineage.stamp) },
+            next: step.place(after: next).map { ScanToken($0, origin: lineage.stamp) },
             at: Point(point), age: point.age)
     }
 
@@ -142,138 +145,6 @@ extension Keyspace {
             pages: ScanPages(
                 keyspace: self, range: range, limit: pageLimit, version: version,
                 staleness: staleness, timeout: timeout))
-    }
-
-    /// Returns a version at which you can read several tablets as they were at one moment.
-    ///
-    /// The version includes every write to the range that was acknowledged before the call. The
-    /// tablets keep its history for ten minutes, even if the retention of the keyspace is shorter.
-    /// The bound is the nodes' `--scan-retention`.
-    ///
-    /// ```swift
-    /// let version = try await accounts.holdNewestVersion()
-    /// for try await item in accounts.scan(at: version) { print(item.key) }
-    /// ```
-    /// The call sends two requests to each tablet of the range. For a few keys, see
-    /// <doc:ReadConsistency>.
-    ///
-    /// - Parameters:
-    ///   - range: The keys that you will read. Without a range, it is the whole keyspace.
-    ///   - timeout: The longest time for the call; nil means ``TenonClient/Configuration/timeout``.
-    /// - Throws: The same errors as ``get(_:at:staleness:timeout:)``.
-    public func holdNewestVersion(
-        of range: ScanRange = ScanRange(), timeout: Duration? = nil
-    ) async throws -> Version {
-        try Keyspace.check(from: range.from, to: range.to)
-        let deadline = client.deadline(after: timeout)
-        let versions = try await points(of: range, deadline).map(\.version)
-        guard let newest = versions.max() else { throw noTablet }
-        try await holdHistory(of: range, at: newest, deadline)
-        return newest
-    }
-
-    /// Returns the current version of each tablet of a range, in the order of keys. Every write
-    /// that was acknowledged before the call is at or below the version of its tablet.
-    private func points(
-        of range: ScanRange, _ deadline: Instant
-    ) async throws(TenonError) -> [Point] {
-        try await following { () async throws(TenonError) in
-            var points: [Point] = []
-            for tablet in try await tablets(deadline)
-            where tablet.overlaps(from: range.from, to: range.to) {
-                points.append(try await point(of: tablet, range, deadline))
-            }
-            return points
-        }
-    }
-
-    /// The pause between two calls of ``holdHistory(of:at:timeout:)`` for the same version. Tablets
-    /// keep the version for twice this time, so a late call does no harm.
-    package static let historyRenewalInterval = Duration.seconds(300)
-
-    /// Orders all tablets of a range to keep their history at `version` for later reads (Rule S4).
-    package func holdHistory(
-        of range: ScanRange, at version: Version, timeout: Duration? = nil
-    ) async throws(TenonError) {
-        try await holdHistory(of: range, at: version, client.deadline(after: timeout))
-    }
-
-    private func holdHistory(
-        of range: ScanRange, at version: Version, _ deadline: Instant
-    ) async throws(TenonError) {
-        try await following { () async throws(TenonError) in
-            for tablet in try await tablets(deadline)
-            where tablet.overlaps(from: range.from, to: range.to) {
-                let part = tablet.part(from: range.from, to: range.to)
-                let request = ScanRequest(
-                    from: part.from, to: part.to, limit: 0, at: version)
-                _ = try await client.perform(
-                    .ask(.scan(request)), .part(tablet.id, tablet.generation), deadline: deadline)
-            }
-        }
-    }
-
-    private func point(
-        of tablet: TabletDescriptor, _ range: ScanRange, _ deadline: Instant
-    ) async throws(TenonError) -> Point {
-        let part = tablet.part(from: range.from, to: range.to)
-        let answer = try await client.perform(
-            .ask(.scan(ScanRequest(from: part.from, to: part.to, limit: 1))),
-            .part(tablet.id, tablet.generation), deadline: deadline)
-        guard case .page(_, _, let point) = answer else { throw answer.unexpectedAnswer }
-        return Point(point)
-    }
-
-    /// Returns the tablet that contains the next page.
-    private static func tablet(
-        of range: ScanRange, _ page: ScanToken?, in tablets: [TabletDescriptor]
-    ) throws(TenonError) -> TabletDescriptor {
-        let found: TabletDescriptor? =
-            switch page?.place {
-            case .within(let id, let token):
-                Keyspace.place(of: token).map {
-                    Keyspace.tablet(at: $0, range.isReversed, in: tablets)
-                } ?? tablets.first { $0.id == id }
-            case .border(let key): Keyspace.tablet(at: key, range.isReversed, in: tablets)
-            case nil where range.isReversed:
-                Keyspace.tablet(at: range.to, true, in: tablets)
-            case nil: Keyspace.tablet(at: range.from, false, in: tablets)
-            }
-        guard let found, found.overlaps(from: range.from, to: range.to) else {
-            throw TenonError(.invalid, .notApplied, "the page token does not fit the range")
-        }
-        return found
-    }
-
-    /// Returns the key at which a node's token continues. After a split, this key can be in another
-    /// tablet. Returns nil for an invalid token, which the node refuses.
-    private static func place(of token: Bytes) -> Bytes? {
-        do throws(DecodingError) {
-            return try PageToken(token).key
-        } catch {
-            return nil
-        }
-    }
-
-    /// Returns the tablet in which a scan continues. A forward scan continues at `key`, and a
-    /// reversed scan right below `key`. Nil means the end of the keyspace.
-    private static func tablet(
-        at key: Bytes?, _ isReversed: Bool, in tablets: [TabletDescriptor]
-    ) -> TabletDescriptor? {
-        guard let key else { return tablets.last }
-        return isReversed
-            ? tablets.last { $0.lower < key } : tablets.last { $0.lower <= key }
-    }
-
-    /// Returns the place at which a scan continues after `tablet`; nil if the range ends there.
-    private static func border(of tablet: TabletDescriptor, _ range: ScanRange) -> ScanToken.Place?
-    {
-        if range.isReversed {
-            return tablet.lower > range.from ? .border(tablet.lower) : nil
-        }
-        guard let upper = tablet.upper else { return nil }
-        if let to = range.to, to <= upper { return nil }
-        return .border(upper)
     }
 }
 

@@ -1,4 +1,5 @@
 public import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// The position at which a scan continues. A token is valid only for the same keyspace, range and
@@ -10,16 +11,11 @@ internal import TenonWire
 /// kind 2, within a tablet: tablet 8 · token  the node's token contains the key and the version
 /// ```
 public struct ScanToken: Hashable, Sendable {
-    enum Place: Hashable, Sendable {
-        case border(Bytes)
-        case within(TabletID, token: Bytes)
-    }
-
-    let place: Place
+    let place: ScanPlace
     /// Nil if unknown.
     let origin: TokenOrigin?
 
-    init(_ place: Place, origin: TokenOrigin? = nil) {
+    init(_ place: ScanPlace, origin: TokenOrigin? = nil) {
         self.place = place
         self.origin = origin
     }
@@ -61,7 +57,7 @@ public struct ScanToken: Hashable, Sendable {
         return Bytes(writer.take())
     }
 
-    private static func place(from reader: inout ByteReader) throws(DecodingError) -> Place {
+    private static func place(from reader: inout ByteReader) throws(DecodingError) -> ScanPlace {
         let kind = try reader.uint8()
         switch kind {
         case borderKind: return .border(reader.rest())

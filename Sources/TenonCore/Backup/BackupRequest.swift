@@ -14,6 +14,9 @@ package struct BackupRequest: Hashable, Sendable {
         case rangeDeletions
         /// The expiries of the ``values``, in no order. The page may contain further expiries.
         case expiries
+
+        /// Whether a position is a time, and so depends on the keys that the tablet has (Rule M7).
+        package var isOrderedByTime: Bool { self == .expiries || self == .rangeDeletions }
     }
 
     package var subject: Subject
@@ -69,6 +72,8 @@ package struct BackupPage: Hashable, Sendable {
         /// The key of a system row; empty in a walk through the keys of users.
         package var row: Bytes
         package var version: Timestamp
+        /// The generation of the tablet that has sent the position. Only the client knows it.
+        package var generation: Generation?
 
         package init(row: Bytes = Bytes(), version: Timestamp) {
             self.row = row

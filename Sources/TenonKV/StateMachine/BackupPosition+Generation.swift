@@ -10,7 +10,7 @@ extension BackupRequest {
     private static let mark: Bytes = [.max, .max, .max, .max]
 
     private var ignoresKeyOrder: Bool {
-        (subject == .expiries || subject == .rangeDeletions) && !isPlanted(.backupKeepsPosition)
+        subject.isOrderedByTime && !isPlanted(.backupKeepsPosition)
     }
 
     private static func prefix(for generation: Generation) -> Bytes {

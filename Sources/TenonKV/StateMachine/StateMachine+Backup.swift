@@ -15,10 +15,12 @@ extension StateMachine {
     /// gaps in tables of format 1 make these deletions larger than their transaction.
     private static let deletionPageBytesMax = Limits.transactionBytesMax + (1 << 20)
 
-    /// Returns the next page.
+    /// Returns the next page. `expiryBytesMax` makes pages of expiries smaller.
     ///
     /// - Throws: `damagedState` if the row of an expiry is not valid.
-    package func backupPage(_ request: BackupRequest, blocks: PinnedBlocks) throws(KVError)
+    package func backupPage(
+        _ request: BackupRequest, blocks: PinnedBlocks, expiryBytesMax: Int = .max
+    ) throws(KVError)
         -> StoreRead<Result<BackupPage, ReadError>>
     {
         if let refusal = refusal(of: request) { return .ready(.failure(refusal)) }
@@ -28,7 +30,7 @@ extension StateMachine {
             case .values, .digest:
                 request.after.map { changes(request, after: $0, blocks) } ?? values(request, blocks)
             case .rangeDeletions: .ready(rangeDeletions(request))
-            case .expiries: try expiries(request, blocks)
+            case .expiries: try expiries(request, blocks, bytesMax: expiryBytesMax)
             }
         switch found {
         case .needs(let read): return .needs(read)
@@ -116,7 +118,8 @@ extension StateMachine {
 
     /// A transaction over tablets records an expiry after the version of its value. So the walk
     /// includes the rows above the version of the request.
-    private func expiries(_ request: BackupRequest, _ blocks: PinnedBlocks) throws(KVError)
+    private func expiries(_ request: BackupRequest, _ blocks: PinnedBlocks, bytesMax: Int)
+        throws(KVError)
         -> StoreRead<BackupPage>
     {
         var rows = StateMachine.expiryRange(from: .zero, itemsMax: 1)
@@ -126,7 +129,7 @@ extension StateMachine {
         var walk = VersionWalk(rows, at: request.position?.version ?? .newest)
         switch store.changes(
             &walk, in: (request.after ?? .zero).next...Timestamp.newest,
-            bytesMax: StateMachine.backupPageBytes, blocks: blocks)
+            bytesMax: min(bytesMax, StateMachine.backupPageBytes), blocks: blocks)
         {
         case .needs(let read): return .needs(read)
         case .ready(let found):

@@ -14,6 +14,7 @@ struct MergeWork {
     var receivers: [TabletID: MergeReceiver] = [:]
     var senders: [TabletID: MergeSender] = [:]
     var nextSearch = Instant.zero
+    var oldReaders = OldReaders()
 }
 
 /// Carries messages between the directory's controller, ``MergeReceiver`` and ``MergeSender``.
@@ -21,7 +22,7 @@ extension Node {
     func handle(_ message: MergeMessage, from node: NodeID, now: Instant) {
         let plan = message.plan
         switch message.body {
-        case .measure: measure(for: plan, askedBy: node)
+        case .measure: measure(for: plan, askedBy: node, now: now)
         case .small: if prepareController() { controller.take(small: plan) }
         case .order: receive(plan, mayBegin: true, now: now)
         case .want(let position): sender(of: plan, now: now)?.want(position, by: node, now: now)
@@ -57,6 +58,7 @@ extension Node {
 
     /// Takes the next step of each merge.
     func continueMerges(now: Instant) {
+        renewBans(now: now)
         if now >= merges.nextSearch { searchMerges(now: now) }
         guard !merges.receivers.isEmpty || !merges.senders.isEmpty else { return }
         for (id, receiver) in merges.receivers.sorted(by: { $0.key < $1.key }) {
@@ -122,6 +124,7 @@ extension Node {
             tellResult(of: plan, tablet)
             return false
         }
+        if let obstacle = ban(on: tablet, now: now) { receiver.giveUp(obstacle) }
         with(tablet) {
             guard let position = receiver.advance(tablet, now: now, into: &$0) else { return }
             tell(.want(position), of: plan, to: nodes(of: plan.source))
@@ -135,8 +138,10 @@ extension Node {
     /// Larger amounts leave by themselves (Rule S13).
     private static let purgedBytesMax = 16 << 20
 
-    private func measure(for plan: TabletMerge, askedBy node: NodeID) {
+    private func measure(for plan: TabletMerge, askedBy node: NodeID, now: Instant) {
         guard let tablet = led(plan.source), tablet.machine.canBegin(plan) else { return }
+        // Before logic version 5, a node knows only its own clients.
+        guard logicInForce >= .combining, ban(on: tablet, now: now) == nil else { return }
         guard !tablet.isSmallEnough(for: plan) else { return tell(.small, of: plan, to: [node]) }
         let (store, machine) = (tablet.store, tablet.machine)
         guard store.hasUnpurgedHistory, machine.bytesToCopy <= Node.purgedBytesMax,
@@ -174,9 +179,43 @@ extension Node {
         else { return false }
         with(tablet) {
             guard let (answer, node) = sender.advance(tablet, now: now, into: &$0) else { return }
-            tell(answer, of: sender.plan, to: [node])
+            let refusal = ban(on: tablet, now: now).map(MergeMessage.Body.refuse)
+            tell(refusal ?? answer, of: sender.plan, to: [node])
         }
         return true
+    }
+
+    // MARK: Old clients
+
+    /// Bans merges if an old client's request relies on a border (Rule M8). Returns a refusal while
+    /// a merge is under way, because the last page may be in the log already.
+    func keepBorders(
+        of tablet: Tablet, for body: RequestBody, of client: ClientConnection, now: Instant
+    ) -> Refusal? {
+        guard !client.followsMerges, OldReaders.relies(body, on: tablet.machine.bounds) else {
+            return nil
+        }
+        merges.oldReaders.note(client.id, in: tablet.record.keyspace, now: now)
+        renewBans(now: now)
+        return tablet.machine.merge.plan == nil ? nil : Tablet.beingMerged
+    }
+
+    /// Sends bans to other nodes, if they can read them (Rule U1).
+    func tell(bans: [MergeBan], to nodes: [NodeID]) {
+        guard logicInForce >= .combining else { return }
+        for node in nodes where node != id {
+            for ban in bans { tell(.mergeBan(ban), to: node) }
+        }
+    }
+
+    private func renewBans(now: Instant) {
+        let bans = merges.oldReaders.renew(now: now) { clients[$0] != nil }
+        if !bans.isEmpty { tell(bans: bans, to: cluster.directory.nodes.map(\.id)) }
+    }
+
+    private func ban(on tablet: Tablet, now: Instant) -> MergeObstacle? {
+        guard merges.oldReaders.bansMerges(in: tablet.record.keyspace, now: now) else { return nil }
+        return logicInForce >= .combining ? .oldClient : .oldScan
     }
 
     // MARK: Addresses

@@ -30,6 +30,8 @@ final class ClientConnection {
     private(set) var isDismissed = false
     /// The protocol version that both ends use; 0 if they have no common version.
     var version: UInt16 = 0
+    /// Whether the client keeps the positions of its reads in a merge (Rule M8).
+    var followsMerges = false
     /// Whether the client has received the cluster's time (Rule S3).
     var isTimeTold = false
     var streak = ExcessStreak()

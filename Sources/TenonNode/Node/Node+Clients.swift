@@ -13,6 +13,7 @@ extension Node {
             id: connection, as: credential, memory: clients.memory, meter: monitor.requests,
             now: now)
         client.version = hello.versions.agreed(with: configuration.clientProtocols) ?? 0
+        client.followsMerges = hello.followsMerges
         clients.insert(client)
         monitor.metrics.connectionsOpened += 1
         counters.clientConnections = UInt64(clients.count)
@@ -198,7 +199,9 @@ extension Node {
         _ request: Request, on tablet: Tablet, _ waiter: inout RequestWaiter, now: Instant,
         into output: inout TabletOutput
     ) {
-        if let refusal = routingRefusal(of: request.header, for: tablet) {
+        if let refusal = routingRefusal(of: request.header, for: tablet)
+            ?? keepBorders(of: tablet, for: request.body, of: waiter.connection, now: now)
+        {
             return tablet.answer(waiter, .refusal(refusal), into: &output)
         }
         let isLeader = tablet.raft.role == .leader

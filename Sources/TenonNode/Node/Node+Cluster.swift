@@ -86,6 +86,7 @@ extension Node {
         case .createReplica(let record, let configuration):
             create(record, provedBy: configuration, now: now)
         case .merge(let message): handle(message, from: node, now: now)
+        case .mergeBan(let ban): merges.oldReaders.heard(ban, now: now)
         case .splitTablet(let order): split(order, now: now)
         case .requestSplit(let request):
             guard prepareController() else { return }

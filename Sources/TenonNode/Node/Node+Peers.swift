@@ -97,6 +97,7 @@ extension Node {
             tellDirectoryVersion(to: node)
             access.copy.announceSoon()
             tellHistoryHolds(to: node, now: now)
+            tell(bans: merges.oldReaders.bans(now: now), to: [node])
             tellUndecided(to: node)
             tellSnapshotProgress(to: node)
             askAboutPeers()

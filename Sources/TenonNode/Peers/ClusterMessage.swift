@@ -59,6 +59,7 @@ package enum ClusterMessage: Sendable {
     /// large.
     case requestSplit(SplitRequest)
     indirect case merge(MergeMessage)
+    case mergeBan(MergeBan)
     case access(AccessMessage)
     case backupKeys(BackupKeyMessage)
     /// To the directory's leader: the sender's data folder names this logic version (Rule U1).
@@ -121,6 +122,7 @@ extension ClusterMessage {
             writer.uint8(12)
             writer.lengthPrefixed(text)
         case .merge(let message): encode(42, message.encode(to:), to: &writer)
+        case .mergeBan(let ban): encode(43, ban.encode(to:), to: &writer)
         case .splitTablet(let split): encode(40, split.encode(to:), to: &writer)
         case .requestSplit(let request):
             writer.uint8(41)
@@ -205,6 +207,7 @@ extension ClusterMessage {
             self = .locality(
                 try reader.lengthPrefixedText("locality", atMost: Limits.localityBytesMax))
         case 42: self = .merge(try MergeMessage(from: &reader))
+        case 43: self = .mergeBan(try MergeBan(from: &reader))
         case 40: self = .splitTablet(try TabletSplit(from: &reader))
         case 41:
             self = .requestSplit(

@@ -21,15 +21,43 @@ struct HistoryHolds {
     /// passed on. For further scans, old versions stay readable only for the retention.
     private static let countMax = 1_024
 
+    /// The connections that have asked for a hold, and can release it.
+    private struct Owners {
+        private static let countMax = 16
+
+        private var connections: [ConnectionID] = []
+        /// Whether an owner is not in the list. The hold then ends only with its time.
+        private var isIncomplete = false
+
+        var isEmpty: Bool { connections.isEmpty && !isIncomplete }
+
+        func adding(_ owner: ConnectionID?) -> Owners {
+            var owners = removing(owner)
+            if let owner, owners.connections.count < Owners.countMax {
+                owners.connections.append(owner)
+            } else {
+                owners.isIncomplete = true
+            }
+            return owners
+        }
+
+        func removing(_ owner: ConnectionID?) -> Owners {
+            var owners = self
+            owners.connections.removeAll { $0 == owner }
+            return owners
+        }
+    }
+
     private struct Hold {
         var version: Timestamp
         /// The number of scans that read at this version and continue with the same page token.
         var count: Int
         var until: Instant
+        var owners = Owners()
     }
 
     /// The holds of this replica's clients. The key is the digest of the next page's token, or the
-    /// version itself if a client has asked for the hold (``renew(_:now:)``).
+    /// version itself if a client has asked for the hold (``renew(_:for:now:)``).
     private var own: [UInt64: Hold] = [:]
     /// The oldest hold of each other replica, by its node.
     private var others: [NodeID: Hold] = [:]
@@ -53,7 +81,8 @@ struct HistoryHolds {
     ///   - token: the token of the served page; nil for the first page.
     ///   - next: the token of the next page in this tablet; nil after the last page.
     mutating func served(
-        _ version: Timestamp, after token: Bytes?, next: Bytes?, now: Instant
+        _ version: Timestamp, after token: Bytes?, next: Bytes?, to owner: ConnectionID? = nil,
+        now: Instant
     ) {
         if let token { release(HistoryHolds.key(of: token)) }
         own = own.filter { $0.value.until > now }
@@ -63,17 +92,28 @@ struct HistoryHolds {
         reached(.historyHeldForScan)
         own[key] = Hold(
             version: version, count: (own[key]?.count ?? 0) + 1,
-            until: now + HistoryHolds.patience)
+            until: now + HistoryHolds.patience, owners: (own[key]?.owners ?? Owners()).adding(owner)
+        )
     }
 
     /// Holds a version that a client will read later. An export holds its version this way on all
     /// tablets.
-    mutating func renew(_ version: Timestamp, now: Instant) {
+    mutating func renew(_ version: Timestamp, for owner: ConnectionID? = nil, now: Instant) {
         guard !isPlanted(.historyNotHeld) else { return }
         own = own.filter { $0.value.until > now }
         guard own[version.rawValue] != nil || own.count < HistoryHolds.countMax else { return }
         own[version.rawValue] = Hold(
-            version: version, count: 1, until: now + HistoryHolds.patience)
+            version: version, count: 1, until: now + HistoryHolds.patience,
+            owners: (own[version.rawValue]?.owners ?? Owners()).adding(owner))
+    }
+
+    /// Ends the holds of `version` that only `owner` needs, including those of unfinished scans.
+    mutating func release(_ version: Timestamp, for owner: ConnectionID) {
+        own = own.compactMapValues { hold in
+            var hold = hold
+            if hold.version == version { hold.owners = hold.owners.removing(owner) }
+            return hold.owners.isEmpty ? nil : hold
+        }
     }
 
     private static func key(of token: Bytes) -> UInt64 {
@@ -206,19 +246,21 @@ extension Node {
 
 extension Tablet {
     /// Holds the version of a scan that has received a page, so that the next page shows the same
-    /// version. With a limit of 0, the client only asks for the hold, and ignores the page.
+    /// version. With a limit of 0, the client only asks for the hold or for its end.
     func noteServed(
-        _ scan: ScanRequest, at scanned: Timestamp, next token: Bytes?,
+        _ scan: ScanRequest, at scanned: Timestamp, next token: Bytes?, to owner: ConnectionID,
         into output: inout TabletOutput
     ) {
-        guard scan.holdsHistory else { return }
-        if scan.limit == 0 {
-            history.holds.renew(scanned, now: times.lastTurn)
+        if !scan.holdsHistory {
+            guard scan.limit == 0 else { return }
+            history.holds.release(scanned, for: owner)
+        } else if scan.limit == 0 {
+            history.holds.renew(scanned, for: owner, now: times.lastTurn)
         } else {
             guard scan.page != nil || token != nil else { return }
             let next = token.flatMap { Tablet.leadsOut($0) ? nil : $0 }
             history.holds.served(
-                scanned, after: scan.page, next: next, now: times.lastTurn)
+                scanned, after: scan.page, next: next, to: owner, now: times.lastTurn)
         }
         tellHold(into: &output)
     }

@@ -164,7 +164,10 @@ extension Tablet {
     ) -> StoreRead<Answer> {
         do throws(KVError) {
             let request = request.resumed(in: generation, logic: proposalLogic)
-            return Tablet.makeAnswer(try machine.backupPage(request, blocks: blocks)) { page in
+            // Small stores have small pages, so that simulations meet walks of several pages.
+            let found = try machine.backupPage(
+                request, blocks: blocks, expiryBytesMax: store.configuration.memtableBytesMax / 16)
+            return Tablet.makeAnswer(found) { page in
                 var page = request.tying(page, to: generation, logic: proposalLogic)
                 page.present = max(machine.lastVersion, times.agreed.map(Timestamp.init) ?? .zero)
                 return .document(page.encoded())
@@ -210,7 +213,9 @@ extension Tablet {
             if case .scan(let request) = read.question, case .page(_, let next, let point) = result,
                 record.keyspace != .audit
             {
-                noteServed(request, at: point.version, next: next, into: &output)
+                noteServed(
+                    request, at: point.version, next: next, to: read.waiter.connection.id,
+                    into: &output)
             }
             if read.waiter.meter.wantsDetails(of: read.waiter) {
                 read.waiter = read.explainedWaiter

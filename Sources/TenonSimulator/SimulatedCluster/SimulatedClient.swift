@@ -57,6 +57,9 @@ package final class SimulatedClient {
     /// Whether no call is under way.
     package var isIdle: Bool { loop.callID == nil }
 
+    /// The directory by which the client routes; nil before its first call.
+    var knownDirectory: Directory? { loop.directory }
+
     /// The identity of all later connections.
     package var credential: Credential {
         get { loop.credential }
@@ -81,7 +84,7 @@ package final class SimulatedClient {
     /// - Parameter rank: the host to ask first; nil for the choice of ``Dispatch``.
     package func start(
         _ body: RequestBody, tablet: TabletID, within timeout: TimeSpan, at rank: Int? = nil,
-        _ completion: @escaping (CallResult) -> Void
+        generation: Generation? = nil, _ completion: @escaping (CallResult) -> Void
     ) {
         precondition(isIdle, "client \(number) is in a call already")
         lastRefusal = nil
@@ -90,10 +93,11 @@ package final class SimulatedClient {
             !draws.happens(percent: UInt64(manners.singleAttempts)) || cluster.areClientsPatient
         if let directory = imposedDirectory(firstRank: firstLink) { loop.adopt(directory) }
         let part =
-            manners.expectsBorders
+            manners.expectsBorders && generation == nil
             ? TabletPart(of: body, in: loop.directory, founding: tablet) : nil
         var call =
-            part?.call(deadline: deadline) ?? makeCall(body, tablet: tablet, deadline: deadline)
+            generation.map { Call(work: .ask(body), route: .part(tablet, $0), deadline: deadline) }
+            ?? part?.call(deadline: deadline) ?? makeCall(body, tablet: tablet, deadline: deadline)
         (call.firstLink, call.isRepeated) = (firstLink, isRepeated)
         loop.submit(call) { [weak self] end in
             guard let self else { return }

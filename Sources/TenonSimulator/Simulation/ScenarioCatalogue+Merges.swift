@@ -15,6 +15,16 @@ extension ScenarioCatalogue {
         return scenario.with(Setting([.mergeMilliseconds: 300]))
     }()
 
+    static let mergedExports: Scenario = {
+        var scenario = merges
+        scenario.name = "merged-exports"
+        scenario.summary = "Scans and exports of a range in which tablets split and merge."
+        (scenario.tabletCount, scenario.span) = (1, .seconds(8))
+        scenario.mix.gapMax = .seconds(4)
+        scenario.workloads = [ExportWorkload.name]
+        return scenario.with(Setting([.mergeMilliseconds: 200, .innerCuts: 1]))
+    }()
+
     static let mergedLedgers: Scenario = {
         var scenario = merges
         scenario.name = "merged-ledgers"

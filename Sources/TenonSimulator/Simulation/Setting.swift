@@ -57,7 +57,7 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     /// The default keyspace then survives the loss of a city.
     case cities
     /// 1 adds the workload of this name.
-    case lifetimes, stale, ledger, payday, bookings
+    case lifetimes, stale, ledger, payday, bookings, exports
 }
 
 /// The changed dimensions of a scenario. The seed draws most settings. Replay files contain the
@@ -98,7 +98,7 @@ package struct Setting: Hashable, Sendable, CustomStringConvertible {
 /// The effects of a setting on a scenario and on the options of a cluster.
 extension Setting {
     /// The dimensions that add the workload of their name.
-    static let workloads: [Dimension] = [.lifetimes, .stale, .ledger, .payday, .bookings]
+    static let workloads: [Dimension] = [.lifetimes, .stale, .ledger, .payday, .bookings, .exports]
 
     var hasInnerCuts: Bool { self[.innerCuts] == 1 && self[.keyBytes] == nil }
 

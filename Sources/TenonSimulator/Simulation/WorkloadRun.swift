@@ -73,7 +73,8 @@ final class WorkloadRun {
         }
         let sentAt = cluster.now
         clients[place].start(
-            call.body, tablet: call.tablet, within: call.timeout, at: call.rank
+            call.body, tablet: call.tablet, within: call.timeout, at: call.rank,
+            generation: call.generation
         ) { [weak self] result in
             self?.finish(call, place, sentAt, result)
         }

@@ -38,7 +38,6 @@ struct Export: AsyncParsableCommand {
     func run() async throws {
         try await options.withKeyspace(defaultTimeout: .seconds(30)) { keyspace in
             let watch = Stopwatch()
-            let output = OutputStream()
             let range = prefix.map { ScanRange(prefix: Bytes($0)) } ?? ScanRange()
             let version: Version
             if let at {
@@ -48,33 +47,53 @@ struct Export: AsyncParsableCommand {
             }
             // The export reads the last tablets late, so all tablets must keep their history until
             // then.
-            async let _: Void = Export.keepHistory(of: range, at: version, keyspace)
-            let disguise = try await pseudonyms.prepare(for: range, at: version, in: keyspace)
-            var read = 0
-            defer {
-                Console.progressEnded()
-                let seconds = JSON.decimal(watch.seconds, digits: 3).text
-                Console.note("read \(read) written \(read) skipped 0 refused 0 seconds \(seconds)")
+            let keeper = Task { [isHeld = at == nil] in
+                if isHeld { try? await Task.sleep(for: Keyspace.historyRenewalInterval) }
+                await Export.keepHistory(of: range, at: version, keyspace)
             }
-            var writer = RecordWriter(format)
-            var lifetimes =
-                noLifetimes ? nil : ExportLifetimes(of: range, at: version, in: keyspace)
-            try await output.write(writer.opening)
-            for try await page in keyspace.scan(range, at: version).pages {
-                var lines: [UInt8] = []
-                for item in page.items {
-                    var record = TransferRecord(key: item.key, value: item.value.bytes)
-                    record.expiresAt = try await lifetimes?.expiry(of: item)
-                    try disguise?(&record)
-                    writer.write(record, to: &lines)
-                }
-                try await output.write(lines)
-                read += page.items.count
-                Console.progress("\(read) records")
+            var failure: (any Error)?
+            do {
+                try await write(range, at: version, of: keyspace, since: watch)
+            } catch {
+                failure = error
             }
-            try await output.write(writer.closing)
-            try await output.flush()
+            keeper.cancel()
+            await keeper.value
+            // A hold can prevent merges. If the release fails, the hold ends with its time.
+            try? await keyspace.releaseHistory(of: range, at: version, timeout: .seconds(5))
+            if let failure { throw failure }
         }
+    }
+
+    private func write(
+        _ range: ScanRange, at version: Version, of keyspace: Keyspace, since watch: Stopwatch
+    ) async throws {
+        let output = OutputStream()
+        let disguise = try await pseudonyms.prepare(for: range, at: version, in: keyspace)
+        var read = 0
+        defer {
+            Console.progressEnded()
+            let seconds = JSON.decimal(watch.seconds, digits: 3).text
+            Console.note("read \(read) written \(read) skipped 0 refused 0 seconds \(seconds)")
+        }
+        var writer = RecordWriter(format)
+        var lifetimes =
+            noLifetimes ? nil : ExportLifetimes(of: range, at: version, in: keyspace)
+        try await output.write(writer.opening)
+        for try await page in keyspace.scan(range, at: version).pages {
+            var lines: [UInt8] = []
+            for item in page.items {
+                var record = TransferRecord(key: item.key, value: item.value.bytes)
+                record.expiresAt = try await lifetimes?.expiry(of: item)
+                try disguise?(&record)
+                writer.write(record, to: &lines)
+            }
+            try await output.write(lines)
+            read += page.items.count
+            Console.progress("\(read) records")
+        }
+        try await output.write(writer.closing)
+        try await output.flush()
     }
 
     /// Orders the tablets of a range to keep their history at `version` (Rule S4). Repeats the
@@ -86,9 +105,8 @@ struct Export: AsyncParsableCommand {
             do {
                 try await keyspace.holdHistory(of: range, at: version)
                 try await Task.sleep(for: Keyspace.historyRenewalInterval)
-            } catch is CancellationError {
-                return
             } catch {
+                guard !Task.isCancelled else { return }
                 // The next attempt may succeed. If the history is gone, the export itself reports
                 // the error.
                 Console.note("the history is not held: \(error)")

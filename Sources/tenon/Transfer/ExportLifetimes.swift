@@ -1,5 +1,6 @@
 import TenonClient
 import TenonCore
+import TenonDispatch
 
 /// The lifetimes of the values of an export, at the export's version.
 struct ExportLifetimes {

@@ -1,5 +1,4 @@
 package import TenonCore
-internal import TenonWire
 
 /// The expiries of the lowest keys of a range, within a bound for memory.
 ///
@@ -7,7 +6,7 @@ internal import TenonWire
 package struct ExpiryWindow {
     private struct Write: Hashable {
         let key: Bytes
-        let version: Version
+        let version: Timestamp
 
         /// The approximate memory of the entry.
         var byteCount: Int { key.count + 96 }
@@ -25,12 +24,12 @@ package struct ExpiryWindow {
     }
 
     /// The time at which a value within ``keys`` expires; nil if it has no lifetime.
-    package subscript(key: Bytes, version: Version) -> WallTime? {
+    package subscript(key: Bytes, version: Timestamp) -> WallTime? {
         times[Write(key: key, version: version)]
     }
 
     /// Adds the expiry of one version of a key.
-    package mutating func add(_ time: WallTime, of key: Bytes, _ version: Version) {
+    package mutating func add(_ time: WallTime, of key: Bytes, _ version: Timestamp) {
         guard keys.contains(key) else { return }
         let write = Write(key: key.compacted(), version: version)
         if times.updateValue(time, forKey: write) == nil { byteCount += write.byteCount }
@@ -45,29 +44,5 @@ package struct ExpiryWindow {
         keys.upper = border
         times = times.filter { $0.key.key < border }
         byteCount = times.keys.reduce(0) { $0 + $1.byteCount }
-    }
-}
-
-extension Keyspace {
-    /// Reads the expiries that the first keys of a range had at `version`. The window contains the
-    /// first key, and ends at the latest with its tablet. The caller needs the verb `export`.
-    package func expiries(of keys: KeyInterval, at version: Version) async throws(TenonError)
-        -> ExpiryWindow
-    {
-        guard let tablet = try await tablets(client.deadline(after: nil)).first else {
-            throw noTablet
-        }
-        var window = ExpiryWindow(of: keys)
-        var request = BackupRequest(.expiries, of: keys, after: nil, through: version)
-        repeat {
-            let page = try await client.backupPage(request, of: tablet.keyspace)
-            for item in page.items {
-                guard case .expiry(let due) = item.content else { continue }
-                window.add(due.wallTime, of: item.key, item.version)
-            }
-            if page.position == nil, let border = page.next { window.end(at: border) }
-            (request.keys, request.position) = (window.keys, page.position)
-        } while request.position != nil
-        return window
     }
 }
