@@ -111,6 +111,12 @@ package enum PlantedFault: Sendable {
     /// A leader takes versions from its own clock, and voters accept any version. If the clock is
     /// ten years ahead, the versions are ten years ahead, too (Rule S2).
     case ownClockTrusted
+    /// A tablet with its quorum waits for the clocks of half of all nodes (Rule S2).
+    case timeNeedsMostClocks
+    /// A time that is ahead stands still until the clocks reach it (Rule S2).
+    case timeWaitsForClocks
+    /// The fastest of few clocks, or the time of a single node, moves the time ahead (Rule S2).
+    case oneNodeMovesTime
     /// A replica that lost entries votes and continues with the rest of its log (Rule L7).
     case damagedSuffixDropped
     /// A node applies a change to a peer's set of idle groups although it missed an earlier change
@@ -126,6 +132,10 @@ package enum PlantedFault: Sendable {
     case witnessDropsEarly
     /// A witness answers reads, although it stores no data (Rule C7).
     case witnessServes
+    /// A voter leaves before the other voters have the entries that a witness dropped (Rule C7).
+    case copyRemovedEarly
+    /// A founder joins the cluster before its folder lists the other founders (Rule C10).
+    case foundersNotSaved
     /// A node prepares answers without a bound for a client that does not read them.
     case answersUnbounded
     /// A restarted node tells clients the time of its last flush as the cluster time (Rule S3).
@@ -386,6 +396,8 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .loadIgnoresPolicy: true
             case .approvalFitsNamesake, .agentApprovedByOne: true
             case .scanRestartsTablet, .oldReadersIgnored: true
+            case .timeNeedsMostClocks, .timeWaitsForClocks, .oneNodeMovesTime: true
+            case .copyRemovedEarly, .foundersNotSaved: true
             case .freeSpaceTrusted: true
             case .newLifeUnasked, .outdatedFolderRuns, .bootsForgotten, .refusalNotSaved,
                 .rivalConcealed, .joinedMemberIgnored, .newestHeaderOverwritten:

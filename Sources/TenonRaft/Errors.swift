@@ -37,7 +37,8 @@ package enum MembershipChangeError: Error, Equatable, Sendable {
     case proposal(ProposalError)
     /// The group already has these members.
     case noChange
-    /// A new voter is not a learner yet, or lags. Try again later.
+    /// A new voter is not a learner yet, or lags. Or a voter that stays lacks entries of a voter
+    /// that leaves (Rule C7). Try again later.
     case notCaughtUp(ReplicaID)
     /// The lists do not form a valid ``Membership``.
     case malformed(DecodingError)

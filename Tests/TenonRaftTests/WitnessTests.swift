@@ -258,6 +258,39 @@ func votersAndWitness(
         try group[1].changeMembers(voters: voters, learners: [], now: group.now)
     }
 
+    @Test func `a copy leaves only when another copy of its site has caught up`() throws {
+        var group = group()
+        group.elect(1)
+        group.stalled = [4]
+        _ = try group.propose("a", at: 1)
+        group.advance(by: .milliseconds(200))
+        let voters = group[1].membership.incoming.filter { $0.replica != 3 }
+        #expect(throws: MembershipChangeError.notCaughtUp(4)) {
+            try group[1].changeMembers(voters: voters, learners: [], now: group.now)
+        }
+        // The witness keeps later entries, so a slow voter can catch up under constant writes.
+        let later = try group.propose("b", at: 1)
+        group.advance(by: .milliseconds(100))
+        #expect(group[1].commit == later && group[1].heldInTwoSites < later)
+        group.stalled = []
+        group.advance(by: .milliseconds(100))
+        try group[1].changeMembers(voters: voters, learners: [], now: group.now)
+    }
+
+    @Test func `the voters of a lost site can leave`() throws {
+        var group = group()
+        group.elect(1)
+        group.isolated = [4]
+        _ = try group.propose("a", at: 1)
+        group.advance(by: .milliseconds(200))
+        group.isolated = [3, 4]
+        group.advance(by: .seconds(2))
+        let voters = group[1].membership.incoming.filter { $0.replica != 3 }
+        try group[1].changeMembers(voters: voters, learners: [], now: group.now)
+        group.advance(by: .milliseconds(200))
+        #expect(group[1].membership.incoming == voters && !group[1].membership.isJoint)
+    }
+
     @Test func `a group rests only when its witness has been told`() throws {
         var group = group()
         group.elect(1)

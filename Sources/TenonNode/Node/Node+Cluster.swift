@@ -177,6 +177,8 @@ extension Node {
             members.targets[id] = nil
             return
         }
+        // An idle leader does not know which voters answer (Rule C7).
+        if tablet.raft.membership.incoming.contains(where: \.isWitness) { wake(tablet, now: now) }
         if tablet.advanceMembers(towards: target, now: now) {
             members.targets[id] = nil
             members.reportsDue.insert(id)

@@ -46,6 +46,8 @@ extension Raft {
         for voter in voters where !current.incoming.contains(voter) {
             guard isCaughtUp(voter) else { throw .notCaughtUp(voter.replica) }
         }
+        leadership.awaitedCopy = missingCopy(among: voters)
+        if let lagging = leadership.awaitedCopy { throw .notCaughtUp(lagging) }
         let next: Membership
         do {
             next = try Membership(

@@ -76,6 +76,8 @@ extension Raft {
         var logEnds: [(at: Instant, index: LogIndex)] = []
         /// The first heartbeat round that told witnesses the current ``Raft/heldInTwoSites``.
         var heldToldRound: UInt64 = 0
+        /// The voter that must catch up before another voter can leave (Rule C7).
+        var awaitedCopy: ReplicaID?
         /// The target of the last transfer that was given up.
         var lateTarget: ReplicaID?
         /// Payload bytes of the entries after the commit index.

@@ -50,7 +50,47 @@ extension Raft {
     /// have told them only about committed entries, which precede the first entry of this term.
     func hasEntriesOfWitnesses(_ progress: Progress) -> Bool {
         guard hasWitness, !progress.member.isWitness else { return true }
-        return progress.match >= heldInTwoSites && log.term(at: progress.match) == term
+        return coversWitnesses(progress.match)
+    }
+
+    private func coversWitnesses(_ match: LogIndex) -> Bool {
+        match >= heldInTwoSites && log.term(at: match) == term
+    }
+
+    /// Returns a voter that must catch up before `voters` replace the current voters; nil if none.
+    ///
+    /// The entries that a witness may have dropped must stay in two sites, or else on two voters.
+    /// A silent voter can leave although the lagging voters are silent, too. Otherwise, nobody
+    /// could replace the voters of a lost site.
+    func missingCopy(among voters: [Member]) -> ReplicaID? {
+        guard hasWitness, !isPlanted(.copyRemovedEarly) else { return nil }
+        let staying = voters.withData
+        let whole = staying.filter { coversWitnesses(durableIndex(of: $0.replica)) }
+        func awaited(_ isSecond: (Member) -> Bool) -> Member? {
+            let leaving = membership.incoming.withData.filter {
+                !staying.contains($0) && isSecond($0)
+            }
+            guard !leaving.isEmpty, !whole.contains(where: isSecond) else { return nil }
+            let lagging = staying.filter(isSecond)
+            return lagging.first(where: isHeard)
+                ?? (leaving.contains(where: isHeard) ? lagging.first : nil)
+        }
+        let site = whole.first.flatMap { dataSites[$0.node] }
+        return (awaited { dataSites[$0.node] != site } ?? awaited { $0 != whole.first })?.replica
+    }
+
+    private func isHeard(_ voter: Member) -> Bool {
+        guard let position = leadership.position(of: voter.replica) else {
+            return voter.replica == configuration.replica
+        }
+        return hasAnsweredLately(leadership.progress[position])
+    }
+
+    /// Returns the index through which a member has this leader's log on disk.
+    private func durableIndex(of replica: ReplicaID) -> LogIndex {
+        if replica == configuration.replica { return writes.durable }
+        guard let position = leadership.position(of: replica) else { return .zero }
+        return leadership.progress[position].match
     }
 
     private var hasWitness: Bool {
@@ -71,10 +111,12 @@ extension Raft {
     /// all committed entries on disk or in flight.
     ///
     /// Such a learner may soon become a voter. If witnesses could drop entries before the learner
-    /// has them, a distant learner would never catch up under constant writes.
+    /// has them, a distant learner would never catch up under constant writes. The same holds for a
+    /// voter for which a removal waits.
     private var acknowledgedByLearners: LogIndex {
         let learners = leadership.progress.filter { progress in
-            !membership.isVoter(progress.replica) && !progress.member.isWitness
+            (!membership.isVoter(progress.replica) || progress.replica == leadership.awaitedCopy)
+                && !progress.member.isWitness
                 && progress.state == .replicate && progress.next > commit
                 && hasAnsweredLately(progress)
         }
@@ -85,17 +127,12 @@ extension Raft {
     /// must have the entries, and there must be at least two. The entries are then in as many sites
     /// as possible.
     private func acknowledgedInTwoSites(of voters: [Member]) -> LogIndex {
-        func match(_ voter: ReplicaID) -> LogIndex {
-            if voter == configuration.replica { return writes.durable }
-            guard let position = leadership.position(of: voter) else { return .zero }
-            return leadership.progress[position].match
-        }
         if dataSites.isEmpty {
             let data = voters.withData
-            return data.count < 2 ? .zero : data.map { match($0.replica) }.min() ?? .zero
+            return data.count < 2 ? .zero : data.map { durableIndex(of: $0.replica) }.min() ?? .zero
         }
         let sites = voters.map { dataSites[$0.node] ?? .unknown }
-        return Membership.twoSitesValue(of: voters, sites, match) ?? .zero
+        return Membership.twoSitesValue(of: voters, sites, durableIndex) ?? .zero
     }
 
     // MARK: Handing over
