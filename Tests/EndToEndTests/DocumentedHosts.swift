@@ -109,7 +109,7 @@ final class DocumentedHosts {
 
     /// Waits until every running node has the names of all in its copy of the directory.
     ///
-    /// A node writes this copy once a second. Without it, a recovery does not know the lost nodes.
+    /// A recovery takes the names of the lost nodes from this copy.
     private func knowEachOther() async -> Bool {
         let names = nodes.keys.map { Data($0.replacing("host", with: "n").utf8) }
         return await Eventually.holds {

@@ -38,7 +38,7 @@ package struct ClusterView {
     /// Starts with the copy that this node saved, or else with the directory of the founders.
     init(_ start: NodeStart) {
         let configuration = start.configuration
-        if let saved = start.savedDirectory {
+        if let saved = start.savedDirectory, saved.version > .zero || start.founders == nil {
             directory = saved
         } else {
             directory = InitialDirectory.content(
@@ -95,6 +95,8 @@ package struct ClusterView {
     /// - Returns: false if `newer` is not newer.
     mutating func update(_ newer: Directory) -> Bool {
         guard newer.version > directory.version else { return false }
+        // A recovery takes the members from the saved copy.
+        if !newer.nodes.elementsEqual(directory.nodes, by: { $0.id == $1.id }) { nextSave = .zero }
         directory = newer
         places.directoryChanged()
         homes = HomeView(newer)

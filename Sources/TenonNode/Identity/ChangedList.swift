@@ -26,7 +26,8 @@ struct ChangedList {
             let saved = try DirectoryFile.read(
                 from: directory, fileSystem: fileSystem, keyring: keyring)
         else { return try !membersWithoutDirectory().isEmpty }
-        guard namesFounders(of: saved) else { return false }
+        // The copy without a version is from the formation, which may not have ended.
+        guard saved.version > .zero, namesFounders(of: saved) else { return false }
         let remembered = try rememberedNumbers()
         var numbers = list.compactMap { saved.node(named: $0.name) }.map { UInt64($0.id.rawValue) }
         // An unknown name can mean that the folder is from another, smaller cluster. In a
@@ -52,7 +53,7 @@ struct ChangedList {
                     id: NodeID(UInt32(truncatingIfNeeded: $1)), name: $0.name, address: $0.address)
             }
         }
-        // Only a formed cluster has these files, so a changed list never takes part in a formation.
+        // Without these files, the cluster is not formed, and a changed list must not form it.
         let hadDirectory = try fileSystem.exists("\(directory)/\(DirectoryFile.file.name)")
         let hasOwnRank = list.contains { $0.name == identity.name && $0.id == identity.node }
         return hasOwnRank && (hadDirectory || remembered != nil) ? list : []

@@ -36,9 +36,16 @@ extension Node {
     func writeIdentity(_ changed: FolderIdentity, for purpose: JobPurpose) {
         let dataFolder = self.dataFolder
         let (fileSystem, keys) = (opening.fileSystem, opening.folderKeys)
+        // A recovery must find the members in each folder that belongs to a cluster (Rule C10).
+        let isFounding = identity.cluster != changed.cluster && !isPlanted(.foundersNotSaved)
+        let founders = isFounding ? cluster.directory : nil
         start(
             purpose, lane: .urgent,
             perform: BackgroundJob.changingFiles { () throws(FileError) in
+                if let founders {
+                    try DirectoryFile.write(
+                        founders, in: dataFolder, fileSystem: fileSystem, keyring: keys?.logKeyring)
+                }
                 try NodeFolder.write(changed, in: dataFolder, fileSystem: fileSystem, keys: keys)
             })
     }
