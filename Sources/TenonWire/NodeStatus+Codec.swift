@@ -20,7 +20,8 @@ extension NodeStatus {
     ///     counters (count 4, 8 each) · peers (count 4) · tablets (count 4) · clock ·
     ///     warnings (count 4) · audit tablet 8 · unready reasons (count 4) · release ·
     ///     HTTP origin · logic versions 4 · client protocol 2 ·
-    ///     later fields: the space of the first tablets (count 4) · (flag 1, encryption)
+    ///     later fields: the space of the first tablets (count 4) · (flag 1, encryption) ·
+    ///     time ahead 8
     func encode(to writer: inout ByteWriter) {
         writer.identifier(node)
         writer.lengthPrefixed(name)
@@ -53,6 +54,7 @@ extension NodeStatus {
             $0.list(tablets.count <= NodeStatus.spacesMax ? spaces : [])
             $0.flag(encryption != nil)
             encryption?.encode(to: &$0)
+            $0.uint64(clock.aheadMilliseconds)
         }
     }
 
@@ -91,6 +93,8 @@ extension NodeStatus {
         for (place, space) in spaces.enumerated() { tablets[place].space = space }
         guard !later.isAtEnd else { return }
         if try later.flag("encryption") { encryption = try EncryptionStatus(from: &later) }
+        guard !later.isAtEnd else { return }
+        clock.aheadMilliseconds = try later.uint64()
     }
 }
 

@@ -201,11 +201,18 @@ package struct NodeStatus: Hashable, Sendable {
         package var known: UInt32
         /// The number of clocks in the cluster.
         package var members: UInt32
+        /// The distance by which ``time`` is ahead of the clocks, after they were set back.
+        package var aheadMilliseconds: UInt64
+
+        /// Whether the time stands still. All releases begin such a ``state`` with the same word.
+        package var isStopped: Bool { state.starts(with: "stopped") }
+        /// Whether the time is known and passes.
+        package var isRunning: Bool { !isStopped && !state.starts(with: "unknown") }
 
         package init(
             state: String = "unknown", time: WallTime = WallTime(milliseconds: 0),
             errorMilliseconds: Int64 = 0, stepMilliseconds: Int64 = 0, known: UInt32 = 0,
-            members: UInt32 = 0
+            members: UInt32 = 0, aheadMilliseconds: UInt64 = 0
         ) {
             self.state = state
             self.time = time
@@ -213,6 +220,7 @@ package struct NodeStatus: Hashable, Sendable {
             self.stepMilliseconds = stepMilliseconds
             self.known = known
             self.members = members
+            self.aheadMilliseconds = aheadMilliseconds
         }
     }
 

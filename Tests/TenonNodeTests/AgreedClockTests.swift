@@ -235,7 +235,7 @@ struct AgreedClockTests {
         #expect(isAcceptedAgain)
         group.pass(seconds: 3)
         #expect(group.stoppedCount == 0)
-        // The hour that was handed out too early passes first.
+        // The time continues from the hour that was handed out too early.
         for rank in 0..<3 { #expect(group.time(rank) ?? 0 >= before ?? .max) }
         #expect(group.error(0) ?? 0 > ClockGroup.hour - 60_000)
     }
@@ -330,6 +330,45 @@ struct AgreedClockTests {
         #expect(group.error(1) == 0)
     }
 
+    /// Three nodes that start with tablets whose versions are ahead by these milliseconds.
+    private func started(ahead: [UInt64]) -> ClockGroup {
+        var group = ClockGroup(3)
+        for rank in 0..<3 { group.restart(rank, floor: group.right + ahead[rank]) }
+        group.pass(seconds: 1)
+        return group
+    }
+
+    @Test func `a time that two nodes have reached runs on until the clocks reach it`() {
+        var group = started(ahead: [12_000, 12_000, 0])
+        group.pass(seconds: 100)
+        for rank in 0..<3 {
+            #expect((10_800...11_000).contains(group.error(rank) ?? 0))
+            #expect(group.clocks[rank].state.isAhead)
+        }
+        group.pass(seconds: 1_100)
+        for rank in 0..<3 { #expect(group.error(rank) == 0 && !group.clocks[rank].state.isAhead) }
+    }
+
+    @Test func `no single node moves a time that is ahead`() {
+        var group = started(ahead: [900_000, 60_000, 0])
+        #expect(group.clocks[0].isAheadAlone(at: group.now(0)))
+        group.monotonicErrors[1] = 30_000
+        group.pass(seconds: 3)
+        for rank in 1..<3 { #expect((59_000...60_000).contains(group.error(rank) ?? 0)) }
+    }
+
+    @Test func `a minority without a quorum has no time`() {
+        var group = ClockGroup(5)
+        group.silent = [2, 3, 4]
+        for hasQuorum in [false, true] {
+            for _ in 0..<5 {
+                group.clocks[0].note(hasQuorum: hasQuorum, at: group.now(0))
+                group.pass(seconds: 1)
+            }
+            #expect(group.error(0) == (hasQuorum ? 0 : nil))
+        }
+    }
+
     // MARK: Bytes
 
     private static let answer: ClockAnswer = {
@@ -346,7 +385,10 @@ struct AgreedClockTests {
     @Test func `an answer is read back, and no truncated one is`() throws {
         var lineless = AgreedClockTests.answer
         lineless.line = nil
-        for answer in [AgreedClockTests.answer, lineless] {
+        var (waiting, running) = (lineless, AgreedClockTests.answer)
+        waiting.ahead = .init(floor: WallTime(milliseconds: 5), running: nil)
+        running.ahead = .init(floor: WallTime(milliseconds: 5), running: WallTime(milliseconds: 6))
+        for answer in [AgreedClockTests.answer, lineless, waiting, running] {
             var writer = ByteWriter()
             answer.encode(to: &writer)
             let bytes = writer.take()
@@ -365,7 +407,7 @@ struct AgreedClockTests {
         var writer = ByteWriter()
         AgreedClockTests.answer.encode(to: &writer)
         let bytes = writer.take()
-        for (place, value) in [(8, UInt8(2)), (8, 8), (17, 65), (20, 1)] {
+        for (place, value) in [(8, UInt8(2)), (8, 8), (8, 19), (17, 65), (20, 1)] {
             var changed = bytes
             changed[place] = value
             #expect(throws: DecodingError.self) {

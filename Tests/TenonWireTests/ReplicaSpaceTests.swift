@@ -36,6 +36,14 @@ import Testing
 
     @Test func `a status without later fields has no space`() throws {
         #expect(
-            try decoded(plain) { $0 = $0.dropLast(9) + [0, 0, 0, 0] } == plain)
+            try decoded(plain) { $0 = $0.dropLast(17) + [0, 0, 0, 0] } == plain)
+    }
+
+    @Test func `a time that is ahead is read back, and an older node reports none`() throws {
+        var status = plain
+        status.clock.aheadMilliseconds = 7
+        #expect(try decoded(status) == status)
+        let older: [UInt8] = [5, 0, 0, 0, 0, 0, 0, 0, 0]
+        #expect(try decoded(status) { $0 = $0.dropLast(17) + older } == plain)
     }
 }

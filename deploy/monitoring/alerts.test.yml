@@ -288,6 +288,23 @@ tests:
       - {series: 'tenon_clock_stopped{job="tenon",instance="n1"}', values: '0x5'}
     alert_rule_test: [{alertname: TenonClockOff, eval_time: 3m, exp_alerts: []}]
 
+  - name: TenonTimeAhead fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_clock_ahead_seconds{job="tenon",instance="n1"}', values: '28800x5'}
+    alert_rule_test:
+      - alertname: TenonTimeAhead
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon}
+            exp_annotations: {summary: 'The cluster time is ahead of the clocks', runbook_url: 'Runbooks.md#the-cluster-time-is-ahead'}
+  - name: TenonTimeAhead is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_clock_ahead_seconds{job="tenon",instance="n1"}', values: '0x5'}
+    alert_rule_test: [{alertname: TenonTimeAhead, eval_time: 3m, exp_alerts: []}]
+
   - name: TenonFrequentElections fires
     external_labels: {tenon_runbooks: Runbooks.md}
     interval: 1m

@@ -140,6 +140,14 @@ groups:
           summary: 'The clock of {{ $labels.instance }} is wrong'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-clock-is-wrong'
 
+      - alert: TenonTimeAhead
+        expr: max by (job) (tenon_clock_ahead_seconds) > 10
+        for: 2m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The cluster time is ahead of the clocks'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#the-cluster-time-is-ahead'
+
       # One failover causes an election for each tablet, so the rule counts the scrapes with elections.
       - alert: TenonFrequentElections
         expr: changes(tenon_elections_total[10m]) >= 3

@@ -12,7 +12,8 @@ package import TenonCore
 ///                       ▲             │
 ///                       └──────3──────┘
 ///
-/// 1. At least half of the clocks are known.
+/// 1. At least half of the clocks are known. If a tablet has its quorum without them, the slowest
+///    of two or more clocks serves. A single clock needs an operator.
 /// 2. The median moves by more than 10 s against the monotonic clock.
 /// 3. The median returns, or more than half of the nodes agree with the new median, or an operator
 ///    accepts the new time on any node.
@@ -20,6 +21,8 @@ package import TenonCore
 /// While the clock is stopped, the time for new versions stands still. The *line* is the agreed
 /// clock from before the step, carried forward by the monotonic clock. Voters check the versions of
 /// new entries against the line.
+///
+/// If two nodes have reached a time far ahead of the line, ``TimeAhead`` continues from that time.
 ///
 /// - Invariant: The time that the clock returns never goes back.
 package struct AgreedClock: Sendable {
@@ -38,6 +41,8 @@ package struct AgreedClock: Sendable {
     /// The time for which a starting node waits for the last clocks, when at least half of the
     /// clocks are known.
     private static let patience = TimeSpan.seconds(1)
+    /// The time for which a tablet with its quorum waits for half of the clocks.
+    private static let quorumPatience = TimeSpan.seconds(2)
     /// The longest round trip of a usable answer. Slower answers are too inaccurate.
     package static let roundTripMax = TimeSpan.milliseconds(500)
     /// The largest wall time, in milliseconds. A version has 48 bits for its time.
@@ -49,6 +54,8 @@ package struct AgreedClock: Sendable {
         var offset: Int64?
         var sampledAt = Instant.zero
         var line: PeerLine?
+        /// The node's floor, if it is far ahead of the clocks.
+        var floor: WallTime?
     }
 
     /// Another node's line, as an offset to this node's monotonic clock.
@@ -68,6 +75,8 @@ package struct AgreedClock: Sendable {
         package var isOwnClockWrong = false
         /// Whether the time stands still, because the clocks have stepped.
         package var isStopped = false
+        /// Whether the time is ahead of the clocks, because they were set back.
+        package var isAhead = false
     }
 
     private let me: NodeID
@@ -86,6 +95,11 @@ package struct AgreedClock: Sendable {
     /// Whether an operator accepted the line, on this node or on another. Nodes whose clocks are
     /// stopped then follow the line.
     private var isAccepted = false
+    private var ahead = TimeAhead()
+    /// The time since which a tablet has its quorum, while the time is unknown.
+    private var quorumSince: Instant?
+    /// The number of clocks that suffices until half of the clocks are known; nil if none does.
+    private var fewClocksMin: Int?
     package private(set) var state = State()
 
     /// - Parameter floor: the latest time in the versions of this node's tablets. The clock never
@@ -102,14 +116,32 @@ package struct AgreedClock: Sendable {
     package mutating func time(at now: Instant) -> WallTime? {
         if isPlanted(.ownClockTrusted) { return AgreedClock.wall(ownOffset, now) }
         guard let line else { return nil }
-        if !state.isStopped { floor = max(floor, AgreedClock.wall(line, now)) }
+        if !state.isStopped { floor = max(floor, time(by: line, at: now)) }
         return floor
     }
 
     /// Returns the time for end dates, which continues while the clock is stopped; nil while
     /// unknown.
     func runningTime(at now: Instant) -> WallTime? {
-        line.map { max(floor, AgreedClock.wall($0, now)) }
+        line.map { max(floor, time(by: $0, at: now)) }
+    }
+
+    /// Returns the time of a clock, or the cluster's time if that runs ahead of this clock.
+    private func time(by offset: Int64, at now: Instant) -> WallTime {
+        let wall = AgreedClock.wall(offset, now)
+        return max(wall, ahead.time(at: now) ?? wall)
+    }
+
+    /// Returns the distance of the time from the clocks; 0 unless the time is ahead.
+    package func aheadMilliseconds(at now: Instant) -> UInt64 {
+        guard state.isAhead, let line else { return 0 }
+        return max(floor, time(by: line, at: now)).milliseconds
+            - AgreedClock.wall(line, now).milliseconds
+    }
+
+    /// Whether this node's time stands still far ahead, because no other node has confirmed it.
+    package func isAheadAlone(at now: Instant) -> Bool {
+        line.map { AgreedClock.isFar(floor, after: time(by: $0, at: now)) } ?? false
     }
 
     /// Returns the time for clients; nil while unknown.
@@ -123,7 +155,7 @@ package struct AgreedClock: Sendable {
             return WallTime(milliseconds: floor.milliseconds - min(floor.milliseconds, 3_600_000))
         }
         guard let line else { return nil }
-        return state.isStopped ? floor : max(floor, AgreedClock.wall(line, now))
+        return state.isStopped ? floor : max(floor, time(by: line, at: now))
     }
 
     /// Returns the highest version that this voter accepts from a leader. Logical steps above the
@@ -131,16 +163,17 @@ package struct AgreedClock: Sendable {
     package func newestAcceptable(at now: Instant) -> Timestamp {
         if isPlanted(.ownClockTrusted) { return .newest }
         guard let line else { return Timestamp(floor) }
-        let agreed = max(floor, AgreedClock.wall(line, now)).milliseconds
+        let agreed = max(floor, time(by: line, at: now)).milliseconds
         return Timestamp(
             WallTime(milliseconds: agreed + UInt64(AgreedClock.toleranceMilliseconds)))
     }
 
-    /// Returns the highest version that other voters probably accept. Only the current clocks count
-    /// here, not the line or the times that this node has returned.
+    /// Returns the highest version that other voters probably accept. Only the current clocks and
+    /// ``TimeAhead`` count here, not the line or the times that this node has returned.
     package func latestByClocks(at now: Instant) -> Timestamp {
         guard let median, !isPlanted(.ownClockTrusted) else { return .newest }
-        return Timestamp(AgreedClock.wall(median + AgreedClock.toleranceMilliseconds, now))
+        let tolerance = TimeSpan.milliseconds(Int(AgreedClock.toleranceMilliseconds))
+        return Timestamp(time(by: median, at: now).later(by: tolerance))
     }
 
     /// The error of this node's own clock in milliseconds: positive if the clock is ahead of the
@@ -176,8 +209,27 @@ package struct AgreedClock: Sendable {
     package mutating func observe(_ wall: WallTime, at now: Instant) {
         let wall = min(wall.milliseconds, AgreedClock.wallMillisecondsMax)
         ownOffset = Int64(wall) - AgreedClock.milliseconds(now)
+        ahead.observe(WallTime(milliseconds: wall), at: now)
         // A jump changes the median at once. Slow drift waits for the next ``tick(at:)``.
         if AgreedClock.distance(ownOffset, ownOffsetUsed) >= 50 || line == nil { agree(at: now) }
+    }
+
+    /// Takes the time of a committed version. So a node that was away confirms a time that is
+    /// ahead. Near versions do not count, because a client's reads can raise them (Rule S8).
+    package mutating func observe(committed time: WallTime, at now: Instant) {
+        guard time > floor, let running = runningTime(at: now),
+            AgreedClock.isFar(time, after: running)
+        else { return }
+        floor = time
+    }
+
+    /// Notes whether a tablet of this node has its quorum. The node calls this method at each
+    /// upkeep while the time is unknown. A peer that knows the time counts like such a tablet.
+    package mutating func note(hasQuorum: Bool, at now: Instant) {
+        let isNeeded = hasQuorum || peers.contains { $0.line != nil }
+        quorumSince = isNeeded ? quorumSince ?? now : nil
+        let isOverdue = now.since(quorumSince ?? now) >= AgreedClock.quorumPatience
+        fewClocksMin = isOverdue && !isPlanted(.timeNeedsMostClocks) ? 2 : nil
     }
 
     /// Updates the list of the cluster's nodes. Samples of nodes that stay are kept.
@@ -208,6 +260,10 @@ package struct AgreedClock: Sendable {
                 offset: AgreedClock.offset($0.time, now) + way, isStopped: $0.isStopped,
                 isAccepted: $0.isAccepted, heardAt: now)
         }
+        // These times get no estimate of their way, so no exchange makes them later.
+        let latest = WallTime(milliseconds: AgreedClock.wallMillisecondsMax)
+        peers[place].floor = answer.ahead.map { min($0.floor, latest) }
+        if let time = answer.ahead?.running { ahead.raise(to: min(time, latest), at: now) }
         agree(at: now)
     }
 
@@ -244,22 +300,34 @@ package struct AgreedClock: Sendable {
                 time: AgreedClock.wall($0, now), isStopped: state.isStopped,
                 isAccepted: isAccepted)
         }
+        let running = ahead.time(at: now)
+        let clocks = AgreedClock.wall(median ?? ownOffset, now)
+        if running != nil || AgreedClock.isFar(floor, after: clocks) {
+            answer.ahead = .init(floor: floor, running: running)
+        }
         return answer
     }
 
     /// Accepts the clocks' current time as correct, on behalf of an operator.
     ///
     /// If this node's time is not stopped, the node only marks its line as accepted. Nodes whose
-    /// time is stopped then follow this line.
+    /// time is stopped then follow this line. If a tablet has waited in vain for a second clock,
+    /// the node begins with its own clock.
     ///
-    /// - Returns: whether the time was stopped on this node.
+    /// - Returns: whether the time did not run on this node, and runs now.
     package mutating func accept(at now: Instant) -> Bool {
         agree(at: now)
+        if median == nil, fewClocksMin != nil {
+            (fewClocksMin, line, state.isKnown) = (1, ownOffset, true)
+            agree(at: now)
+            return true
+        }
         guard state.isStopped, let median else {
             isAccepted = line != nil
             return false
         }
         follow(median, isAccepted: true)
+        runAhead(at: now)
         return true
     }
 
@@ -267,7 +335,8 @@ package struct AgreedClock: Sendable {
 
     private mutating func agree(at now: Instant) {
         ownOffsetUsed = ownOffset
-        guard let median = takeMedian(at: now) else { return majoritySince = nil }
+        defer { runAhead(at: now) }
+        guard let median = takeMedian(at: now) ?? slowestOfFew else { return majoritySince = nil }
         self.median = median
         noteOwnError()
         guard let line else { return begin(with: median, at: now) }
@@ -291,6 +360,37 @@ package struct AgreedClock: Sendable {
         known.append(ownOffset)
         guard known.count > tolerated else { return nil }
         return known.sorted()[known.count - 1 - tolerated]
+    }
+
+    /// The slowest known clock, if so few clocks suffice. One fast clock does not move it.
+    private var slowestOfFew: Int64? {
+        guard let fewClocksMin else { return nil }
+        let known = peers.compactMap(\.offset) + [ownOffset]
+        guard known.count >= fewClocksMin else { return nil }
+        return isPlanted(.oneNodeMovesTime) ? known.max() : known.min()
+    }
+
+    /// Continues the time from the second-highest floor of all nodes, if that is far ahead of the
+    /// line. The highest floor can come from the error of a single node.
+    private mutating func runAhead(at now: Instant) {
+        guard let line else { return }
+        let clocks = AgreedClock.wall(line, now)
+        if !state.isStopped, let shared = sharedFloor, AgreedClock.isFar(shared, after: clocks),
+            !isPlanted(.timeWaitsForClocks)
+        {
+            ahead.raise(to: shared, at: now)
+        }
+        ahead.end(ifReachedBy: clocks, at: now)
+        let lead = time(by: line, at: now).milliseconds - clocks.milliseconds
+        let bound = state.isAhead ? Self.returnMilliseconds : Self.toleranceMilliseconds
+        state.isAhead = lead > bound || isAheadAlone(at: now)
+    }
+
+    /// The latest time that two nodes have reached, or the only node; nil if no peer is ahead.
+    private var sharedFloor: WallTime? {
+        if peers.isEmpty || isPlanted(.oneNodeMovesTime) { return floor }
+        let others = peers.compactMap(\.floor)
+        return others.isEmpty ? nil : (others + [floor]).sorted(by: >)[1]
     }
 
     private func isFresh(_ peer: Peer, _ now: Instant) -> Bool {
@@ -362,6 +462,10 @@ package struct AgreedClock: Sendable {
 
     private static func wall(_ offset: Int64, _ now: Instant) -> WallTime {
         WallTime(milliseconds: UInt64(max(0, offset + milliseconds(now))))
+    }
+
+    private static func isFar(_ time: WallTime, after other: WallTime) -> Bool {
+        time.milliseconds > other.milliseconds + UInt64(stepMaxMilliseconds)
     }
 
     private static func distance(_ left: Int64, _ right: Int64) -> Int64 { abs(left - right) }

@@ -32,6 +32,14 @@ package struct ClockAnswer: Hashable, Sendable {
         }
     }
 
+    /// The sender's time, if it is ahead of the clocks.
+    struct Ahead: Hashable, Sendable {
+        /// The latest time that the sender has reached.
+        var floor: WallTime
+        /// The sender's ``TimeAhead``; nil until two nodes have reached such a time.
+        var running: WallTime?
+    }
+
     /// The time of the question, on the monotonic clock of the node that asked.
     package var askedAt: Instant
     /// The sender's own clock, and the clocks that the sender has heard. So a node can learn the
@@ -39,6 +47,8 @@ package struct ClockAnswer: Hashable, Sendable {
     package var samples: [Sample] = []
     /// The sender's agreed clock; nil while unknown.
     package var line: Line?
+    /// Nil unless the time is ahead, and before logic version 5.
+    var ahead: Ahead?
 
     /// The largest number of ``samples``.
     package static let samplesMax = 64
@@ -47,7 +57,8 @@ package struct ClockAnswer: Hashable, Sendable {
 
     /// Layout:
     ///
-    ///     asked at 8 · flags 1 (1 line, 2 stopped, 4 accepted) · line 8 (0 without a line)
+    ///     asked at 8 · flags 1 (1 line, 2 stopped, 4 accepted, 8 ahead) ·
+    ///     line 8 (0 without a line) · if ahead: floor 8, running 8 (0 for none)
     ///     count 4 · samples (node 4 · time 8 · age 4)
     func encode(to writer: inout ByteWriter) {
         writer.uint64(askedAt.nanoseconds)
@@ -55,8 +66,12 @@ package struct ClockAnswer: Hashable, Sendable {
         if let line {
             flags = 1 | (line.isStopped ? 2 : 0) | (line.isAccepted ? 4 : 0)
         }
-        writer.uint8(flags)
+        writer.uint8(flags | (ahead == nil ? 0 : 8))
         writer.uint64(line?.time.milliseconds ?? 0)
+        if let ahead {
+            writer.uint64(ahead.floor.milliseconds)
+            writer.uint64(ahead.running?.milliseconds ?? 0)
+        }
         writer.uint32(UInt32(samples.count))
         for sample in samples {
             writer.identifier(sample.node)
@@ -69,12 +84,18 @@ package struct ClockAnswer: Hashable, Sendable {
         askedAt = Instant(nanoseconds: try reader.uint64())
         let flags = try reader.uint8()
         let time = WallTime(milliseconds: try reader.uint64())
-        switch flags {
+        switch flags & ~8 {
         case 0:
             guard time.milliseconds == 0 else { throw .malformed("a time without a clock") }
         case 1, 3, 5, 7:
             line = Line(time: time, isStopped: flags & 2 != 0, isAccepted: flags & 4 != 0)
         default: throw .malformed("flags of a clock")
+        }
+        if flags & 8 != 0 {
+            let (floor, running) = (try reader.uint64(), try reader.uint64())
+            ahead = Ahead(
+                floor: WallTime(milliseconds: floor),
+                running: running == 0 ? nil : WallTime(milliseconds: running))
         }
         let count = try reader.count(
             "clocks", itemBytes: 16, atMost: ClockAnswer.samplesMax)

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonKV
 import TenonRaft
 import TenonWire
 
@@ -17,6 +18,10 @@ extension Node {
     /// is wrong. Runs at each upkeep.
     func updateClock(now: Instant) {
         clock.agreed.setMembers(identity.withoutLost(cluster.directory.nodes).map(\.id), at: now)
+        if !clock.agreed.state.isKnown {
+            let hasQuorum = tablets.all.contains { $0.leaderNode != NodeID(0) }
+            clock.agreed.note(hasQuorum: hasQuorum, at: now)
+        }
         clock.agreed.tick(at: now)
         noteClockState()
         if clock.isQuestionDue(now: now) { askForClocks(now: now) }
@@ -39,6 +44,12 @@ extension Node {
         wantTurn()
     }
 
+    /// Shows the clock the last version that a tablet has applied.
+    func noteTime(of tablet: Tablet, now: Instant) {
+        guard logicInForce >= .combining else { return }
+        clock.agreed.observe(committed: tablet.machine.lastVersion.wallTime, at: now)
+    }
+
     /// Whether a peer has found its own wall clock wrong, now or a short time ago.
     func isClockDoubtful(on node: NodeID) -> Bool {
         heartbeats.index(of: node).map { heartbeats.peers[$0].pulse.isClockDoubtful } ?? false
@@ -49,7 +60,9 @@ extension Node {
     }
 
     func clockAsked(by node: NodeID, askedAt: Instant, now: Instant) {
-        peers.send(.clockAnswer(clock.agreed.answer(toQuestionAt: askedAt, now: now)), to: node)
+        var answer = clock.agreed.answer(toQuestionAt: askedAt, now: now)
+        if logicInForce < .combining { answer.ahead = nil }
+        peers.send(.clockAnswer(answer), to: node)
     }
 
     func clockAnswered(_ answer: ClockAnswer, by node: NodeID, now: Instant) {
@@ -58,13 +71,20 @@ extension Node {
     }
 
     /// Accepts the time that the clocks show now, on behalf of an operator.
-    func acceptClock(now: Instant) {
-        guard clock.agreed.accept(at: now) else { return }
+    func acceptClock(now: Instant) -> Answer {
+        guard clock.agreed.accept(at: now) else {
+            return clock.agreed.state.isKnown ? .done : .refusal(Node.tooFewClocks)
+        }
         notice(.warning, .clockRunning, "an operator accepted the clocks' new time")
         noteClockState()
         clock.askSoon()
         wantTurn()
+        return .done
     }
+
+    private static let tooFewClocks = Refusal(
+        .unavailable, "this node still waits for the clocks of other nodes: start more nodes",
+        retryAfterMilliseconds: 200)
 
     /// Tells the tablets and the operator if the state of the clock has changed.
     private func noteClockState() {
@@ -85,6 +105,13 @@ extension Node {
                 notice(.info, .clockRight, "this node's clock is right again")
             }
         }
+        if state.isAhead, !before.isAhead {
+            notice(
+                .warning, .clockWrong,
+                "the cluster time is ahead of the clocks: see `tenon clock show`")
+        } else if before.isAhead, !state.isAhead {
+            notice(.info, .clockRight, "the clocks have reached the cluster time")
+        }
         guard state.isStopped != before.isStopped else { return }
         if state.isStopped { counters.clockStops += 1 }
         notice(
@@ -99,20 +126,24 @@ extension Node {
     /// Returns the clock's part of the node's status.
     func clockStatus(now: Instant) -> NodeStatus.Clock {
         NodeStatus.Clock(
-            state: clock.agreed.stateText,
+            state: clock.agreed.stateText(at: now),
             time: clock.agreed.timeForClients(at: now) ?? WallTime(milliseconds: 0),
             errorMilliseconds: clock.agreed.ownError, stepMilliseconds: clock.agreed.step,
             known: UInt32(clock.agreed.knownCount(at: now)),
-            members: UInt32(clock.agreed.memberCount))
+            members: UInt32(clock.agreed.memberCount),
+            aheadMilliseconds: clock.agreed.aheadMilliseconds(at: now))
     }
 }
 
 extension AgreedClock {
     /// The state of the clock for people: `agreed`, or the problem.
-    var stateText: String {
+    func stateText(at now: Instant) -> String {
         if !state.isKnown { return "unknown: fewer than a majority of clocks are known" }
         if state.isStopped { return "stopped: the clocks stepped by \(step) ms" }
-        return state.isOwnClockWrong ? errorText : "agreed"
+        guard state.isAhead else { return state.isOwnClockWrong ? errorText : "agreed" }
+        let lead = "\(aheadMilliseconds(at: now)) ms ahead of the clocks"
+        if isAheadAlone(at: now) { return "stopped: this node's time is \(lead)" }
+        return state.isOwnClockWrong ? errorText : "ahead: the cluster time runs \(lead)"
     }
 
     /// The error of this node's own clock, for people.

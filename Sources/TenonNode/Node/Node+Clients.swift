@@ -130,9 +130,7 @@ extension Node {
         case .security: return answer(waiter, .refusal(Node.noCertificates))
         case .monitor:
             return answer(waiter, .refusal(Refusal(.invalid, "only a server keeps observations")))
-        case .acceptClock:
-            acceptClock(now: now)
-            return answer(waiter, .done)
+        case .acceptClock: return answer(waiter, acceptClock(now: now))
         default: break
         }
         if let refusal = refusal(of: request.header) ?? refusal(needing: request.body.logicVersion)

@@ -118,6 +118,7 @@ extension Node {
         noteUncommitted(of: tablet)
         noteMemory(of: tablet)
         noteSpace(of: tablet)
+        noteTime(of: tablet, now: now)
         tellHistoryHoldsToNewMembers(of: tablet, now: now)
         noteRest(tablet, now: now)
         askWhetherMember(tablet, now: now)

@@ -89,7 +89,10 @@ extension MetricsPage {
             Double(status.clock.errorMilliseconds) / 1e3)
         page.gauge(
             "clock_stopped", "1 if the cluster's time stands still after a step of the clocks.",
-            status.clock.stepMilliseconds == 0 ? 0 : 1)
+            status.clock.isStopped ? 1 : 0)
+        page.gauge(
+            "clock_ahead_seconds", "Distance by which the cluster's time is ahead of the clocks.",
+            Double(status.clock.aheadMilliseconds) / 1e3)
     }
 
     mutating func addSurvival() {
@@ -216,7 +219,10 @@ extension MetricsPage {
             .gauge, "backup_closed_timestamp_seconds",
             "Time up to which a backup has all keyspaces; 0 before its first full backup.")
         for backup in reading.directory.backups {
-            page.add(backup.completeThrough.wallTime.milliseconds / 1_000, ["backup": backup.name])
+            // An alert compares this time with a clock, so a time that is ahead would hide a lag.
+            let closed = backup.completeThrough.wallTime.milliseconds
+            let byClocks = closed - min(closed, status.clock.aheadMilliseconds)
+            page.add(byClocks / 1_000, ["backup": backup.name])
         }
         page.begin(.gauge, "backup_interval_seconds", "Time between two rounds of a backup.")
         for backup in reading.directory.backups {

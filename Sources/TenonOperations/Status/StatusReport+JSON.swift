@@ -135,6 +135,7 @@ extension NodeStatus.Clock {
             "state": .string(state), "timeMs": .integer(time.milliseconds),
             "errorMs": .integer(errorMilliseconds), "stepMs": .integer(stepMilliseconds),
             "known": .integer(known), "members": .integer(members),
+            "aheadMs": .integer(aheadMilliseconds),
         ]
     }
 }

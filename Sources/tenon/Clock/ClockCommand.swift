@@ -19,7 +19,7 @@ struct ClockShow: AsyncParsableCommand {
         discussion: """
             The cluster time is the median of all nodes' clocks. A node whose own clock differs \
             by more than 500 ms leads no tablet. The exit code is 1 if a clock is wrong or the \
-            cluster time stands still, and 2 if no node answers.
+            cluster time stands still or is ahead, and 2 if no node answers.
 
             EXAMPLE
               tenon clock show --json
@@ -48,7 +48,9 @@ struct ClockAccept: AsyncParsableCommand {
             After such a step the cluster time stands still: writes continue, but no history \
             expires. If the clocks are wrong, correct them instead, and the time continues by \
             itself. If you accept the new time, sessions and history that are too old by the new \
-            time expire at once. Nodes that are unreachable now follow later.
+            time expire at once. If the clocks were set back, the cluster time runs on ahead of \
+            them. Nodes that are unreachable now follow later. The exit code is 0 only if the \
+            time then runs on all nodes that answer.
 
             EXAMPLE
               tenon clock show; tenon clock accept
@@ -69,10 +71,35 @@ struct ClockAccept: AsyncParsableCommand {
                 }
             }
             guard told > 0 else {
-                Console.error("no node answers: start the nodes, or correct --endpoints")
+                Console.error("no node has accepted: start the nodes, or correct --endpoints")
                 throw Exit.notApplied
             }
+            let clocks = try await runningClocks(client)
             print("accepted on \(told) of \(directory.nodes.count) nodes")
+            if let ahead = clocks.first(where: { $0.aheadMilliseconds > 0 }) {
+                print("the cluster time runs \(ahead.aheadMilliseconds) ms ahead of the clocks")
+            }
+        }
+    }
+
+    /// The longest wait for the effect. Nodes exchange their times once a second.
+    private static let patience = Duration.seconds(5)
+
+    /// Waits until the time runs on all nodes that answer, and returns their clocks.
+    private func runningClocks(_ client: TenonClient) async throws -> [NodeStatus.Clock] {
+        let deadline = ContinuousClock.now + ClockAccept.patience
+        while true {
+            let report = try await StatusReport(asking: client)
+            let clocks = report.nodes.compactMap(\.status?.clock)
+            if !clocks.isEmpty, clocks.allSatisfy(\.isRunning) { return clocks }
+            guard ContinuousClock.now < deadline else {
+                print(report.clockTable)
+                Console.error(
+                    "the time does not run on all nodes: start the missing nodes, and finish an "
+                        + "upgrade that is under way")
+                throw Exit.negative
+            }
+            try await Task.sleep(for: .milliseconds(200))
         }
     }
 }
