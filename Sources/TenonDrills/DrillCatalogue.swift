@@ -49,7 +49,7 @@ package struct DrillPlan: Sendable {
         certificates, keyRotation, hotRange, burst,
         clientKill, slowResolver, logStall, dcLoss, cityLoss, homeReturn, twoCityLoss, majorityLoss,
         cityDestroyed,
-        upgrade, restore,
+        upgrade, restore, everything,
     ]
 
     static let leaderKill = DrillPlan(
@@ -162,6 +162,17 @@ package struct DrillPlan: Sendable {
         name: "burst", summary: "send ten times the sustainable load, then ten times a quota",
         injections: [.burst], tablets: 3, settings: ["balance-above=0", "memory-bytes=512MiB"],
         control: "admissionOff")
+
+    /// ``EverythingDrill`` runs this drill. Even a light load uses all threads and fills tables,
+    /// and the retention outlasts a round on a slow machine.
+    package static let everything = DrillPlan(
+        name: "everything",
+        summary: "run all kinds of calls through kills, splits, merges, new keys and a restore",
+        injections: [.everything],
+        settings: [
+            "cores=8", "worker-threshold=0", "timer-factor=2", "retention=2h",
+            "memtable-bytes=64KiB", "cache-bytes=128KiB", "segment-bytes=9MiB",
+        ], control: "scanRestartsTablet")
 
     static let clientKill = DrillPlan(
         name: "client-kill",

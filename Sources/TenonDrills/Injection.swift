@@ -121,6 +121,11 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// Clients send ten times as many requests as the cluster can serve.
     case burst
 
+    // Combinations
+
+    /// Kills, a pause, new keys and the replacement of a node meet splits and merges.
+    case everything
+
     // Releases
 
     /// The nodes get a new program, the old program, and the new program again, one after another.
@@ -165,7 +170,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         case .deaf, .mute, .flap, .delay, .lossy, .capped, .slowNames: 15
         case .single, .chain, .hub, .constrained, .upgrade: 30
         case .hotRange: 45
-        case .burst: 60
+        case .burst, .everything: 60
         case .kill, .silence, .drain, .fill, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
             .move, .badDelete, .loseMajority, .rekey:

@@ -143,6 +143,14 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
         return arguments
     }
 
+    /// The `--timer-factor` of the nodes. Waits for such slow nodes are longer by the same factor.
+    package var timerFactor: Int {
+        let pair = zip(serveOptions, serveOptions.dropFirst()).reversed().first {
+            $0.0 == "--timer-factor"
+        }
+        return min(max(1, pair.flatMap { Int($0.1) } ?? 1), 100)
+    }
+
     /// Adds arguments of `tenon serve`. Each option replaces the earlier option of the same name.
     mutating func merge(serveOptions added: [String]) {
         var kept: [String] = []

@@ -173,6 +173,7 @@ extension LocalCluster {
     private func awaiting(
         _ what: String, _ seconds: Int, _ isReached: () async throws -> Bool
     ) async throws {
+        let seconds = seconds * layout.timerFactor
         let deadline = ContinuousClock.now + .seconds(seconds)
         while try await !isReached() {
             guard ContinuousClock.now < deadline else {

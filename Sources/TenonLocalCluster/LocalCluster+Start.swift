@@ -192,7 +192,7 @@ extension LocalCluster {
     ///   ``ClusterError/notServing(seconds:reason:)`` if the wait takes too long.
     package func awaitServing(launched: [Node] = []) async throws {
         let seconds =
-            LocalCluster.startSecondsMax + (layout.tablets ?? 0)
+            LocalCluster.startSecondsMax * layout.timerFactor + (layout.tablets ?? 0)
             / LocalCluster.tabletsPerStartSecond
         let watched = launched.isEmpty ? runningNodes : launched
         var reason = "not asked yet"

@@ -113,7 +113,7 @@ struct DrillRun: AsyncParsableCommand {
         }
         guard
             name != DrillRun.suite
-                || ![DrillPlan.restore, .hotRange, .burst].map(\.name).contains(under)
+                || ![DrillPlan.restore, .hotRange, .burst, .everything].map(\.name).contains(under)
         else {
             throw ValidationError("The drill \(under) has a load of its own.")
         }
@@ -133,6 +133,12 @@ struct DrillRun: AsyncParsableCommand {
         }
         if drill == DrillPlan.burst.name, minutes.map({ $0 * 60 }) ?? seconds ?? 0 > 600 {
             throw ValidationError("A burst lasts at most 10 minutes: the drill keeps every answer.")
+        }
+        if drill == DrillPlan.everything.name,
+            (seconds ?? minutes ?? tablets) != nil || history != nil
+        {
+            throw ValidationError(
+                "everything takes no --seconds, --minutes, --tablets or --history: use --rounds.")
         }
         if negativeControl, !NegativeControl.isPossible {
             throw ValidationError(
@@ -217,6 +223,7 @@ struct DrillRun: AsyncParsableCommand {
             case DrillPlan.restore.name: outcome = try await runRestore(plan)
             case DrillPlan.hotRange.name: outcome = try await runHotRange(plan)
             case DrillPlan.burst.name: outcome = try await runBurst(plan)
+            case DrillPlan.everything.name: outcome = try await runEverything(plan)
             default: outcome = try await runRounds(plan)
             }
         } catch let error as BrokenRound where negativeControl {
@@ -268,6 +275,21 @@ struct DrillRun: AsyncParsableCommand {
         ) { if !json { Console.note($0) } }
         var result = try await drill.run()
         result.negativeControl = negativeControl ? plan.control : nil
+        return try conclude(result, result.verdict, result.failures, text: result.text)
+    }
+
+    /// Runs the drill `everything`. Its negative control must fail by a wrong answer.
+    private func runEverything(_ plan: DrillPlan) async throws -> Outcome {
+        // The planted fault is in the client library, which runs in this process.
+        try Serve.plantRequestedFault()
+        let drill = EverythingDrill(
+            in: temporary, try request(for: plan), seed: seed ?? .random(in: 1...1 << 32)
+        ) { if !json { Console.note($0) } }
+        var result = try await drill.run(rounds: rounds)
+        result.negativeControl = negativeControl ? plan.control : nil
+        if negativeControl, result.wrongAnswers == 0, let failure = result.failures.first {
+            throw ValidationError("the control has ended without a wrong answer: \(failure)")
+        }
         return try conclude(result, result.verdict, result.failures, text: result.text)
     }
 
@@ -337,7 +359,8 @@ struct DrillRun: AsyncParsableCommand {
     }
 
     private func request(for plan: DrillPlan) throws -> LocalCluster.Request {
-        let masterKey = drill == DrillPlan.keyRotation.name ? TrialMasterKey(in: temporary) : nil
+        let isEncrypted = [DrillPlan.keyRotation, .everything].map(\.name).contains(drill)
+        let masterKey = isEncrypted ? TrialMasterKey(in: temporary) : nil
         try masterKey?.add()
         let own: [String] = masterKey.map { [$0.setting] } ?? []
         var request = LocalCluster.Request(

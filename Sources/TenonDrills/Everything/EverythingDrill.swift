@@ -1,0 +1,84 @@
+import Foundation
+import TenonClient
+import TenonCore
+package import TenonLocalCluster
+
+/// The drill `everything`: all kinds of calls meet all kinds of changes, on encrypted nodes with
+/// all threads. The drill judges only answers, and has no bound for a time.
+///
+///     MixedLoad ──▶ MixedCalls ──▶ cluster ◀── MixedFaults
+///                       └──▶ MixedJournal ──▶ MixedModel ──▶ EverythingReport
+package struct EverythingDrill {
+    /// A new folder with the master key. Each round has a cluster of its own in a subfolder.
+    private let folder: String
+    private let request: LocalCluster.Request
+    private let seed: UInt64
+    private let progress: (String) -> Void
+
+    package init(
+        in folder: String, _ request: LocalCluster.Request, seed: UInt64,
+        progress: @escaping (String) -> Void
+    ) {
+        self.folder = folder
+        self.request = request
+        self.seed = seed
+        self.progress = progress
+    }
+
+    /// Runs rounds with consecutive seeds, until a round fails.
+    package func run(rounds: Int) async throws -> EverythingReport {
+        var results: [EverythingReport.Round] = []
+        for number in 0..<rounds where results.allSatisfy(\.failures.isEmpty) {
+            results.append(try await runRound(seed: seed &+ UInt64(number)))
+        }
+        return EverythingReport(seed: seed, rounds: results)
+    }
+
+    private func runRound(seed: UInt64) async throws -> EverythingReport.Round {
+        progress("seed \(seed): starting an encrypted cluster")
+        let (directory, journal) = ("\(folder)/seed-\(seed)", MixedJournal())
+        let ending: String? = try await LocalCluster.withOwned(
+            directory: directory, request: request
+        ) { cluster in
+            guard cluster.layout.nodes.count >= 3 else {
+                throw ClusterError.badSetting("everything needs --nodes 3 or more")
+            }
+            do {
+                try await play(on: cluster, journal, seed: seed)
+                return journal.wrongError
+            } catch {
+                return "\(error)"
+            }
+        }
+        var round = EverythingReport.Round(
+            seed: seed, journal.history, counts: journal.counts, brokenBy: ending)
+        // A node can also race while it stops, so the logs are read last.
+        round.failures += try EverythingDrill.sanitizerReports(in: directory)
+        if round.failures.isEmpty { try LocalFile.remove(directory) }
+        return round
+    }
+
+    private func play(on cluster: LocalCluster, _ journal: MixedJournal, seed: UInt64) async throws
+    {
+        var configuration = cluster.clientConfiguration
+        configuration.timeout *= cluster.layout.timerFactor
+        let endpoints = cluster.endpoints
+        try await withTenonClient(endpoints: endpoints, configuration: configuration) { program in
+            try await withTenonClient(endpoints: endpoints, configuration: configuration) {
+                let calls = MixedCalls(keyspace: program.keyspace("default"), journal: journal)
+                let stage = MixedStage(cluster, client: $0, calls: calls)
+                try await MixedRound(stage: stage, seed: seed, progress: progress).run()
+            }
+        }
+    }
+
+    /// Returns the first line of a sanitizer in each log, also of replaced nodes and of the agent.
+    static func sanitizerReports(in directory: String) throws -> [String] {
+        let names = try FileManager.default.contentsOfDirectory(atPath: directory).sorted()
+        return (names.map { $0 + "/log" } + [MixedRound.agentLog]).compactMap { log in
+            let bytes = FileManager.default.contents(atPath: "\(directory)/\(log)") ?? Data()
+            let lines = String(decoding: bytes, as: UTF8.self).split(separator: "\n")
+            return lines.first { $0.contains("Sanitizer") }.map { "\(log): \($0)" }
+        }
+    }
+}

@@ -1,0 +1,67 @@
+import TenonClient
+import TenonCore
+import TenonLocalCluster
+
+/// The reason why a round of the drill `everything` has not come to its end.
+struct BrokenStage: Error, CustomStringConvertible {
+    let description: String
+}
+
+/// The cluster of a round of the drill `everything`, and the waits for its progress.
+///
+/// The drill waits for conditions, never for a time, so a slow machine only makes a round longer.
+final class MixedStage {
+    /// The time after which a wait counts as a hang, before ``ClusterLayout/timerFactor``.
+    private static let hangSeconds = 150
+
+    var cluster: LocalCluster
+    /// The node that the drill has killed. The end of any other node fails the round.
+    var killed: LocalCluster.Node?
+    /// The client of the operator.
+    let client: TenonClient
+    /// The calls of the load, whose client learns of splits and merges only by itself.
+    let calls: MixedCalls
+
+    init(_ cluster: LocalCluster, client: TenonClient, calls: MixedCalls) {
+        (self.cluster, self.client, self.calls) = (cluster, client, calls)
+    }
+
+    var journal: MixedJournal { calls.journal }
+
+    /// Repeats `attempt` until it returns a value, also after errors that a fault can cause.
+    func obtain<Value>(_ goal: String, _ attempt: () async throws -> Value?) async throws -> Value {
+        let seconds = MixedStage.hangSeconds * cluster.layout.timerFactor
+        let deadline = ContinuousClock.now + .seconds(seconds)
+        while ContinuousClock.now < deadline {
+            if let error = journal.wrongError { throw BrokenStage(description: error) }
+            for node in cluster.layout.nodes where node != killed {
+                guard cluster.process(of: node) == nil else { continue }
+                throw BrokenStage(description: "\(node.name) has ended: see its log")
+            }
+            do {
+                if let value = try await attempt() { return value }
+            } catch {
+                journal.note(error, of: goal)
+            }
+            // The polling interval.
+            try await Task.sleep(for: .milliseconds(200))
+        }
+        throw BrokenStage(
+            description: "waited \(seconds) s for \(goal); the last error: \(journal.lastError)")
+    }
+
+    /// Repeats `isReached` until it returns true.
+    func wait(for goal: String, _ isReached: () async throws -> Bool) async throws {
+        _ = try await obtain(goal) { try await isReached() ? true : nil }
+    }
+
+    /// Waits until each kind of call has succeeded twice more, so once from its beginning.
+    func awaitLoad() async throws {
+        let before = journal.counts
+        for activity in MixedLoad.steady {
+            try await wait(for: "the load \(activity)") {
+                journal.counts[activity, default: 0] >= before[activity, default: 0] + 2
+            }
+        }
+    }
+}
