@@ -195,6 +195,12 @@ package enum PlantedFault: Sendable {
     case slowestVoterCounts
     /// Nodes of an epoch that a recovery ended continue, and other nodes accept them (Rule C10).
     case epochFenceOff
+    /// A recovery cuts the entries that only a witness has (Rule C10).
+    case witnessEntriesCut
+    /// A recovery sets the directory back behind the copy that a survivor has saved (Rule C10).
+    case savedDirectoryIgnored
+    /// A recovery records no tablet that only the survivors' replicas know (Rule C10).
+    case unrecordedSplitIgnored
     /// A node accepts certificates of an authority that it no longer trusts.
     case oldAuthorityTrusted
     /// A node forgets the last address of a name, so each connection needs the name server
@@ -405,6 +411,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
                 true
             case .waitingAmountsNotFlushed, .readInsidePool, .lostVoteCountsAsNo: true
+            case .witnessEntriesCut, .savedDirectoryIgnored, .unrecordedSplitIgnored: true
             case .keyUsedBeforeSaved, .keyDeletedInUse, .destructionKeepsLogKey,
                 .backupKeyOnOneNode:
                 true

@@ -30,6 +30,7 @@ extension DirectoryController {
     /// nodes. Every survivor knows the lost nodes, so every leader can write this change.
     func lostChange(_ lost: [NodeID]) -> DirectoryChange {
         var change = DirectoryChange(state)
+        if state.areNumbersUnsaved, let numbers = state.numbers { change.put(numbers) }
         for var node in state.directory.nodes
         where lost.contains(node.id) && node.state != .leaving && !change.isFull {
             node.state = .leaving

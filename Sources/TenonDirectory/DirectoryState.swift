@@ -7,6 +7,8 @@ package struct DirectoryState {
     package private(set) var directory = Directory(nodes: [], keyspaces: [], tablets: [])
     /// The next free numbers; nil until the first leader has written the initial records.
     package private(set) var numbers: DirectoryNumbers?
+    /// Whether the stored numbers are below ``numbers``, because a recovery has added records.
+    private(set) var areNumbersUnsaved = false
     /// The unfinished splits, sorted by tablet.
     package private(set) var splits: [TabletSplit] = []
     /// The unfinished merges, sorted by source.
@@ -66,6 +68,20 @@ package struct DirectoryState {
         events.sort { $0.event.number < $1.event.number }
         directory.tablets.sort { ($0.keyspace, $0.lower) < ($1.keyspace, $1.lower) }
         for index in directory.tablets.indices { indexes[directory.tablets[index].id] = index }
+        skipUsedNumbers()
+    }
+
+    /// Raises the free numbers above all records. A recovery cannot read them in the log (Rule C10).
+    private mutating func skipUsedNumbers() {
+        guard var free = numbers else { return }
+        for node in directory.nodes { free.node = max(free.node, node.id.next) }
+        for keyspace in directory.keyspaces where !keyspace.id.isSystem {
+            free.keyspace = max(free.keyspace, keyspace.id.next)
+        }
+        for id in directory.tablets.map(\.id) + splits.map(\.newTablet) {
+            free.tablet = max(free.tablet, id.next)
+        }
+        (areNumbersUnsaved, numbers) = (free != numbers, free)
     }
 
     /// Whether the cluster may have `count` more tablets. The new tablets of unfinished splits

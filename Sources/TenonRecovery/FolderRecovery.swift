@@ -9,7 +9,7 @@ package import TenonWire
 /// | Step | If the process crashes after the step |
 /// |---|---|
 /// | Write the plan into the folder | The node does not start. The same call continues the plan |
-/// | Append new configurations and notes to the log | The same call skips existing configurations |
+/// | Append the new entries and notes to the log | The same call skips existing entries |
 /// | Save the new epoch in the node's identity | The same call only deletes the plan |
 /// | Delete the plan from the folder | The recovery of this folder is complete |
 ///
@@ -50,7 +50,8 @@ package enum FolderRecovery {
         let own = plan.tablets.filter { $0.chosen.node == folder.identity.node }
         let survivor = try SurvivorFolder(
             folder, fileSystem: fileSystem, configuration: configuration)
-        let records = try survivor.records(of: own) + survivor.divergenceNotes(after: plan)
+        let records =
+            try survivor.records(of: own, plan.directory) + survivor.divergenceNotes(after: plan)
         if underWay == nil { try file.write(plan) }
         if !records.isEmpty { try survivor.append(records) }
         try begin(plan, in: &folder, fileSystem)
@@ -116,7 +117,7 @@ package enum FolderRecovery {
         }
     }
 
-    /// Saves the abandoned tablets, then the new epoch and the lost nodes in the folder's identity.
+    /// Saves the abandoned tablets and the directory, and then the new epoch and the lost nodes.
     private static func begin(
         _ plan: RecoveryPlan, in folder: inout NodeFolder, _ fileSystem: any FileSystem
     ) throws(RecoveryError) {
@@ -127,6 +128,11 @@ package enum FolderRecovery {
             try NumberFile.abandonedTablets.write(
                 plan.abandoned.map(\.rawValue), in: folder.directory, fileSystem,
                 keyring: folder.keys?.logKeyring)
+            if let copy = plan.directory?.copy {
+                try DirectoryFile.write(
+                    copy, in: folder.directory, fileSystem: fileSystem,
+                    keyring: folder.keys?.logKeyring)
+            }
             try folder.save(identity)
         } catch {
             throw .folder(.file(error))
@@ -138,7 +144,7 @@ extension SurvivorFolder {
     /// Returns the log records with which `tablets` continue from this folder. Entries that are
     /// already in the log are left out.
     fileprivate func records(
-        of tablets: [RecoveryPlan.Tablet]
+        of tablets: [RecoveryPlan.Tablet], _ directory: RestoredDirectory?
     ) throws(RecoveryError) -> [LogRecord] {
         // `replicas()` opens every store of the folder.
         guard !tablets.isEmpty else { return [] }
@@ -148,11 +154,14 @@ extension SurvivorFolder {
             guard let replica = replicas.first(where: { $0.report.tablet == tablet.tablet }),
                 replica.report.replica == tablet.chosen.replica, replica.report.verdict.isWhole
             else { throw changed(tablet, "its replica is not there, or not whole") }
-            let entry = tablet.configurationEntry
-            let isThere =
-                replica.report.last == entry.position
-                && replica.lastConfiguration == tablet.membership
-            guard isThere || replica.report.last == tablet.last else {
+            var entries = [tablet.configurationEntry]
+            if tablet.tablet == .directory, let directory {
+                entries += directory.entries(after: tablet.configurationEntry.position)
+            }
+            let hasBegun =
+                entries.contains { $0.position == replica.report.last }
+                && replica.report.membership == tablet.membership
+            guard hasBegun || replica.report.last == tablet.last else {
                 throw changed(
                     tablet, "its log ends at \(replica.report.last.index), not \(tablet.last.index)"
                 )
@@ -170,7 +179,7 @@ extension SurvivorFolder {
                 records.append(
                     .reset(tablet: id, replica: own, at: reset.index, term: reset.term))
             }
-            if !isThere {
+            for entry in entries where entry.index > replica.report.last.index {
                 records.append(.entries(tablet: id, replica: own, entries: [entry]))
             }
         }

@@ -24,6 +24,9 @@ extension RecoveryPlan {
         abandoned: Set<TabletID> = [], using generator: inout some RandomNumberGenerator
     ) throws(RecoveryError) -> RecoveryPlan {
         try requireOneCluster(reports)
+        // Before logic version 5, an older program may have to apply the plan (Rule U1).
+        let isCombining = reports.contains { $0.directory.logic.inForce >= .combining }
+        let reports = isCombining ? WitnessLogs.joined(reports) : reports
         let survey = try SurvivorSurvey(reports, lost: names)
         var plan = RecoveryPlan(
             cluster: reports[0].cluster, epoch: reports[0].epoch,
@@ -55,6 +58,7 @@ extension RecoveryPlan {
         plan.torn = TornTransaction.all(
             in: plan, from: reports, standing: standing, vanished: survey.vanishedTablets(of: plan))
         plan.unchecked = survey.uncheckedTablets(of: plan)
+        if isCombining { survey.restoreDirectory(in: &plan) }
         return plan
     }
 
@@ -217,10 +221,15 @@ private struct SurvivorSurvey {
     }
 
     /// Returns the survivors' copies of a tablet.
-    private func copies(of id: TabletID) -> [Held] {
-        reports.compactMap { report in
-            report.tablet(id).map { Held(node: report.node, copy: $0) }
+    private func copies(of id: TabletID) -> [Held] { reports.copies(of: id) }
+
+    /// Adds the records to the plan that the survivors know, and the chosen copy of tablet 1 lacks.
+    func restoreDirectory(in plan: inout RecoveryPlan) {
+        let newest = tablets.filter { !isMerged($0) }.compactMap {
+            copies(of: $0).filter(\.copy.hasData).newest?.copy
         }
+        plan.directory = RestoredDirectory(directory, copies: newest, plan, reports)
+        plan.listsAllSurvivors = survivors.allSatisfy { directory.node($0.id) != nil }
     }
 
     func judge(_ id: TabletID) throws(RecoveryError) -> Judgement {
@@ -235,9 +244,9 @@ private struct SurvivorSurvey {
         let newer = recordedMembership(of: id, after: membership.number)
         guard isStuck(newer ?? membership, whole: voting) else { return .standsByItself }
         let usable = withData.map { $0.copy.member(on: $0.node) }
-        let own = Member(replica: chosen.copy.replica, node: chosen.node)
-        let members = membership.members
-        let voters = usable.filter { $0 == own || members.contains($0) }.inOrder
+        let own = chosen.copy.member(on: chosen.node)
+        let members = membership.members + [own, chosen.copy.continued].compactMap(\.self)
+        let voters = usable.filter { members.contains($0) }.inOrder
         let committed = withData.map { $0.copy.committedVersion }.max() ?? .zero
         // An open transaction aborts if the other participants have forgotten its commit.
         let belowOpen = chosen.copy.transactions.lowestVote?.previous ?? committed
@@ -256,7 +265,8 @@ private struct SurvivorSurvey {
 
     /// Judges a tablet that can continue from none of its copies `held`.
     private func judge(_ id: TabletID, without held: [Held]) -> Judgement {
-        let coming = held.isEmpty ? unappliedSplits.first { $0.split.newTablet == id } : nil
+        let isAbsent = held.allSatisfy(\.copy.isWitness)
+        let coming = isAbsent ? unappliedSplits.first { $0.split.newTablet == id } : nil
         let recorded = directory.tablets.first { $0.id == id }?.voters
         let voters = recorded ?? coming?.split.members ?? []
         if let coming, coming.replicas.withData.contains(where: { voters.contains($0) }) {
@@ -369,47 +379,9 @@ private struct SurvivorSurvey {
     }
 }
 
-/// A survivor's copy of a tablet.
-private struct Held {
-    let node: NodeID
-    let copy: SurvivorReport.Tablet
-}
-
 /// A split that the survivors apply only after their start.
 private struct UnappliedSplit {
     let split: TabletSplit
     /// The replicas of the new tablet that the survivors then create.
     let replicas: [Member]
-}
-
-extension [Held] {
-    /// The copy with the highest position. If several copies have this position, the lowest node
-    /// number wins. So equal reports give equal plans.
-    fileprivate var newest: Held? {
-        self.max { ($0.copy.last, $1.node) < ($1.copy.last, $0.node) }
-    }
-}
-
-extension SurvivorReport.Tablet {
-    /// Whether the replica is a witness, according to its own log.
-    fileprivate var isWitness: Bool { membership?.isWitness(replica) ?? false }
-
-    /// Whether a tablet can continue from this copy. A witness votes, but has no data (Rule C7).
-    fileprivate var hasData: Bool { verdict.isWhole && !isWitness && !awaitsData }
-
-    /// Whether the report has every transaction that the replica has ever committed.
-    fileprivate var listsAllCommits: Bool {
-        hasData && terms.first?.index == .zero
-            && transactions.commits.count < SurvivorTransactions.commitsMax
-    }
-
-    /// Whether the replica is empty until a snapshot arrives. The empty copy of a voter can be
-    /// complete, because a tablet begins without entries.
-    private var awaitsData: Bool {
-        last < birth || last.index == .zero && !(membership?.isVoter(replica) ?? false)
-    }
-
-    fileprivate func member(on node: NodeID) -> Member {
-        Member(replica: replica, node: node, isWitness: isWitness)
-    }
 }

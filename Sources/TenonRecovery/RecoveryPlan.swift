@@ -36,10 +36,15 @@ package struct RecoveryPlan: Hashable, Sendable {
     /// The tablets that may keep parts of further torn transactions, which no survivor remembers.
     /// If there are none, ``torn`` is complete.
     package var unchecked: [TabletID] = []
+    /// The records that replace those of tablet 1; nil if no survivor knows newer ones.
+    package var directory: RestoredDirectory?
+    /// Whether the recovered directory is known to list all survivors. This needs logic version 5.
+    var listsAllSurvivors = false
 
     /// The survivors without a copy of the recovered directory, which may be older than their join.
     package var possiblyUnlisted: [Node] {
-        guard let directory = tablets.first(where: { $0.tablet == .directory }) else { return [] }
+        guard !listsAllSurvivors, let directory = tablets.first(where: { $0.tablet == .directory })
+        else { return [] }
         let voters = directory.membership.incoming.map(\.node)
         return survivors.filter { !voters.contains($0.id) }
     }
@@ -99,8 +104,8 @@ package struct RecoveryPlan: Hashable, Sendable {
     /// The recovery of a tablet.
     package struct Tablet: Hashable, Sendable {
         package var tablet: TabletID
-        /// The copy from which the tablet continues. Of the whole copies with data, this copy has
-        /// the highest term, then the highest index.
+        /// The copy from which the tablet continues. Of the whole copies with data, and the
+        /// witnesses that continue one, this copy has the highest term, then the highest index.
         package var chosen: Member
         /// The end of the chosen copy's log. The new configuration is the next entry.
         package var last: LogPosition
@@ -159,7 +164,8 @@ package struct RecoveryPlan: Hashable, Sendable {
 ///     magic 4 · version 2 · cluster 16 · epoch 8 · new epoch 8 · loss end 8 · lost · survivors ·
 ///     missing · tablet count 4 · tablets · abandoned count 4 · tablet 8… ·
 ///     new tablet count 4 · tablet 8… · torn count 4 · torn transactions ·
-///     (unchecked count 4 · tablet 8…, if there are any) · CRC-32C 4
+///     (unchecked count 4 · tablet 8…, if there are any or more follows) ·
+///     (lists all survivors 1 · (flag 1, directory), from logic version 5 on) · CRC-32C 4
 extension RecoveryPlan {
     private static let magic: UInt32 = 0x5052_4E54  // "TNRP"
     private static let formatVersion: UInt16 = 4
@@ -182,7 +188,13 @@ extension RecoveryPlan {
         writer.tablets(newTablets)
         writer.uint32(UInt32(torn.count))
         for transaction in torn { transaction.encode(to: &writer) }
-        if !unchecked.isEmpty { writer.tablets(unchecked) }
+        let hasMore = listsAllSurvivors || directory != nil
+        if !unchecked.isEmpty || hasMore { writer.tablets(unchecked) }
+        if hasMore {
+            writer.flag(listsAllSurvivors)
+            writer.flag(directory != nil)
+            directory?.encode(to: &writer)
+        }
         writer.uint32(CRC32C(writer.bytes).rawValue)
         return writer.take()
     }
@@ -207,6 +219,10 @@ extension RecoveryPlan {
             torn.append(try TornTransaction(from: &reader))
         }
         if !reader.isAtEnd { unchecked = try reader.tablets("unchecked") }
+        if !reader.isAtEnd {
+            listsAllSurvivors = try reader.flag("lists all survivors")
+            if try reader.flag("directory") { directory = try RestoredDirectory(from: &reader) }
+        }
         try reader.finish()
         guard newEpoch > epoch else { throw .malformed("an epoch that does not rise") }
     }
@@ -296,6 +312,7 @@ extension RecoveryPlan.Tablet {
         lastVersion = try reader.identifier(Timestamp.self)
         isOutdated = try reader.flag("outdated")
         membership = try reader.membership()
+        chosen.isWitness = membership.isWitness(chosen.replica)
         copies = []
         let count = try reader.count("copies", itemBytes: 33, atMost: Directory.nodesMax)
         for _ in 0..<count { copies.append(try RecoveryPlan.Copy(from: &reader)) }

@@ -29,8 +29,6 @@ extension SurvivorFolder {
         /// The position at which the log must begin again; nil if the log is valid. This happens
         /// after a crash between the installation of a snapshot and the reset of the log.
         var logReset: LogPosition?
-        /// The configuration in the last entry; nil if the last entry is no configuration.
-        var lastConfiguration: Membership?
     }
 
     func report() throws(RecoveryError) -> SurvivorReport {
@@ -95,6 +93,10 @@ extension SurvivorFolder {
         do {
             let replica = try StoppedReplica(
                 record, log, metadata: recovery.metadata, in: folder, fileSystem: fileSystem)
+            // Only the configuration tells a plan that this replica has no data.
+            if record.isWitness, !replica.membership.isWitness(record.replica) {
+                report.verdict = .damaged("a witness that is no member, and has no data")
+            }
             return describe(replica, log, report)
         } catch {
             if let (file, problem) = StoppedReplica.keyProblem(in: error) {
@@ -166,15 +168,12 @@ extension SurvivorFolder {
         }
         noteRangeChanges(in: entries, machine, &report)
         do {
-            report.transactions = try SurvivorTransactions(machine, entries)
+            report.transactions = try SurvivorTransactions(
+                machine, entries, isWitness: report.isWitness)
         } catch {
             report.verdict = .damaged("an entry of its log is unreadable: \(error)")
         }
-        var found = Replica(report: report, logReset: replica.logReset)
-        if let last = entries.last, last.kind == .configuration {
-            found.lastConfiguration = try? Membership(payload: last.payload)
-        }
-        return found
+        return Replica(report: report, logReset: replica.logReset)
     }
 
     /// Adds the splits and merges that take effect when the replica applies `entries`. A split

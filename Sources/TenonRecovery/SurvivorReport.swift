@@ -109,6 +109,8 @@ package struct SurvivorReport: Hashable, Sendable {
         /// The generation of the key range, which includes the merges in the log; 0 below logic
         /// version 4.
         package var generation = Generation.none
+        /// For a witness, the copy with data that its log continues. Only ``WitnessLogs`` knows it.
+        var continued: Member?
 
         package init(
             tablet: TabletID, replica: ReplicaID, keyspace: KeyspaceID, lower: Bytes,

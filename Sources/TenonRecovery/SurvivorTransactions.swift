@@ -22,14 +22,23 @@ package struct SurvivorTransactions: Hashable, Sendable {
     package init() {}
 
     /// Reads the transactions from a replica's state, and from all entries of its log.
-    init(_ machine: StateMachine, _ entries: [Entry]) throws(DecodingError) {
+    init(_ machine: StateMachine, _ entries: [Entry], isWitness: Bool = false) throws(DecodingError)
+    {
         var walk = LogWalk(machine.standingEvents)
         for entry in entries where entry.kind == .commands {
-            try walk.take(entry, isApplied: entry.index <= machine.appliedIndex)
+            try walk.take(entry, isApplied: !isWitness && entry.index <= machine.appliedIndex)
         }
         lowestVote = walk.votes.values.min()
         let sorted = walk.committed.values.sorted { ($0.version, $0.id) < ($1.version, $1.id) }
         commits = sorted.suffix(SurvivorTransactions.commitsMax)
+    }
+
+    /// Adds the transactions of the copy that a witness's log continues. The copy knows which votes
+    /// through `version` are open.
+    mutating func add(_ copy: SurvivorTransactions, through version: Timestamp) {
+        let later = lowestVote.map { max($0, version.next) }
+        lowestVote = [later, copy.lowestVote].compactMap(\.self).min()
+        commits = Set(commits + copy.commits).sorted { ($0.version, $0.id) < ($1.version, $1.id) }
     }
 
     /// Layout: lowest vote 8 (0 = none) · count 4 · (id 24 · version 8 · tablets)…

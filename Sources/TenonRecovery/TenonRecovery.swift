@@ -29,8 +29,9 @@
 //
 // - A plan changes only tablets that have lost a voter and can no longer commit.
 // - A tablet continues from the whole copy with the highest term, then the highest index. A witness
-//   or an empty copy does not count. The chosen copy has every entry that another whole copy with
-//   data knows to be committed (Docs/Design/Recovery.md).
+//   counts only if its log continues a copy with data. The chosen copy has every entry that another
+//   whole copy with data knows to be committed (Docs/Design/Recovery.md).
+// - The directory keeps the nodes, keyspaces and tablets of the newest copy that a survivor saved.
 // - The time window contains every lost acknowledged write. This assumes that the stated time of
 //   the loss is right, and that clocks differ by at most 500 ms (Rule S2).
 // - The new epoch is higher than the old epoch. Nodes and clients then refuse all nodes of the old
