@@ -252,6 +252,8 @@ package enum PlantedFault: Sendable {
     case splitWhileOpen
     /// A watch reports progress beyond an open transaction (Rule S11).
     case watchPassesOpen
+    /// The request of a quiet watch waits for longer than a short retention (Rule S11).
+    case watchWaitsBeyondRetention
     /// A replica keeps its list of recent changes after a snapshot has skipped entries (Rule S11).
     case watchPassesSnapshot
     /// An expiry deletes a newer value of its key (Rule S12).
@@ -404,6 +406,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .scanRestartsTablet, .oldReadersIgnored: true
             case .timeNeedsMostClocks, .timeWaitsForClocks, .oneNodeMovesTime: true
             case .copyRemovedEarly, .foundersNotSaved: true
+            case .watchWaitsBeyondRetention: true
             case .freeSpaceTrusted: true
             case .newLifeUnasked, .outdatedFolderRuns, .bootsForgotten, .refusalNotSaved,
                 .rivalConcealed, .joinedMemberIgnored, .newestHeaderOverwritten:

@@ -35,6 +35,37 @@ import Testing
         #expect(cluster.call(watch).lastRefusal?.reason == .historyGone)
     }
 
+    /// Whether a quiet watch can repeat its request after the loss of the answer.
+    private static func survivesLostAnswer() throws -> Bool {
+        var options = ClusterOptions(seed: 1)
+        options.retention = .seconds(3)
+        let cluster = SimulatedCluster(options)
+        try #require(cluster.form() && cluster.put("other", "1") != nil)
+        let leader = try #require(cluster.leader())
+        let position = try #require(cluster.status(leader)).lastVersion
+        let watch = RequestBody.watch(WatchRequest(from: "a", to: "b", after: position))
+        // With the first request, the replica begins to keep its recent changes.
+        try #require(cluster.call(watch, within: .seconds(20)).isAnswered)
+        try #require(cluster.put("other", "2") != nil)
+        try #require(cluster.call(watch, within: .seconds(20)).isAnswered)
+        // Other replicas lack the recent changes, so the floor decides.
+        return cluster.call(.get(key: "a", at: position)).isAnswered
+    }
+
+    @Test func `a quiet watch gets its progress within a short retention`() throws {
+        #expect(try Self.survivesLostAnswer())
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `a wait beyond the retention is found`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .watchWaitsBeyondRetention
+                let survives = try HistoryFloorTests.survivesLostAnswer()
+                precondition(!survives)
+            }
+        }
+    #endif
+
     @Test func `the samples keep the last version before a pause`() {
         var samples = VersionSamples(last: .zero)
         for second: UInt64 in [0, 1, 2, 3, 100, 101] {

@@ -58,10 +58,17 @@ extension Tablet {
     }
 
     /// Ends the waits that have lasted long enough. Their clients get an empty batch.
+    ///
+    /// A client learns of its progress only from an answer. If the wait took the whole retention,
+    /// a lost connection would leave the client behind the history floor.
     func endWatchWaits(now: Instant) {
+        var waitMax = WatchRequest.waitMax
+        if let retention = history.retention, !isPlanted(.watchWaitsBeyondRetention) {
+            waitMax = min(waitMax, retention / 4)
+        }
         func isDue(_ read: PendingRead) -> Bool {
             guard case .watch(let request) = read.question, request.mayWait else { return false }
-            return now >= read.waiter.arrivedAt + WatchRequest.waitMax
+            return now >= read.waiter.arrivedAt + waitMax
                 || now + TurnSchedule.upkeepInterval * 2 >= read.deadline
         }
         if !applying.isPaused {
