@@ -102,14 +102,17 @@ package enum AnswerJSON {
         return ok(members, at: page.at, page.age)
     }
 
-    /// The answer to a transaction. The transaction has run, so values that do not fit into
-    /// `valueBytesMax` cause no error: their results have `valueOmitted` instead.
+    /// The answer to a transaction. The transaction has run, so values that do not fit cause no
+    /// error: their results have `valueOmitted` instead.
+    ///
+    /// - Parameter valueBytesMax: the size of the values that fit even if each byte needs an
+    ///   escape. Other values may fill an answer of the same size.
     package static func transacted(_ transaction: TransactionResult, valueBytesMax: Int = .max)
         -> JSON
     {
-        var bytesLeft = valueBytesMax
+        var bytesLeft = min(valueBytesMax, .max / JSON.escapedBytesMax) * JSON.escapedBytesMax
         let results = transaction.results.map { step in
-            let bytes = step.storedValue?.bytes.count ?? 0
+            let bytes = step.storedValue.map { JSON.encodedSize(of: $0.bytes) } ?? 0
             guard bytes <= bytesLeft else { return resultWithoutValue(step) }
             bytesLeft -= bytes
             return result(step)

@@ -8,7 +8,8 @@ import TenonWire
 
 /// Reads and writes keys for HTTP requests, as a client of the node's own cluster.
 struct Gateway: Sendable {
-    /// The largest size of the values in the answer to a `getMany` or a `txn`, in bytes.
+    /// The largest size of the values in the answer to a `getMany`, in bytes. The answer to a
+    /// `txn` may be as large as the JSON of such values.
     private static let readBytesMax = 8 << 20
     /// The largest number of JSON values in a request. The largest transaction has about 30,000.
     private static let valuesMax = 100_000

@@ -125,6 +125,20 @@ extension JSON {
         output.append(UInt8(ascii: "\""))
     }
 
+    /// The largest number of bytes that one byte takes in a string, as in `\u0000`.
+    package static let escapedBytesMax = 6
+
+    /// Returns the size of `bytes` as the value of a member, without the quotes.
+    package static func encodedSize(of bytes: Bytes) -> Int {
+        guard let text = bytes.text else { return (bytes.count + 2) / 3 * 4 }
+        return text.utf8.reduce(0) { size, byte in
+            switch Unicode.Scalar(byte) {
+            case "\"", "\\", "\n", "\t", "\r": size + 2
+            default: size + (byte < 0x20 ? escapedBytesMax : 1)
+            }
+        }
+    }
+
     private static let hexadecimalDigits = Array("0123456789abcdef".utf8)
 }
 
