@@ -4,6 +4,8 @@ internal import TenonText
 package struct RecordWriter {
     private let format: TransferFormat
     private var isFirst = true
+    /// The number of TSV lines with more than two cells.
+    private var widenedLines = 0
 
     package init(_ format: TransferFormat) { self.format = format }
 
@@ -19,11 +21,19 @@ package struct RecordWriter {
     /// The bytes after the last record.
     package var closing: [UInt8] { format == .json ? Array("\n]\n".utf8) : [] }
 
+    /// A warning for scripts that expect two cells in each line of TSV; nil if they are right.
+    package var warning: String? {
+        guard widenedLines > 0 else { return nil }
+        return "\(widenedLines) of the lines have a further cell, expiresAt or encoding: a value "
+            + "ends at the second tab; --no-lifetimes omits expiresAt"
+    }
+
     /// Appends a record to `output`.
     package mutating func write(_ record: TransferRecord, to output: inout [UInt8]) {
         switch format {
         case .csv: ExportedCSV.write(record, to: &output)
-        case .tsv: TabSeparated.write(record, to: &output)
+        case .tsv:
+            if TabSeparated.write(record, to: &output) { widenedLines += 1 }
         case .ndjson:
             object(of: record).write(to: &output)
             output.append(.lineFeed)

@@ -20,8 +20,8 @@ package enum TabSeparated {
         output.append(.lineFeed)
     }
 
-    /// Appends the line of a record to `output`.
-    static func write(_ record: TransferRecord, to output: inout [UInt8]) {
+    /// Appends the line of a record to `output`. Returns whether the line has a third cell.
+    static func write(_ record: TransferRecord, to output: inout [UInt8]) -> Bool {
         let isText = record.isText
         let shown = isText ? record : record.inBase64
         write(key: shown.key, value: shown.value, to: &output)
@@ -29,6 +29,7 @@ package enum TabSeparated {
         if let time = record.expiryText { output += [UInt8.tab] + expiryLabel + Array(time.utf8) }
         if !isText { output += [UInt8.tab] + base64Label }
         output.append(.lineFeed)
+        return !isText || record.expiresAt != nil
     }
 
     private static func escape(_ bytes: Bytes, to output: inout [UInt8]) {

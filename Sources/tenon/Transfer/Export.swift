@@ -94,6 +94,7 @@ struct Export: AsyncParsableCommand {
         }
         try await output.write(writer.closing)
         try await output.flush()
+        if let warning = writer.warning { Console.note("warning: \(warning)") }
     }
 
     /// Orders the tablets of a range to keep their history at `version` (Rule S4). Repeats the
