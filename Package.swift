@@ -279,6 +279,7 @@ let package = Package(
             dependencies: [
                 "TenonNode", "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonWire",
                 "TenonKV", "TenonSimulator", "TenonChecker", "TenonDirectory", "TenonRecovery",
+                "TenonDispatch",
             ], swiftSettings: strict),
         .testTarget(
             name: "TenonMigrationTests",

@@ -56,6 +56,12 @@ package enum Operation: Hashable, Sendable {
         }
     }
 
+    /// The keys of a `deleteRange`; nil for all other operations.
+    package var deletedRange: KeyInterval? {
+        guard case .deleteRange(let from, let to) = self else { return nil }
+        return KeyInterval(lower: from, upper: to)
+    }
+
     /// The conditions and steps of a transaction, or of one tablet's part of a transaction.
     package var steps: Transaction? {
         switch self {
@@ -96,6 +102,9 @@ package struct Transaction: Hashable, Sendable {
 
     /// The steps of `then`, followed by those of `else`. Without the latter, nothing is copied.
     package var allSteps: [Operation] { `else`.isEmpty ? then : then + `else` }
+
+    /// Whether a step of either list deletes a range.
+    package var deletesRange: Bool { allSteps.contains { $0.kind == .deleteRange } }
 }
 
 /// A condition of a transaction on one key.

@@ -18,6 +18,11 @@ package struct KeyInterval: Hashable, Sendable {
         key >= lower && upper.map { key < $0 } ?? true
     }
 
+    /// Returns a copy that does not keep a larger buffer in memory.
+    package func compacted() -> KeyInterval {
+        KeyInterval(lower: lower.compacted(), upper: upper?.compacted())
+    }
+
     /// Returns the intersection with `other`, which is empty if the intervals share no key.
     package func clipped(to other: KeyInterval) -> KeyInterval {
         let lower = max(lower, other.lower)

@@ -28,6 +28,14 @@ extension [KeyInterval] {
         return low > 0 && self[low - 1].contains(key)
     }
 
+    /// Returns the parts of `range` that this normal list does not cover.
+    package func gaps(in range: KeyInterval) -> [KeyInterval] {
+        let starts = [Bytes()] + compactMap(\.upper)
+        let ends: [Bytes?] = map { $0.lower } + [nil]
+        return zip(starts, ends).map { KeyInterval(lower: $0, upper: $1).clipped(to: range) }
+            .filter { !$0.isEmpty }
+    }
+
     /// Layout: count 4 · (lower · flag 1 · upper if flagged)…
     package func encodeScanned(to writer: inout ByteWriter) {
         writer.uint32(UInt32(count))
@@ -42,10 +50,17 @@ extension [KeyInterval] {
 extension ByteReader {
     /// Reads the ranges that a transaction has scanned: a normal list that is not empty.
     package mutating func scannedRanges() throws(DecodingError) -> [KeyInterval] {
+        let ranges = try ranges(atMost: Limits.transactionRangesMax)
+        guard !ranges.isEmpty else { throw .malformed("a list of no scanned ranges") }
+        return ranges
+    }
+
+    /// Reads a normal list.
+    package mutating func ranges(atMost countMax: Int) throws(DecodingError) -> [KeyInterval] {
         // A range can end at the successor of the longest key.
         let bound = Limits.keyBytesMax + 1
         var ranges: [KeyInterval] = []
-        for _ in 0..<(try count("ranges", itemBytes: 5, atMost: Limits.transactionRangesMax)) {
+        for _ in 0..<(try count("ranges", itemBytes: 5, atMost: countMax)) {
             var range = KeyInterval(lower: try lengthPrefixedBytes("range", atMost: bound))
             if try flag("range end") {
                 range.upper = try lengthPrefixedBytes("range end", atMost: bound)
@@ -56,7 +71,6 @@ extension ByteReader {
             }
             ranges.append(range)
         }
-        guard !ranges.isEmpty else { throw .malformed("a list of no scanned ranges") }
         return ranges
     }
 }

@@ -25,6 +25,9 @@ package enum Outcome: Hashable, Sendable {
     indirect case voted(Vote)
     /// The tablet has voted no, because another participant did not want to wait for its vote.
     case declined
+    /// The parts of a deleteRange that have run, as a normal list, and the version of the last part
+    /// (Rule M4). Only session tables have this outcome: a client gets `written`.
+    case rangesDeleted(version: Timestamp, [KeyInterval])
 
     /// The reason why a command did not run.
     package enum Obstacle: UInt8, Hashable, Sendable {
@@ -87,6 +90,10 @@ extension Outcome {
             writer.uint8(10)
             vote.encode(to: &writer)
         case .declined: writer.uint8(11)
+        case .rangesDeleted(let version, let ranges):
+            writer.uint8(12)
+            writer.identifier(version)
+            ranges.encodeScanned(to: &writer)
         }
     }
 
@@ -127,6 +134,10 @@ extension Outcome {
             self = .notRun(obstacle)
         case 10: self = .voted(try Vote(from: &reader))
         case 11: self = .declined
+        case 12:
+            let version = try reader.identifier(Timestamp.self)
+            self = .rangesDeleted(
+                version: version, try reader.ranges(atMost: Limits.transactionRangesMax))
         default: throw .unknownKind(field: "outcome", value: UInt64(kind))
         }
     }

@@ -236,6 +236,8 @@ package enum PlantedFault: Sendable {
     case phantomPasses
     /// A yes vote does not lock the ranges that the transaction has scanned (Rule S10).
     case rangeLocksLeftOut
+    /// A yes vote does not lock the ranges that the transaction deletes (Rule S10).
+    case deletedRangeUnlocked
     /// An adjustment is checked without the open adjustments of its key (Rule S14).
     case shareIgnoresHolders
     /// A sum is written although an open adjustment may commit below its version (Rule S14).
@@ -290,6 +292,8 @@ package enum PlantedFault: Sendable {
     case thawedByTimeout
     /// A receiver does not take the sessions of the source (Rule M4).
     case mergeForgetsSessions
+    /// If both tablets know a write, the receiver keeps only its own outcome (Rule M4).
+    case mergeKeepsOwnOutcome
     /// A source hands its keys over while a transaction is open (Rule M4).
     case mergeWhileOpen
     /// A source leaves out the lifetimes that clients write during the copy (Rule M9).
@@ -413,6 +417,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
                 true
             case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
                 true
+            case .mergeKeepsOwnOutcome: true
             case .waitingAmountsNotFlushed, .readInsidePool, .lostVoteCountsAsNo: true
             case .witnessEntriesCut, .savedDirectoryIgnored, .unrecordedSplitIgnored: true
             case .keyUsedBeforeSaved, .keyDeletedInUse, .destructionKeepsLogKey,

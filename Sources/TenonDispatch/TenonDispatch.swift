@@ -31,3 +31,4 @@
 // - `Dispatch/Dispatch+Routing.swift`: the choice of a node for each request.
 // - `Calls/Attempts.swift`: the retries, and the outcome of a failed write.
 // - `Reading/ScanStep.swift`: the pages of a scan over tablets.
+// - `Transactions/TransactionAttempt.swift` and `Watch/WatchProgress.swift`: calls over tablets.

@@ -81,6 +81,7 @@ extension StateMachine {
                 if addition.mayExpire || addition.isShared { checked.logicVersion = .aging }
                 if addition.keepsLifetime { checked.keepsLifetime = true }
             }
+            if header.kind == .prepare, steps.deletesRange { checked.logicVersion = .combining }
         }
         return checked
     }

@@ -20,6 +20,7 @@ package struct TransactionRun: Sendable {
     /// The reason why a transaction cannot run over its tablets.
     package enum Obstacle: Error, Hashable, Sendable {
         case tooManyTablets(Int)
+        /// The cluster is below ``LogicVersion/combining``.
         case deletesRange
         /// The caller knows no tablet for a key, or only one tablet for all keys.
         case noTablet
@@ -31,12 +32,14 @@ package struct TransactionRun: Sendable {
     private var votes: [Vote] = []
     private var unanswered: [TabletID] = []
 
-    /// Divides a transaction whose keys lie in at least two tablets. The caller has cut the scanned
-    /// ranges at the borders of tablets.
+    /// Divides a transaction whose keys lie in at least two tablets.
     ///
-    /// - Parameter age: the time of the first attempt.
+    /// - Parameters:
+    ///   - age: the time of the first attempt.
+    ///   - parts: cuts a range at the borders of tablets.
     package init(
-        _ transaction: Transaction, age: Timestamp, holder: (Bytes) -> Participant?
+        _ transaction: Transaction, age: Timestamp, holder: (Bytes) -> Participant?,
+        parts: (KeyInterval) -> [KeyInterval] = { [$0] }
     ) throws(Obstacle) {
         stepCounts = (transaction.then.count, transaction.else.count)
         prepares.reserveCapacity(2)
@@ -44,19 +47,23 @@ package struct TransactionRun: Sendable {
             let index = try findOrAddPart(of: holder(condition.key), age: age)
             prepares[index].prepare.part.conditions.append(condition)
         }
-        for range in transaction.scanned {
+        for range in transaction.scanned.flatMap(parts) {
             let index = try findOrAddPart(of: holder(range.lower), age: age)
             prepares[index].prepare.part.scanned.append(range)
         }
         for (place, step) in transaction.allSteps.enumerated() {
-            guard let key = step.key else { throw .deletesRange }
-            let index = try findOrAddPart(of: holder(key), age: age)
-            if place < stepCounts.then {
-                prepares[index].prepare.part.then.append(step)
-            } else {
-                prepares[index].prepare.part.else.append(step)
+            guard let range = step.deletedRange else {
+                try add(step, at: place, to: step.key.flatMap(holder), age: age)
+                continue
             }
-            prepares[index].prepare.places.append(UInt16(place))
+            let cut = parts(range)
+            guard cut.count <= Limits.transactionTabletsMax else {
+                throw .tooManyTablets(cut.count)
+            }
+            for part in cut {
+                let step = Operation.deleteRange(from: part.lower, to: part.upper)
+                try add(step, at: place, to: holder(part.lower), age: age)
+            }
         }
         guard prepares.count <= Limits.transactionTabletsMax else {
             throw .tooManyTablets(prepares.count)
@@ -65,6 +72,18 @@ package struct TransactionRun: Sendable {
         let participants = prepares.map(\.participant)
         for place in prepares.indices { prepares[place].prepare.participants = participants }
         unanswered = participants.map(\.tablet)
+    }
+
+    private mutating func add(
+        _ step: Operation, at place: Int, to participant: Participant?, age: Timestamp
+    ) throws(Obstacle) {
+        let index = try findOrAddPart(of: participant, age: age)
+        if place < stepCounts.then {
+            prepares[index].prepare.part.then.append(step)
+        } else {
+            prepares[index].prepare.part.else.append(step)
+        }
+        prepares[index].prepare.places.append(UInt16(place))
     }
 
     /// Returns the index of a participant in ``prepares``. A new participant gets an empty part.
@@ -99,13 +118,25 @@ package struct TransactionRun: Sendable {
             if votes.contains(where: { $0.participantsDigest != vote.participantsDigest }) {
                 return .lost
             }
-            if !votes.contains(where: { $0.tablet == vote.tablet }) { votes.append(vote) }
-            if votes.count == vote.participantCount {
+            votes.append(vote)
+            if vote.isWhole || voterCount == vote.participantCount {
                 return TransactionRun.commit(votes, beginningWith: vote.decision, stepCounts)
             }
         default: break
         }
-        return unanswered.isEmpty ? .unknown : nil
+        guard unanswered.isEmpty else { return nil }
+        // The keys of the missing voter are in a tablet that repeats another vote, and so casts none.
+        return votes.count == prepares.count && votes.allSatisfy(\.survivesMerges)
+            ? .lost : .unknown
+    }
+
+    /// The number of participants that have voted. After a split, two tablets repeat the same vote.
+    /// After a merge, a tablet has several votes (Rule M4).
+    private var voterCount: Int {
+        if votes.first?.participantCount == 2 {
+            return votes.allSatisfy { $0.tablet == votes[0].tablet } ? 1 : 2
+        }
+        return Set(votes.flatMap(\.voters) + votes.map(\.tablet)).count
     }
 
     /// Returns the end of an attempt that was sent as a single write, because one tablet has all
@@ -117,8 +148,8 @@ package struct TransactionRun: Sendable {
             commit(
                 [vote], beginningWith: vote.decision,
                 (transaction.then.count, transaction.else.count))
-        // The merge would have joined the votes of both participants.
-        case .voted(let vote): vote.participantCount == 2 ? .lost : .unknown
+        // The merges would have joined the votes of all participants.
+        case .voted(let vote): vote.survivesMerges ? .lost : .unknown
         default: .committed(outcome)
         }
     }

@@ -16,6 +16,43 @@ struct TabletMergeTests {
         }
     }
 
+    @Test func `a stored position continues after a merge, and a range goes as one event`()
+        async throws
+    {
+        try await TestCluster.with(nodes: 1, tablets: 1) { cluster in
+            for key in ["m", "x"] {
+                try await cluster.succeed("tablet", "split", "default", "--at", key)
+            }
+            try await withTenonClient(
+                endpoints: [cluster.endpoints], certificates: cluster.certificates,
+                configuration: Patience.client
+            ) { client in
+                let keys = client.keyspace("default")
+                for key in ["a", "c", "n", "y"] { try await keys.put(key, "1") }
+                let stored = try await keys.watch(prefix: "").start.bytes
+                let result = try await keys.transaction(then: [
+                    .deleteRange(from: "b", to: "z"), .put("n", "2"),
+                ])
+                try await cluster.succeed("tablet", "merge", "default", "--at", "m")
+                let last = try await keys.put("d", "3")
+                var watch = try await keys.watch(
+                    prefix: "", after: WatchPosition(bytes: stored), inOrder: true
+                ).makeAsyncIterator()
+                let event = try await watch.next()
+                #expect(event?.version == result.version)
+                let changes: [Change] = [
+                    .deleteRange(from: "b", to: "x"), .put(key: "n", value: "2"),
+                    .deleteRange(from: "x", to: "z"),
+                ]
+                #expect(event?.changes == changes)
+                #expect(try await watch.next()?.version == last)
+                var left: [Bytes] = []
+                for try await item in keys.scan() { left.append(item.key) }
+                #expect(left == ["a", "d", "n"])
+            }
+        }
+    }
+
     @Test func `a transfer, a scan and a watch continue after a merge`() async throws {
         try await TestCluster.with(nodes: 1, tablets: 1) { cluster in
             try await cluster.succeed("tablet", "split", "default", "--at", "m")

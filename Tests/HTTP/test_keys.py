@@ -66,9 +66,21 @@ class Keys(ClusterTest):
         steps = [("PUT", "1", star), ("DELETE", None, star), ("PUT", "2"), ("PUT", "3", star), ("DELETE", None, star)]
         self.assertEqual([self.ask(method, path, *rest).status for method, *rest in steps], [412, 412, 200, 200, 200])
 
+    def test_a_transaction_deletes_a_range_over_tablets_once(self):
+        self.cluster.tenon("tablet", "split", "default", "--at", "v2")
+        fill = {"op": "txn", "then": [{"op": "put", "key": key, "value": "1"} for key in ("v1", "v3")]}
+        request = {"op": "txn", "then": [{"op": "deleteRange", "from": "v1", "to": "v4"}]}
+        headers = {"Idempotency-Key": uuid7()}
+        for status in 404, 200:
+            self.assertEqual([self.op(fill).status, self.op(request, headers).status], [200, 200])
+            self.assertEqual([self.ask("GET", f"{KEYS}/{key}").status for key in ("v1", "v3")], [status, status])
+
     def test_a_transaction_that_can_never_run_has_a_known_outcome(self):
-        self.cluster.tenon("tablet", "split", "default", "--at", "w2")
-        request = {"op": "txn", "then": [{"op": "deleteRange", "prefix": "w1"}, {"op": "delete", "key": "w3"}]}
+        self.cluster.tenon("keyspace", "create", "wide")
+        for border in range(32):
+            self.cluster.tenon("tablet", "split", "wide", "--at", f"w1{border:02}")
+        steps = [{"op": "deleteRange", "prefix": "w1"}, {"op": "delete", "key": "w3"}]
+        request = {"op": "txn", "keyspace": "wide", "then": steps}
         for headers in {}, {"Idempotency-Key": uuid7()}:
             answer = self.op(request, headers)
             self.assertEqual((answer.status, answer.json["outcome"]), (422, "notApplied"))

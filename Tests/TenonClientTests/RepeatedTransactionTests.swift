@@ -31,6 +31,7 @@ import Testing
         _ = try await run(wide, session: 2, on: cluster)
         cluster.set {
             $0.editDirectory = { directory in
+                directory.logic = ClusterLogic(.aging)
                 guard let whole = directory.tablets.popLast() else { return }
                 directory.tablets += ([""] + keys).enumerated().map { place, lower in
                     var part = whole
@@ -49,6 +50,25 @@ import Testing
             try await run(ranged, session: 3, on: cluster)
         }
         #expect(new?.kind == .invalid && new?.outcome == .notApplied)
+        #expect(new?.message.contains("tenon upgrade finish") == true)
         try await cluster.stop()
+    }
+
+    @Test func `a write whose answer is lost follows its keys into a merged tablet`() throws {
+        var stage = try Stage()
+        try stage.settle()
+        let id = stage.submit(.write(.deleteRange(from: "x", to: nil)), .part(TabletID(3), .first))
+        try stage.openAll()
+        let first = try #require(stage.sent.last { $0.id == id })
+        var merged = Stage.directory()
+        merged.tablets.removeLast()
+        (merged.tablets[0].upper, merged.tablets[0].generation) = (nil, Generation(2))
+        stage.dispatch.adopt(merged)
+        stage.lose(first.link)
+        stage.pass(.milliseconds(200))
+        try stage.openAll()
+        let second = try #require(stage.sent.last { $0.id == id })
+        #expect(second.request.header.tablet == TabletID(2))
+        #expect(second.request.body == first.request.body)
     }
 }

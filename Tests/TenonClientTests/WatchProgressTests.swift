@@ -1,4 +1,5 @@
 import TenonCore
+import TenonDispatch
 import TenonWire
 import Testing
 
@@ -14,7 +15,7 @@ import Testing
         ]
         let merged = TabletDescriptor(
             id: TabletID(2), keyspace: .default, generation: .first, lower: "", upper: nil)
-        var progress = WatchProgress(WatchPosition(parts, epoch: Epoch(1)), isInOrder: isInOrder)
+        var progress = WatchProgress(parts, isInOrder: isInOrder)
         progress.divide(among: [merged])
 
         let behind = progress.nextPolls()
@@ -27,6 +28,6 @@ import Testing
 
         let joined = progress.nextPolls().map(\.request)
         #expect(joined == [WatchRequest(from: "", to: nil, after: Version(20))])
-        #expect(progress.position.parts.count == 1)
+        #expect(progress.position.count == 1)
     }
 }

@@ -166,7 +166,10 @@ extension Operation {
     }
 
     @Test func `a claim excludes the same requests as a lock`() throws {
-        let steps: [Operation] = [.get(key: "n"), .put("n", "1"), .adjust(1), .put("z", "1")]
+        let steps: [Operation] = [
+            .get(key: "n"), .put("n", "1"), .adjust(1), .put("z", "1"),
+            .deleteRange(from: "n", to: "q"),
+        ]
         let parts =
             steps.map { Transaction(conditions: [], then: [$0]) }
             + [

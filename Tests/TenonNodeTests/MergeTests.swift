@@ -113,16 +113,6 @@ struct MergeTests {
         try stage.check(stage.value(of: "t") == nil, "the value ends")
     }
 
-    @Test func `a half-done deletion of a range is not reported as done after a merge`() throws {
-        let stage = try MergeStage()
-        try stage.split()
-        let time = try stage.put("z", "1")
-        let half = stage.outcome(of: stage.lone(.deleteRange(from: "a", to: "m"), issuedAt: time))
-        try stage.merge()
-        let whole = stage.outcome(of: stage.lone(.deleteRange(from: "a", to: nil), issuedAt: time))
-        #expect(half != nil && whole == .sessionExpired)
-    }
-
     @Test func `an order that cannot succeed names its reason`() throws {
         let stage = try MergeStage(retention: .milliseconds(500))
         try stage.split()

@@ -71,14 +71,41 @@ import Testing
         }
     }
 
-    @Test func `a range or too many tablets are refused`() {
+    @Test func `a whole vote commits after a single vote`() throws {
+        guard case .voted(let left) = vote(first, at: 5),
+            case .voted(let right) = vote(second, at: 6)
+        else { throw TransactionRun.Obstacle.noTablet }
+        var (original, repeated) = (try run(), try run())
+        _ = (original.take(.voted(left), from: first), repeated.take(.voted(left), from: first))
+        let ending = original.take(.voted(right), from: second)
+        #expect(repeated.take(.voted(left.joined(with: right)), from: second) == ending)
+    }
+
+    @Test(arguments: [false, true])
+    func `a missing vote loses the attempt only if no merge can have dropped it`(isListed: Bool)
+        throws
+    {
+        let participants = (2...4).map { Participant(tablet: TabletID($0), generation: .first) }
+        var votes = participants.map {
+            Vote(
+                tablet: $0.tablet, among: participants,
+                Decision(version: Timestamp(5), succeeded: true), results: [])
+        }
+        votes[0].listVoters()
+        if isListed { votes[1].listVoters() }
+        let joined = Outcome.voted(votes[0].joined(with: votes[1]))
+        var reader = ByteReader(joined.encoded())
+        #expect(try Outcome(from: &reader) == joined)
+        var run = try run()
+        _ = run.take(.voted(votes[0]), from: first)
+        #expect(run.take(joined, from: second) == (isListed ? .lost : .unknown))
+    }
+
+    @Test func `too many tablets are refused`() {
         func divide(_ steps: [Operation]) throws(TransactionRun.Obstacle) {
             _ = try TransactionRun(Transaction(conditions: [], then: steps), age: .zero) {
                 Participant(tablet: TabletID(UInt64($0[0])), generation: .first)
             }
-        }
-        #expect(throws: TransactionRun.Obstacle.deletesRange) {
-            try divide([.deleteRange(from: "a", to: nil)])
         }
         #expect(throws: TransactionRun.Obstacle.tooManyTablets(33)) {
             try divide((0..<33).map { .get(key: [$0]) })

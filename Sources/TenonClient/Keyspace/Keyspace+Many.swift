@@ -294,14 +294,6 @@ extension TabletDescriptor {
         return key < upper
     }
 
-    /// Whether the tablet contains the whole range from `from` up to `to`, which is not included.
-    func holds(from: Bytes, to: Bytes?) -> Bool {
-        guard from >= lower else { return false }
-        guard let upper else { return true }
-        guard let to else { return false }
-        return to <= upper || from.successor == to && from < upper
-    }
-
     /// Whether the tablet contains a part of the range from `from` up to `to`, which is not
     /// included.
     func overlaps(from: Bytes, to: Bytes?) -> Bool {

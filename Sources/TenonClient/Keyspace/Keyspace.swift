@@ -180,6 +180,7 @@ public struct Keyspace: Sendable {
                 "the tablet no longer knows the outcome of this write: read the key")
         case .refused(let reason):
             throw TenonError(.invalid, .notApplied, reason)
+        case .rangesDeleted: throw outcome.unexpectedAnswer
         case .voted, .declined:
             guard case .transaction = operation else { throw outcome.unexpectedAnswer }
             return (outcome, point)

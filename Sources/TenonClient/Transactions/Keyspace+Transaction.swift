@@ -17,8 +17,8 @@ extension Keyspace {
     /// ```
     /// - Throws: ``TenonError/Kind/conflict`` if other transactions lock the keys until the timeout,
     ///   ``TenonError/Kind/tooLarge`` for more than 4,096 steps or 8 MiB, and the errors of
-    ///   ``put(_:_:if:timeout:)``. A transaction over several tablets that deletes a range is
-    ///   ``TenonError/Kind/invalid``.
+    ///   ``put(_:_:if:timeout:)``. Below logic version 5, a transaction over several tablets that
+    ///   deletes a range is ``TenonError/Kind/invalid``.
     @discardableResult
     public func transaction(
         if conditions: [KeyCondition] = [], then: [TransactionStep], else: [TransactionStep] = [],

@@ -13,25 +13,20 @@ extension Keyspace {
         -> (Outcome, Point)
     {
         var given = context?.session == nil ? nil : context
-        if given != nil, transaction.allSteps.contains(where: { $0.key == nil }) {
-            return try await outcomeBeforeSplit(of: transaction, deadline)
+        for _ in 0..<Dispatch.directoriesToCheck where transaction.deletesRange {
+            // The client may not have heard of an upgrade yet.
+            if try await tabletMap(deadline).logic >= .combining { break }
+            _ = try await client.describe(deadline: deadline)
         }
         let age = try await clusterTime(deadline)
         repeat {
             let session = if let session = given?.session { session } else { try openSession() }
             defer { if given == nil { client.transactionSessions.close(session) } }
-            let attempt = with(.replacingSession(of: context, by: session))
-            do throws(TenonError) {
-                if let result = try await attempt.attempt(
-                    transaction, age: age, mayBeRepeated: given != nil, deadline)
-                {
-                    return result
-                }
-            } catch {
-                // Another client may have run a request with the same session. But a request that
-                // is refused for its content or its rights never completes that other request.
-                let isRefused = [.denied, .invalid, .tooLarge].contains(error.kind)
-                throw given == nil || isRefused ? error : error.withUnknownOutcome
+            let keys = with(.replacingSession(of: context, by: session))
+            if let result = try await keys.attempt(
+                transaction, age: age, mayBeRepeated: given != nil, deadline)
+            {
+                return result
             }
             given = given?.next
         } while ClientLoop.now < deadline
@@ -40,27 +35,19 @@ extension Keyspace {
             "older transactions needed the keys until the deadline")
     }
 
-    private static let rangeOverTablets = TenonError(
-        .invalid, .notApplied,
-        "a transaction over several tablets cannot delete a range: name the keys")
-
     /// Returns the outcome of a transaction that deletes a range, if it has run on a single tablet.
     ///
     /// All parts of a split tablet inherit its sessions. So a write with the same session gets the
     /// earlier outcome. The condition of this write never holds, so it changes no key.
-    private func outcomeBeforeSplit(of transaction: Transaction, _ deadline: Instant)
+    private func outcomeBeforeSplit(at key: Bytes, or refusal: TenonError, _ deadline: Instant)
         async throws(TenonError) -> (Outcome, Point)
     {
-        let read = transaction.conditions.map(\.key) + transaction.scanned.map(\.lower)
-        let keys = read + transaction.allSteps.compactMap(\.lowestKey)
-        let key = keys.first { !$0.isEmpty } ?? Bytes("\0")
         do {
             return try await commit(
                 .delete(key: key, condition: .version(.newest)), .key(keyspace: name, key), deadline
             )
         } catch {
-            throw error.kind == .conditionFailed
-                ? Keyspace.rangeOverTablets : error.withUnknownOutcome
+            throw error.kind == .conditionFailed ? refusal : error.withUnknownOutcome
         }
     }
 
@@ -72,8 +59,11 @@ extension Keyspace {
         async throws(TenonError) -> Bool
     {
         let deadline = client.deadline(after: nil)
-        let run = try divide(
-            transaction, among: await tabletMap(deadline), age: await clusterTime(deadline))
+        var plan = TransactionAttempt(
+            transaction, age: try await clusterTime(deadline), mayBeRepeated: false)
+        guard case .vote(let run) = plan.nextStep(among: try await tabletMap(deadline)) else {
+            throw noTablet
+        }
         guard let part = run.prepares.first(where: { $1.part.then.contains { $0.key == key } })
         else { throw TenonError(.invalid, .notApplied, "the transaction does not write the key") }
         let session = try openSession()
@@ -117,46 +107,31 @@ extension Keyspace {
     }
 
     /// Runs an attempt with the session of the context. Returns nil if the attempt is lost.
-    ///
-    /// After a split, the client divides the keys again and keeps the session. The votes then tell
-    /// whether the transaction was committed before the split.
     private func attempt(
         _ transaction: Transaction, age: Timestamp, mayBeRepeated: Bool, _ deadline: Instant
     )
         async throws(TenonError) -> (Outcome, Point)?
     {
-        var mayHaveRun = false
-        var asked: [TabletID] = []
+        var plan = TransactionAttempt(transaction, age: age, mayBeRepeated: mayBeRepeated)
         while true {
             do throws(TenonError) {
-                let tablets = try await tabletMap(deadline)
-                // A merge can hide that a vote is missing, so a new session is the safer way.
-                if !mayHaveRun, !mayBeRepeated,
-                    !asked.allSatisfy(tablets.contains)
-                {
-                    return nil
-                }
-                if let tablet = tablets.onlyHolder(of: transaction) {
-                    return try await attempt(transaction, on: tablet, deadline)
-                }
-                let run = try divide(
-                    transaction, among: tablets, age: age, mayBeRepeated: mayBeRepeated)
-                asked = run.prepares.map(\.participant.tablet)
-                switch try await collectVotes(run, deadline).get() {
-                case .committed(let outcome):
-                    return (
-                        outcome, Point(tablet: run.prepares[0].participant.tablet, version: .zero)
-                    )
-                case .lost: return nil
-                case .refused(let reason): throw TenonError(.invalid, .notApplied, reason)
-                case .unknown:
-                    throw Keyspace.voteUnknown
+                switch plan.nextStep(among: try await tabletMap(deadline)) {
+                case .write(let tablet): return try await attempt(transaction, on: tablet, deadline)
+                case .vote(let run): return try await collectVotes(run, deadline)
+                case .renew: return nil
+                case .recall(let key, let obstacle):
+                    return try await outcomeBeforeSplit(
+                        at: key, or: refusal(for: obstacle), deadline)
+                case .refuse(let obstacle):
+                    // An earlier request may have found the keys in fewer tablets.
+                    let error = refusal(for: obstacle)
+                    throw mayBeRepeated ? error.withUnknownOutcome : error
                 }
             } catch {
-                guard error.kind == .moved else {
-                    throw mayHaveRun ? error.withUnknownOutcome : error
+                let failure = TransactionAttempt.Failure(error)
+                guard plan.resume(after: failure) else {
+                    throw plan.isOutcomeUnknown(after: failure) ? error.withUnknownOutcome : error
                 }
-                mayHaveRun = mayHaveRun || error.outcome == .unknown
             }
         }
     }
@@ -179,32 +154,55 @@ extension Keyspace {
         }
     }
 
-    private func divide(
-        _ transaction: Transaction, among tablets: TabletMap, age: Timestamp,
-        mayBeRepeated: Bool = false
-    ) throws(TenonError) -> TransactionRun {
-        var transaction = transaction
-        transaction.scanned = transaction.scanned.flatMap(tablets.parts)
-        do {
-            return try TransactionRun(transaction, age: age) { tablets.holder(of: $0) }
-        } catch {
-            throw switch error {
-            case .noTablet: noTablet
-            case .deletesRange: Keyspace.rangeOverTablets
-            // An earlier request may have found the keys in fewer tablets.
-            case .tooManyTablets(let count):
-                TenonError(
-                    .invalid, mayBeRepeated ? .unknown : .notApplied,
-                    "the keys are in \(count) tablets, but a transaction can use only "
-                        + "\(Limits.transactionTabletsMax)")
-            }
+    private func refusal(for obstacle: TransactionRun.Obstacle) -> TenonError {
+        switch obstacle {
+        case .noTablet: noTablet
+        case .deletesRange:
+            TenonError(
+                .invalid, .notApplied,
+                "a transaction over several tablets cannot delete a range below logic version "
+                    + "\(LogicVersion.combining): name the keys, or run `tenon upgrade finish`")
+        case .tooManyTablets(let count):
+            TenonError(
+                .invalid, .notApplied,
+                "the keys are in \(count) tablets, but a transaction can use only "
+                    + "\(Limits.transactionTabletsMax)")
         }
     }
 
-    /// Sends all prepares, and returns as soon as the end of the attempt is known.
-    private func collectVotes(_ run: TransactionRun, _ deadline: Instant) async
-        -> Result<TransactionRun.Ending, TenonError>
+    /// Sends all prepares, and returns as soon as the end is known; nil if the attempt is lost.
+    private func collectVotes(_ run: TransactionRun, _ deadline: Instant) async throws(TenonError)
+        -> (Outcome, Point)?
     {
-        await client.loop.collectVotes(of: run) { call($1, to: $0, deadline) }
+        let end = await client.loop.collectVotes(of: run) { call($1, to: $0, deadline) }
+        switch try end.get() {
+        case .committed(let outcome):
+            return (outcome, Point(tablet: run.prepares[0].participant.tablet, version: .zero))
+        case .lost: return nil
+        case .refused(let reason): throw TenonError(.invalid, .notApplied, reason)
+        case .unknown: throw Keyspace.voteUnknown
+        }
+    }
+
+    /// Returns the map of this keyspace. Waits like ``tablets(_:)`` if the keyspace is new.
+    func tabletMap(_ deadline: Instant) async throws(TenonError) -> TabletMap {
+        if let map = knownTabletMap { return map }
+        _ = try await tablets(deadline)
+        guard let map = knownTabletMap else { throw noTablet }
+        return map
+    }
+
+    private var knownTabletMap: TabletMap? {
+        guard let directory = client.loop.directory else { return nil }
+        return directory.keyspace(named: name).flatMap { TabletMap(of: $0.id, in: directory) }
+    }
+}
+
+extension TransactionAttempt.Failure {
+    init(_ error: TenonError) {
+        self.init(
+            hasMoved: error.kind == .moved,
+            isRefusal: [.denied, .invalid, .tooLarge].contains(error.kind),
+            mayHaveRun: error.outcome == .unknown)
     }
 }

@@ -1,4 +1,5 @@
 internal import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// Takes the results of all prepares of an attempt, so that no prepare needs a task (Rule S10).
@@ -23,8 +24,7 @@ final class VoteCollector: Sendable {
             case .success(let other): end = .failure(other.unexpectedAnswer)
             case .failure(let error):
                 end = .failure(error)
-                // Without this tablet's vote, the attempt is never committed.
-                isDecided = error.outcome == .notApplied || error.kind == .moved
+                isDecided = TransactionAttempt.Failure(error).endsVoting
             }
         }
     }

@@ -101,10 +101,11 @@ extension Keyspace {
             for tablet in try await tablets(deadline)
             where tablet.overlaps(from: range.from, to: range.to) {
                 let (from, to) = tablet.part(from: range.from, to: range.to)
+                var scan = ScanRequest(from: from, to: to, limit: 1, at: version)
+                // No further page follows. Older nodes do not know this flag (Rule U1).
+                scan.holdsHistory = (client.loop.directory?.logic.inForce ?? .first) < .aging
                 let question: RequestBody =
-                    range.isSingleKey
-                    ? .get(key: from, at: version)
-                    : .scan(ScanRequest(from: from, to: to, limit: 1, at: version))
+                    range.isSingleKey ? .get(key: from, at: version) : .scan(scan)
                 switch try await perform(
                     .ask(question), .part(tablet.id, tablet.generation), deadline: deadline)
                 {

@@ -37,7 +37,7 @@ public struct Watch: AsyncSequence, Sendable {
         let deadline = keyspace.client.deadline(after: timeout)
         try keyspace.require(start.epoch)
         try await keyspace.following { () async throws(TenonError) in
-            var progress = WatchProgress(start, isInOrder: false)
+            var progress = WatchProgress(start.parts, isInOrder: false)
             progress.divide(among: try await keyspace.tablets(deadline))
             for (_, tablet, poll) in progress.nextPolls() {
                 var request = poll
@@ -63,6 +63,8 @@ public struct Watch: AsyncSequence, Sendable {
         private let keyspace: Keyspace
         private let epoch: Epoch
         private let origin: TokenOrigin
+        /// The origin that positions name.
+        private let stamp: TokenOrigin?
         private var progress: WatchProgress
         private let requests = Requests()
         private let mailbox: AsyncStream<Reply>.Continuation
@@ -71,8 +73,8 @@ public struct Watch: AsyncSequence, Sendable {
         fileprivate init(_ watch: Watch) {
             keyspace = watch.keyspace
             epoch = watch.start.epoch
-            origin = watch.origin
-            progress = WatchProgress(watch.start, isInOrder: watch.isInOrder)
+            (origin, stamp) = (watch.origin, watch.start.origin)
+            progress = WatchProgress(watch.start.parts, isInOrder: watch.isInOrder)
             let (stream, continuation) = AsyncStream.makeStream(of: Reply.self)
             (replies, mailbox) = (stream.makeAsyncIterator(), continuation)
         }
@@ -90,12 +92,15 @@ public struct Watch: AsyncSequence, Sendable {
         }
 
         /// The position up to which all changes are reported. It also advances without events.
-        package var position: WatchPosition { progress.position }
+        package var position: WatchPosition {
+            WatchPosition(progress.position, epoch: epoch, origin: stamp)
+        }
 
         /// Removes and returns the next event, if it needs no further answer of a tablet.
         package mutating func takeReceivedEvent() throws(TenonError) -> WatchEvent? {
             try keyspace.require(epoch)
-            return progress.nextEvent()
+            guard let (version, changes) = progress.nextEvent() else { return nil }
+            return WatchEvent(version: version, changes: changes, position: position)
         }
 
         /// Waits until a request to a tablet ends, which takes some seconds if no key changes.

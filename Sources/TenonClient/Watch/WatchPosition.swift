@@ -1,16 +1,12 @@
 public import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 /// The point up to which a watch has reported all changes. A new watch can continue there.
 ///
 /// A position is valid in the same keyspace of the same cluster, for the same range or a part of it.
 public struct WatchPosition: Hashable, Sendable {
-    /// A range of keys, and the version up to which its changes were reported.
-    struct Part: Hashable, Sendable {
-        var from: Bytes
-        var to: Bytes?
-        var version: Version
-    }
+    typealias Part = WatchProgress.Part
 
     /// The parts, in the order of keys and without gaps.
     let parts: [Part]
@@ -73,14 +69,5 @@ public struct WatchPosition: Hashable, Sendable {
         let inside = parts.compactMap { $0.clipped(from: from, to: to) }
         guard inside.first?.from == from, inside.last?.to == to else { return nil }
         return WatchPosition(inside, epoch: epoch, origin: origin)
-    }
-}
-
-extension WatchPosition.Part {
-    /// Returns the share of the part that lies in a range; nil if there is none.
-    func clipped(from lower: Bytes, to upper: Bytes?) -> Self? {
-        let end = [to, upper].compactMap(\.self).min()
-        let start = max(from, lower)
-        return end.map { $0 <= start } ?? false ? nil : Self(from: start, to: end, version: version)
     }
 }

@@ -51,7 +51,8 @@ package struct Prepare: Hashable, Sendable {
     /// The time of the transaction's first attempt.
     package var age: Timestamp
     package var participants: [Participant]
-    /// The conditions and the steps on this tablet's keys. No step deletes a range.
+    /// The conditions and the steps on this tablet's keys. The deletion of a range needs
+    /// ``LogicVersion/combining``.
     package var part: Transaction
     /// The number of each step in the whole transaction. Both lists count `then` before `else`.
     package var places: [UInt16]
@@ -82,10 +83,7 @@ package struct Prepare: Hashable, Sendable {
         part = try Transaction(from: &reader)
         places = []
         places.reserveCapacity(part.then.count + part.else.count)
-        for step in part.allSteps {
-            guard step.key != nil else { throw .malformed("a range in a vote") }
-            places.append(try reader.uint16())
-        }
+        for _ in 0..<part.then.count + part.else.count { places.append(try reader.uint16()) }
     }
 }
 

@@ -21,6 +21,9 @@ package struct Vote: Hashable, Sendable {
     package var participantCount: Int
     package var decision: Decision
     package var results: [Result]
+    /// The participants whose votes this vote contains, in rising order (Rule M4). The list is empty
+    /// if there are two participants, and before ``LogicVersion/combining``.
+    package private(set) var voters: [TabletID] = []
 
     package init(
         tablet: TabletID, among participants: [Participant], _ decision: Decision, results: [Result]
@@ -35,17 +38,43 @@ package struct Vote: Hashable, Sendable {
     /// Whether the vote stands for all participants, which a merge has made one tablet (Rule M4).
     package var isWhole: Bool { participantCount == 1 }
 
-    /// Returns the whole vote if both votes are those of the two participants; nil otherwise.
-    package func completed(by other: Vote) -> Vote? {
-        guard participantCount == 2, participantsDigest == other.participantsDigest,
-            tablet != other.tablet
-        else { return nil }
-        var whole = self
-        (whole.tablet, whole.participantCount) = (TabletID(0), 1)
-        whole.decision = decision.joined(with: other.decision)
-        whole.results =
-            results(at: whole.decision.version) + other.results(at: whole.decision.version)
-        return whole
+    /// Whether merges have kept every other vote that this vote has met.
+    package var survivesMerges: Bool { participantCount == 2 || !voters.isEmpty }
+
+    /// Whether an answer has space for the vote.
+    package var isWithinBounds: Bool {
+        let bytes = results.reduce(0) { $0 + ($1.result.storedValue?.bytes.count ?? 0) }
+        return voters.isEmpty && results.count <= Limits.transactionOperationsMax
+            || results.count < Limits.transactionOperationsMax
+                && bytes <= Limits.transactionBytesMax
+    }
+
+    /// Lets merges join this new vote with others, if it has space for the list of voters.
+    package mutating func listVoters() {
+        if participantCount > 2, results.count < Limits.transactionOperationsMax {
+            voters = [tablet]
+        }
+    }
+
+    /// Returns the vote that a merged tablet keeps instead of two votes that are not whole.
+    package func joined(with other: Vote) -> Vote {
+        // Of two different lists of participants, neither gets all votes.
+        guard participantsDigest == other.participantsDigest, survivesMerges else { return self }
+        guard other.survivesMerges else { return other }
+        guard !voters.isEmpty || tablet != other.tablet else { return self }
+        var both = self
+        both.decision = decision.joined(with: other.decision)
+        both.voters = Set(voters + other.voters).sorted()
+        both.results = results(at: both.decision.version) + other.results(at: both.decision.version)
+        if !voters.isEmpty || !both.isWithinBounds {
+            // Both votes can contain the same voter, or parts of the same range deletion.
+            var places: Set<UInt16> = []
+            both.results = both.results.filter { places.insert($0.place).inserted }
+        }
+        if voters.isEmpty || both.voters.count >= participantCount {
+            (both.tablet, both.participantCount, both.voters) = (TabletID(0), 1, [])
+        }
+        return both
     }
 
     /// Returns the results, in which the transaction's own writes have their final `version`.
@@ -69,16 +98,27 @@ package struct Vote: Hashable, Sendable {
     }
 
     /// Layout: tablet 8 · digest 8 · participants 1 · decision 9 · count 4 · (place 2 · result)…
+    ///
+    /// The voters are a last result with the place 65,535, which older clients ignore. It has a
+    /// value with the version zero and the bytes (tablet 8)…
     func encode(to writer: inout ByteWriter) {
         writer.identifier(tablet)
         writer.uint64(participantsDigest)
         writer.uint8(UInt8(participantCount))
         decision.encode(to: &writer)
-        writer.uint32(UInt32(results.count))
-        for item in results {
+        let items = voters.isEmpty ? results : results + [encodedVoters]
+        writer.uint32(UInt32(items.count))
+        for item in items {
             writer.uint16(item.place)
             item.result.encode(to: &writer)
         }
+    }
+
+    private var encodedVoters: Result {
+        var writer = ByteWriter()
+        for voter in voters { writer.identifier(voter) }
+        let value = StoredValue(bytes: Bytes(writer.take()), version: .zero)
+        return Result(place: .max, result: .value(value))
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -93,5 +133,14 @@ package struct Vote: Hashable, Sendable {
             let place = try reader.uint16()
             results.append(Result(place: place, result: try OperationResult(from: &reader)))
         }
+        guard results.last?.place == .max, case .value(let value?) = results.last?.result,
+            value.version == .zero
+        else { return }
+        results.removeLast()
+        var list = ByteReader(value.bytes)
+        repeat {
+            voters.append(try list.identifier(TabletID.self))
+        } while !list.isAtEnd && voters.count < Limits.transactionTabletsMax
+        try list.finish()
     }
 }

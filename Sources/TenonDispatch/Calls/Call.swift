@@ -30,7 +30,7 @@ package struct Call: Sendable {
     /// The content of the request.
     private(set) var work: Work
     /// The destination of the request.
-    private(set) var route: Route
+    fileprivate(set) var route: Route
     /// The time at which the caller stops waiting.
     let deadline: Instant
     /// Whether any replica with sufficiently new data may answer (Rule S8).
@@ -208,6 +208,8 @@ struct PendingCall {
     /// all attempts use it (Rule S3).
     /// If the tablet refuses the session's time and no attempt has run, the write gets a new one.
     var session: Session?
+    /// The keyspace of a call to a part of a tablet, from its first attempt on.
+    var keyspace = KeyspaceID.default
     var stage = Stage.unrouted
     /// Whether the current attempt is a scout. An answer shows that the node is the leader.
     var isScout = false
@@ -224,6 +226,20 @@ struct PendingCall {
         swap(&self.call, &call)
         self.owner = owner
         attempts = Attempts(isWrite: self.call.isWrite)
+    }
+
+    /// Routes a write whose answer is lost to the tablet that has all its keys now, and so has its
+    /// outcome (Rule M4). The caller could not ask, because it lacks the session.
+    ///
+    /// - Returns: the tablet; nil if the call must fail as ``CallError/Kind/moved``.
+    mutating func followKeys(in directory: Directory?) -> TabletID? {
+        guard session != nil, attempts.mayHaveBeenApplied, case .write(let operation) = call.work,
+            let tablets = directory.flatMap({ TabletMap(of: keyspace, in: $0) }),
+            let holder = tablets.onlyHolder(
+                of: operation.steps ?? Transaction(conditions: [], then: [operation]))
+        else { return nil }
+        call.route = .part(holder.tablet, holder.generation)
+        return holder.tablet
     }
 
     /// Makes the slot unused.

@@ -230,7 +230,14 @@ extension Dispatch {
             guard routes.hasDirectory else { return .directory }
             guard let tabletIndex = routes.index(of: tablet),
                 routes.reference(at: tabletIndex).generation == generation
-            else { return .moved }
+            else {
+                let directory = routes.directory
+                guard let next = pending[slot].followKeys(in: directory),
+                    let nextIndex = routes.index(of: next)
+                else { return .moved }
+                return holder(at: nextIndex, for: slot, deadline, now)
+            }
+            pending[slot].keyspace = routes.reference(at: tabletIndex).keyspace
             return holder(at: tabletIndex, for: slot, deadline, now)
         case .node(let node):
             guard routes.hasDirectory else { return .directory }

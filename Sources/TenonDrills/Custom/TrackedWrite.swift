@@ -62,7 +62,7 @@ struct TrackedWrite: Sendable {
             }
             return applied(steps.map(\.0), version, tablet, now)
         case .conditionFailed, .refused, .declined: return []
-        case .sessionExpired, .duplicate, .notRun, .upkeep, .voted: return nil
+        case .sessionExpired, .duplicate, .notRun, .upkeep, .voted, .rangesDeleted: return nil
         }
     }
 

@@ -95,7 +95,8 @@ extension Outcome {
         case .transaction(let version, let succeeded, _):
             .transaction(version: version, succeeded: succeeded, results: [])
         case .voted(let vote): .voted(vote.mapResults { _ in .written })
-        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun, .declined:
+        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun, .declined,
+            .rangesDeleted:
             self
         }
     }

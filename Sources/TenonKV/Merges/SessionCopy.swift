@@ -87,11 +87,21 @@ struct SessionCopy: Hashable, Sendable {
 extension Outcome {
     /// Returns the outcome of a write that both tablets of a merge know.
     ///
-    /// The outcomes differ only for a transaction over tablets. A no vote is final for all
-    /// participants, and so are the yes votes of both of its two participants.
+    /// The outcomes differ only if the write had a part in each tablet. A no vote is final for all
+    /// participants. If the parts together are too large, the tablet no longer knows the outcome.
     func joined(with other: Outcome) -> Outcome {
-        guard case .voted(let own) = self, !own.isWhole else { return self }
-        guard case .voted(let theirs) = other, !theirs.isWhole else { return other }
-        return .voted(own.completed(by: theirs) ?? own)
+        if isPlanted(.mergeKeepsOwnOutcome) { return self }
+        switch (self, other) {
+        case (.rangesDeleted(let version, let own), .rangesDeleted(let otherVersion, let theirs)):
+            let ranges = (own + theirs).merged()
+            return ranges.count <= Limits.transactionRangesMax
+                ? .rangesDeleted(version: max(version, otherVersion), ranges) : .sessionExpired
+        case (.rangesDeleted, _): return other
+        case (.voted(let own), .voted(let theirs)) where !own.isWhole && !theirs.isWhole:
+            let vote = own.joined(with: theirs)
+            return vote.isWithinBounds ? .voted(vote) : .sessionExpired
+        case (.voted(let own), _): return own.isWhole ? self : other
+        default: return self
+        }
     }
 }

@@ -143,6 +143,8 @@ extension Outcome {
             .transaction(
                 version: version, succeeded: succeeded, results: results.map { $0.compacted() })
         case .voted(let vote): .voted(vote.mapValues { $0.compacted() })
+        case .rangesDeleted(let version, let ranges):
+            .rangesDeleted(version: version, ranges.map { $0.compacted() })
         case .written, .deleted, .conditionFailed, .sessionExpired, .duplicate, .upkeep, .refused,
             .notRun, .declined:
             self

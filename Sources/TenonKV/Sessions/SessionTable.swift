@@ -215,6 +215,17 @@ struct SessionTable {
         keepBounds()
     }
 
+    /// Joins the outcome of a further part with the outcome of a write that the table has.
+    mutating func extend(_ session: Session, by outcome: Outcome, at version: Timestamp) {
+        guard let slot = slots[session.client] else { return }
+        noteChange(of: slot)
+        // The join keeps the later first issue, which is that of the record.
+        let part = SessionCopy.Write(
+            sequence: session.sequence, firstIssue: .zero, version: version, outcome: outcome)
+        join(part, client: slot)
+        keepBounds()
+    }
+
     private mutating func join(_ write: SessionCopy.Write, client slot: Int) {
         var (outcome, firstIssue) = (write.outcome, write.firstIssue)
         let place = clients[slot].place(of: write.sequence)

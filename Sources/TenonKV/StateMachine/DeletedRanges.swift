@@ -14,6 +14,9 @@ struct DeletedRanges {
     /// The deleted ranges, in key order.
     private(set) var parts: [Part] = []
 
+    /// The deleted keys, as a normal list.
+    var ranges: [KeyInterval] { parts.isEmpty ? [] : parts.map(\.interval).merged() }
+
     /// Returns the place of the last deletion that covers `key`; nil if there is none.
     ///
     /// - Complexity: O(log parts).

@@ -126,8 +126,10 @@ extension StateMachine {
             return true
         }
         switch run.verdict.take() ?? sessions.admit(session, at: version) {
-        // With an idempotency key, the parts of a range share a session. The outcome may be that of
-        // another part, which ran in the other tablet of a merge (Rule M4).
+        case .answered(.rangesDeleted(let earlier, let done), _):
+            run.append(
+                try continueDeletion(command, of: session, after: done, earlier, at: version))
+        // A record from before logic version 5 does not name its part of the range (Rule M4).
         case .answered(.written(let first), _)
         where header.kind == .deleteRange && first < merge.lastVersion:
             run.append(.sessionExpired)
@@ -135,6 +137,10 @@ extension StateMachine {
             guard run.hasRoom(forAnswerOf: bytes) else {
                 run.verdict = .answered(outcome, bytes: bytes)
                 return false
+            }
+            if case .voted(let vote) = outcome, !vote.isWhole, try withholdsVote(from: command) {
+                run.append(.notRun(.outsideTablet))
+                break
             }
             let bytesMax = logic == .migrated ? Int.max : configuration.entryAnswerBytesMax
             run.append(repeated: outcome, bytes: bytes, atMost: bytesMax)
@@ -160,6 +166,11 @@ extension StateMachine {
             let bytes = run.append(outcome)
             if case .notRun = outcome {
                 sessions.forgo(session, client: client)
+            } else if header.kind == .deleteRange,
+                let kept = try record(ofDeletion: command, at: version)?.compacted()
+            {
+                sessions.record(
+                    kept, for: session, client: client, at: version, bytes: kept.encoded().count)
             } else {
                 sessions.record(
                     outcome.compacted(), for: session, client: client, at: version, bytes: bytes)
@@ -223,7 +234,7 @@ extension StateMachine {
     }
 
     /// Whether all keys that `operation` names still belong to the tablet.
-    private func owns(_ operation: Operation) -> Bool {
+    func owns(_ operation: Operation) -> Bool {
         // Release 0.1 accepted a range beyond the tablet, and deleted the part inside (Rule U2).
         if logic == .migrated || isPlanted(.writesBehindSplit) { return true }
         do throws(CommandRefusal) {
@@ -342,12 +353,12 @@ extension StateMachine {
     }
 
     /// Writes a range tombstone for the part of `interval` that belongs to the tablet.
-    func deleteRange(_ interval: KeyInterval, at version: Timestamp) {
+    func deleteRange(_ interval: KeyInterval, at version: Timestamp, isLate: Bool = false) {
         let clipped = interval.clipped(to: bounds)
         guard !clipped.isEmpty else { return }
         store.deleteRange(
             from: .user(clipped.lower), to: .user(clipped.upper ?? KeyInterval.aboveAllKeys),
-            at: version, logic: logic)
+            at: version, logic: logic, isLate: isLate)
         guard collectsChanges || journal.isOn else { return }
         let change = Change.deleteRange(
             from: clipped.lower.compacted(), to: clipped.upper?.compacted())

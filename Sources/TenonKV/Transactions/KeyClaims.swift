@@ -66,10 +66,10 @@ package struct KeyClaims {
         return isConflict(found)
     }
 
-    /// Two deletions of ranges take no locks, so neither can starve the other.
     private func conflicts(withRangesOf request: LockRequest) -> Bool {
         request.scanned.contains(where: deleted.overlaps)
             || request.ranges.contains(where: scanned.overlaps)
+            || request.ranges.contains(where: deleted.overlaps)
             // Tidy: the result does not depend on the order.
             || counts.contains { key, found in
                 request.ranges.covers(key)

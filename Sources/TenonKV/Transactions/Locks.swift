@@ -75,7 +75,10 @@ package struct LockRequest: Hashable, Sendable {
         keys.removeLast(keys.count - kept)
     }
 
-    package init(reads: [Bytes], writes: [Bytes], scanned: [KeyInterval] = []) {
+    package init(
+        reads: [Bytes], writes: [Bytes], scanned: [KeyInterval] = [], ranges: [KeyInterval] = []
+    ) {
+        self.ranges = ranges
         self.scanned = scanned
         self.reads = reads
         self.writes = writes
@@ -100,20 +103,23 @@ package struct LockTable {
     private var readers: [Bytes: LockHolders] = [:]
     private var sharers: [Bytes: LockHolders] = [:]
     private var scanners = RangeLocks()
+    private var deleters = RangeLocks()
 
     /// The number of locks on ranges.
-    var rangeCount: Int { scanners.count }
+    var rangeCount: Int { scanners.count + deleters.count }
 
-    /// Locks the keys and the scanned ranges of `request`, against which there are no holders.
+    /// Locks the keys and the ranges of `request`, against which there are no holders.
     mutating func lock(_ request: LockRequest, for id: TransactionID) {
         for key in request.writes { writers[key] = id }
         for key in request.reads { readers[key, default: LockHolders()].insert(id) }
         for share in request.shares { sharers[share.key, default: LockHolders()].insert(id) }
         if !request.scanned.isEmpty { scanners.lock(request.scanned, for: id) }
+        if !request.ranges.isEmpty { deleters.lock(request.ranges, for: id) }
     }
 
     mutating func unlock(_ request: LockRequest, of id: TransactionID) {
         if !request.scanned.isEmpty { scanners.unlock(id) }
+        if !request.ranges.isEmpty { deleters.unlock(id) }
         for key in request.writes {
             let holder = writers.removeValue(forKey: key)
             precondition(holder == id, "a transaction releases a lock that it does not hold")
@@ -140,7 +146,7 @@ package struct LockTable {
             if let id = writers[key] { holders.insert(id) }
             if let ids = readers[key] { ids.add(to: &holders) }
         }
-        if scanners.count > 0 { holders.formUnion(scanners.holders(against: request)) }
+        if rangeCount > 0 { holders.formUnion(rangeHolders(against: request)) }
         guard request.hasRanges else { return holders }
         // Tidy: the result is a set.
         for (key, ids) in sharers where request.scanned.covers(key) || request.ranges.covers(key) {
@@ -158,9 +164,18 @@ package struct LockTable {
         return holders
     }
 
+    /// A scanned range excludes writers, and a deleted range also readers.
+    private func rangeHolders(against request: LockRequest) -> [TransactionID] {
+        let written = request.writes + request.sharedKeys
+        let holders = scanners.holders(of: written, or: request.ranges)
+        guard deleters.count > 0 else { return holders }
+        let ranges = (request.ranges + request.scanned).merged()
+        return holders + deleters.holders(of: written + request.reads, or: ranges)
+    }
+
     /// Returns the work of checking the ranges of `operation`, as bytes that take as long to write.
     func workBytes(of operation: Operation) -> Int {
-        let count = writers.count + readers.count + sharers.count + scanners.count
+        let count = writers.count + readers.count + sharers.count + rangeCount
         guard count > 0 else { return 0 }
         func deletesRange(_ step: Operation) -> Bool {
             if case .deleteRange = step { true } else { false }
@@ -172,13 +187,19 @@ package struct LockTable {
     }
 
     /// The same work for a command without ranges.
-    var leastWorkBytes: Int { LockTable.visitBytes * scanners.count }
+    var leastWorkBytes: Int { LockTable.visitBytes * rangeCount }
 
     func isLocked(_ key: Bytes) -> Bool {
         writers[key] != nil || readers[key] != nil || sharers[key] != nil || scanners.contains(key)
+            || deleters.contains(key)
     }
 
     func writer(of key: Bytes) -> TransactionID? { writers[key] }
+
+    /// Returns the transactions that delete a range with one of `keys`.
+    func rangeDeleters(of keys: [Bytes]) -> [TransactionID] {
+        deleters.count > 0 ? deleters.holders(of: keys, or: []) : []
+    }
 }
 
 /// The transactions that hold the same lock. Most locks have one holder, which needs no allocation.

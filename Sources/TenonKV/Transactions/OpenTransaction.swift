@@ -63,6 +63,26 @@ struct PlannedWrite: Hashable {
     }
 }
 
+/// The ranges that a transaction deletes with each of its lists, as normal lists.
+struct PlannedDeletions {
+    var then: [KeyInterval] = []
+    var otherwise: [KeyInterval] = []
+
+    var isEmpty: Bool { then.isEmpty && otherwise.isEmpty }
+
+    /// Layout: two lists of ranges.
+    func encode(to writer: inout ByteWriter) {
+        then.encodeScanned(to: &writer)
+        otherwise.encodeScanned(to: &writer)
+    }
+
+    static func read(from reader: inout ByteReader) throws(DecodingError) -> Self {
+        Self(
+            then: try reader.ranges(atMost: Limits.transactionOperationsMax),
+            otherwise: try reader.ranges(atMost: Limits.transactionOperationsMax))
+    }
+}
+
 /// A transaction for which this tablet has voted yes, and whose outcome the log does not have yet.
 ///
 /// It is a class, because each look-up of a struct would retain eight arrays.
@@ -74,6 +94,8 @@ final class OpenTransaction {
     /// The writes if the conditions of all participants hold, and the writes otherwise.
     let then: [PlannedWrite]
     let otherwise: [PlannedWrite]
+    /// The deletions, which come before the writes. ``locks`` has the ranges of both lists.
+    let deletions: PlannedDeletions
     /// The size of the keys and values, which is equal on all replicas.
     let byteCount: Int
 
@@ -83,16 +105,19 @@ final class OpenTransaction {
 
     init(
         _ header: TransactionHeader, vote: Decision, locks: LockRequest, then: [PlannedWrite],
-        otherwise: [PlannedWrite]
+        otherwise: [PlannedWrite], deletions: PlannedDeletions
     ) {
         self.header = header
         self.vote = vote
-        let scanned = locks.scanned.map {
-            KeyInterval(lower: $0.lower.compacted(), upper: $0.upper?.compacted())
-        }
+        let scanned = locks.scanned.map { $0.compacted() }
+        self.deletions = PlannedDeletions(
+            then: deletions.then.map { $0.compacted() },
+            otherwise: deletions.otherwise.map { $0.compacted() })
+        let deleted = self.deletions.then + self.deletions.otherwise
+        let ranges = deleted.isEmpty || isPlanted(.deletedRangeUnlocked) ? [] : deleted.merged()
         var kept = LockRequest(
             reads: locks.reads.map { $0.compacted() }, writes: locks.writes.map { $0.compacted() },
-            scanned: scanned)
+            scanned: scanned, ranges: ranges)
         kept.shares = locks.shares
         self.locks = kept
         self.then = then.map(\.compacted)
@@ -100,7 +125,7 @@ final class OpenTransaction {
         var bytes = 0
         for key in locks.reads { bytes += Self.keyOverheadBytes + key.count }
         for key in locks.writes { bytes += Self.keyOverheadBytes + key.count }
-        for range in scanned {
+        for range in scanned + deleted {
             bytes += Self.keyOverheadBytes + range.lower.count
             if let upper = range.upper { bytes += Self.keyOverheadBytes + upper.count }
         }
@@ -126,7 +151,8 @@ final class OpenTransaction {
         if !locks.scanned.isEmpty { locks.scanned.encodeScanned(to: &writer) }
     }
 
-    static func read(from reader: inout ByteReader, shares: [Share]) throws(DecodingError)
+    static func read(from reader: inout ByteReader, shares: [Share], deletions: PlannedDeletions)
+        throws(DecodingError)
         -> OpenTransaction
     {
         let header = try TransactionHeader(from: &reader)
@@ -136,7 +162,9 @@ final class OpenTransaction {
         let scanned = reader.remaining == 0 ? [] : try reader.scannedRanges()
         var locks = LockRequest(reads: reads, writes: writes, scanned: scanned)
         locks.shares = shares
-        return OpenTransaction(header, vote: vote, locks: locks, then: then, otherwise: otherwise)
+        return OpenTransaction(
+            header, vote: vote, locks: locks, then: then, otherwise: otherwise, deletions: deletions
+        )
     }
 }
 

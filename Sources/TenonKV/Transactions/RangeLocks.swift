@@ -1,6 +1,6 @@
 internal import TenonCore
 
-/// The shared locks of open transactions on the ranges that they have scanned (Rule S10).
+/// The locks of open transactions on the ranges that they have scanned, or delete (Rule S10).
 struct RangeLocks {
     private struct Lock {
         let range: KeyInterval
@@ -42,14 +42,12 @@ struct RangeLocks {
         return before > 0 && locks[before - 1].reach.map { key < $0 } ?? true
     }
 
-    /// Returns the transactions whose ranges `request` would write in.
+    /// Returns the transactions that lock one of `keys`, or a part of the normal list `ranges`.
     ///
-    /// - Complexity: O(log locks) for each key. A request that meets a lock, or that deletes a
-    ///   range, visits all locks once.
-    func holders(against request: LockRequest) -> [TransactionID] {
-        let (keys, ranges) = (
-            (request.writes + request.sharedKeys).filter(contains).sorted(), request.ranges
-        )
+    /// - Complexity: O(log locks) for each key. A call that meets a lock, or that has a range,
+    ///   visits all locks once.
+    func holders(of keys: [Bytes], or ranges: [KeyInterval]) -> [TransactionID] {
+        let keys = keys.filter(contains).sorted()
         guard !keys.isEmpty || !ranges.isEmpty else { return [] }
         return locks.filter { lock in
             let lower = lock.range.lower

@@ -69,17 +69,21 @@ extension StateMachine {
             locks = LockRequest(reads: locks.reads, writes: locks.writes)
         }
         locks.shares = verdict.shares
+        let deletions = PlannedDeletions(
+            then: then?.deleted.ranges ?? [], otherwise: otherwise.deleted.ranges)
         transactions.add(
             OpenTransaction(
                 header, vote: decision, locks: locks, then: then?.finalWrites ?? [],
-                otherwise: otherwise.finalWrites), sharing: verdict)
+                otherwise: otherwise.finalWrites, deletions: deletions), sharing: verdict)
         events.append(.voted(header, decision))
         let thenCount = found.count - otherwise.answers.count
         let results = found.indices.map { index in
             let step = index < thenCount ? index : part.then.count + index - thenCount
             return Vote.Result(place: prepare.places[step], result: found[index])
         }
-        return .voted(Vote(tablet: tablet, among: header.participants, decision, results: results))
+        var vote = Vote(tablet: tablet, among: header.participants, decision, results: results)
+        if logic >= .combining { vote.listVoters() }
+        return .voted(vote)
     }
 
     /// Writes the values of an open transaction. The command's version is above the decision's, so
@@ -99,6 +103,9 @@ extension StateMachine {
         }
         defer { run.reads.endCommand() }
         write(transactions.end(id, with: decision))
+        for range in decision.succeeded ? open.deletions.then : open.deletions.otherwise {
+            deleteRange(range, at: decision.version, isLate: true)
+        }
         write(
             writes,
             at: isPlanted(.commitAtOwnVersion) ? vote.version : decision.version, by: version, run)
@@ -193,10 +200,12 @@ extension StateMachine {
     /// Returns the lowest vote of the open transactions that write one of `keys`; nil if there is
     /// none.
     package func lowestVote(writing keys: [Bytes]) -> Timestamp? {
-        keys.compactMap { key in
+        let votes = keys.compactMap { key in
             locks.writer(of: key).flatMap { transactions.open[$0]?.vote.version }
                 ?? transactions.sums[key]?.first?.vote
-        }.min()
+        }
+        let deleting = locks.rangeDeleters(of: keys).compactMap { transactions.open[$0] }
+        return (votes + deleting.map(\.vote.version)).min()
     }
 
     /// Returns the pool of the shared lock on `key`; nil if the key has no such lock.
@@ -219,6 +228,7 @@ extension StateMachine {
         return transactions.open.values.lazy
             .filter {
                 $0.locks.writes.contains(where: interval.contains)
+                    || $0.locks.ranges.overlaps(interval)
                     || $0.locks.shares.contains { interval.contains($0.key) }
             }.map(\.vote.version).min()
     }

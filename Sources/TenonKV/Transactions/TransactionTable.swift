@@ -10,6 +10,7 @@ internal import TenonStore
 ///
 ///     key  3 · tablet 8 · id 24     value  1 · open transaction, or 2 · header · decision,
 ///                                   or 3 · count 4 · shares · length 4 · amounts · open transaction
+///                                   or 4 · deletions · the fields of 3
 ///
 /// - Invariant: A transaction is open or remembered, never both. Only open transactions hold locks.
 struct TransactionTable {
@@ -132,8 +133,10 @@ struct TransactionTable {
         var writer = ByteWriter()
         if let transaction = open[id] {
             let shares = transaction.locks.shares
-            writer.uint8(shares.isEmpty ? 1 : 3)
-            if !shares.isEmpty {
+            let kind: UInt8 = !transaction.deletions.isEmpty ? 4 : shares.isEmpty ? 1 : 3
+            writer.uint8(kind)
+            if kind == 4 { transaction.deletions.encode(to: &writer) }
+            if kind != 1 {
                 writer.uint32(UInt32(shares.count))
                 for share in shares { share.encode(to: &writer) }
                 var amounts = ByteWriter()
@@ -161,6 +164,9 @@ struct TransactionTable {
         switch try reader.uint8() {
         case 1: try restoreOpen(id, hasShares: false, from: &reader)
         case 3: try restoreOpen(id, hasShares: true, from: &reader)
+        case 4:
+            let deletions = try PlannedDeletions.read(from: &reader)
+            try restoreOpen(id, hasShares: true, deletions, from: &reader)
         case 2: commits[id] = (try TransactionHeader(from: &reader), try Decision(from: &reader))
         case let kind: throw .unknownKind(field: "transaction", value: UInt64(kind))
         }
@@ -169,7 +175,8 @@ struct TransactionTable {
     }
 
     private mutating func restoreOpen(
-        _ id: TransactionID, hasShares: Bool, from reader: inout ByteReader
+        _ id: TransactionID, hasShares: Bool, _ deletions: PlannedDeletions = PlannedDeletions(),
+        from reader: inout ByteReader
     ) throws(DecodingError) {
         var (shares, amounts) = ([Share](), ByteReader(Bytes()))
         if hasShares {
@@ -179,7 +186,8 @@ struct TransactionTable {
             amounts = ByteReader(
                 try reader.lengthPrefixedBytes("amounts", atMost: reader.remaining))
         }
-        let transaction = try OpenTransaction.read(from: &reader, shares: shares)
+        let transaction = try OpenTransaction.read(
+            from: &reader, shares: shares, deletions: deletions)
         guard transaction.header.id == id, locks.holders(against: transaction.locks).isEmpty
         else { throw .malformed("locks of write \(id.sequence) of client \(id.client)") }
         add(transaction, sharing: ShareVerdict())

@@ -302,7 +302,8 @@ extension Answer {
             return results.reduce(0) { $0 + ($1.storedValue?.bytes.count ?? 0) }
         case .voted(let vote):
             return vote.results.reduce(0) { $0 + ($1.result.storedValue?.bytes.count ?? 0) }
-        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun, .declined:
+        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun, .declined,
+            .rangesDeleted:
             return 0
         }
     }

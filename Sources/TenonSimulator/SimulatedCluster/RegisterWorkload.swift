@@ -132,7 +132,7 @@ package final class RegisterWorkload {
         case .sessionExpired, .duplicate, .notRun:
             operation.result = .unknown
             operation.at = nil
-        case .transaction, .upkeep, .refused, .voted, .declined:
+        case .transaction, .upkeep, .refused, .voted, .declined, .rangesDeleted:
             preconditionFailure("a register write came to \(outcome)")
         }
     }

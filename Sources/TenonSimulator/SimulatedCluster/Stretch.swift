@@ -181,7 +181,7 @@ extension Stretch {
         return addition
     }
 
-    private func transaction(_ short: Transaction) -> Transaction {
+    func transaction(_ short: Transaction) -> Transaction {
         Transaction(
             conditions: short.conditions.map {
                 KeyCondition(key: key($0.key), condition: condition($0.condition))
@@ -241,7 +241,8 @@ extension Stretch {
         case .transaction(let version, let succeeded, let results):
             .transaction(version: version, succeeded: succeeded, results: results.map { short($0) })
         case .voted(let vote): .voted(vote.mapResults { short($0) })
-        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun, .declined:
+        case .written, .deleted, .sessionExpired, .duplicate, .upkeep, .refused, .notRun, .declined,
+            .rangesDeleted:
             long
         }
     }

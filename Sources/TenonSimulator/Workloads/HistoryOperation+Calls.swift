@@ -99,7 +99,8 @@ extension HistoryOperation {
         case .refused:
             result = .fail
             at = nil
-        case .upkeep, .voted, .declined: preconditionFailure("\(action) came to \(outcome)")
+        case .upkeep, .voted, .declined, .rangesDeleted:
+            preconditionFailure("\(action) came to \(outcome)")
         }
     }
 }

@@ -109,7 +109,9 @@ struct SessionUnderTest {
             writes[place].refusalCount += 1
             if writes[place].refusalCount == SessionUnderTest.refusalsMax { giveUp(place) }
             return nil
-        case .written, .deleted, .conditionFailed, .transaction, .upkeep, .voted, .declined: break
+        case .written, .deleted, .conditionFailed, .transaction, .upkeep, .voted, .declined,
+            .rangesDeleted:
+            break
         }
         if let first = writes[place].outcome {
             guard first != outcome else { return nil }

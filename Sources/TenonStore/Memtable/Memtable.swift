@@ -67,12 +67,13 @@ final class Memtable: @unchecked Sendable {
 
     /// Deletes all versions below `version` in the range.
     func insertTombstone(
-        from lower: [UInt8], to upper: [UInt8], at version: Timestamp, logic: LogicVersion
+        from lower: [UInt8], to upper: [UInt8], at version: Timestamp, logic: LogicVersion,
+        isLate: Bool = false
     ) {
-        beginWrite(at: version)
+        beginWrite(at: isLate ? max(version, lastVersion) : version)
         self.logic = max(self.logic, logic)
         let deletion = RangeDeletion(lower: lower, upper: upper, version: version)
-        tombstones.append(deletion)
+        tombstones.insert(deletion)
         if sampler.isDue(after: deletion.bytes) {
             sampler.take(lower, at: version, isTombstone: true)
         }

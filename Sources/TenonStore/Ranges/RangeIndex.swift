@@ -33,6 +33,15 @@ struct RangeIndex: Sendable {
         }
     }
 
+    /// Adds a deletion at `place`, and builds the groups from there on again.
+    mutating func insert(_ deletion: RangeDeletion, at place: Int) {
+        guard place < deletions.count else { return append(deletion) }
+        let later = [deletion] + deletions[place...]
+        deletions.removeSubrange(place...)
+        for height in unions.indices { unions[height].removeSubrange((place >> height)...) }
+        for deletion in later { append(deletion) }
+    }
+
     /// The last deletion of `key` among `places`; nil if there is none.
     func last(covering key: [UInt8], among places: Range<Int>) -> RangeDeletion? {
         var rest = places

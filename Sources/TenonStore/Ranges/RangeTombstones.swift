@@ -50,11 +50,18 @@ struct RangeTombstones: Sendable {
         precondition(
             deletion.version >= newestVersion,
             "a range deletion at \(deletion.version) after one at \(newestVersion)")
+        insert(deletion)
+    }
+
+    /// Adds a deletion of any version.
+    ///
+    /// - Complexity: O(log n) for this deletion and each newer deletion, amortised.
+    mutating func insert(_ deletion: RangeDeletion) {
         guard compareKeys(deletion.lower, deletion.upper) < 0 else { return }
         var deletion = deletion
         if deletion.upper == RangeDeletion.openEnd { deletion.upper = RangeDeletion.openEnd }
         bytes += deletion.bytes
-        index.append(deletion)
+        index.insert(deletion, at: count(through: deletion.version))
     }
 
     // MARK: Asking

@@ -127,13 +127,15 @@ package final class Store {
     /// The store writes a single range tombstone. A transaction deletes its ranges before its other
     /// writes, which stay visible. The memtable must not be frozen in between.
     ///
-    /// - Parameter logic: the logic version of the command, which limits the formats (Rule U1).
+    /// - Parameters:
+    ///   - logic: the logic version of the command, which limits the formats (Rule U1).
+    ///   - isLate: whether keys outside the range may have newer versions already.
     package func deleteRange(
         from lower: StoreKey, to upper: StoreKey, at version: Timestamp,
-        logic: LogicVersion = .newest
+        logic: LogicVersion = .newest, isLate: Bool = false
     ) {
         memtable.insertTombstone(
-            from: lower.prefixed, to: upper.prefixed, at: version, logic: logic)
+            from: lower.prefixed, to: upper.prefixed, at: version, logic: logic, isLate: isLate)
     }
 
     // MARK: Flush and history

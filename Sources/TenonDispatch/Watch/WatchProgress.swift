@@ -1,5 +1,5 @@
-internal import TenonCore
-internal import TenonWire
+package import TenonCore
+package import TenonWire
 
 /// The state of a watch in the client: one *lane* for each tablet, with the changes that the caller
 /// has not taken yet (Rule S11).
@@ -8,9 +8,27 @@ internal import TenonWire
 /// memory, and delays no other watch.
 ///
 /// - Invariant: Each change is reported once, and the changes of a lane in the order of versions.
-struct WatchProgress {
+package struct WatchProgress: Sendable {
+    /// A range of keys, and the version up to which its changes were reported.
+    package struct Part: Hashable, Sendable {
+        package var from: Bytes
+        package var to: Bytes?
+        package var version: Timestamp
+
+        package init(from: Bytes, to: Bytes? = nil, version: Timestamp) {
+            (self.from, self.to, self.version) = (from, to, version)
+        }
+
+        /// Returns the share of the part that lies in a range; nil if there is none.
+        package func clipped(from lower: Bytes, to upper: Bytes?) -> Part? {
+            let keys = KeyInterval(lower: from, upper: to)
+                .clipped(to: KeyInterval(lower: lower, upper: upper))
+            return keys.isEmpty ? nil : Part(from: keys.lower, to: keys.upper, version: version)
+        }
+    }
+
     /// A request for a lane. A lane has at most one request of each kind under way.
-    struct Poll: Hashable {
+    package struct Poll: Hashable, Sendable {
         let lane: Int
         /// Whether the request moves the tablet's clock, instead of waiting for a change.
         let isReaching: Bool
@@ -19,7 +37,7 @@ struct WatchProgress {
     private struct Lane {
         let number: Int
         /// The keys, and the version up to which the tablet has sent their changes.
-        var part: WatchPosition.Part
+        var part: Part
         /// The tablet of the keys; nil until ``divide(among:)``.
         var tablet: Participant?
         var changes: ArraySlice<VersionedChange> = []
@@ -33,33 +51,28 @@ struct WatchProgress {
     private var lanes: [Lane]
     private var underWay: Set<Poll> = []
     private var nextNumber: Int
-    private let epoch: Epoch
-    private let origin: TokenOrigin?
     private let isInOrder: Bool
 
-    init(_ start: WatchPosition, isInOrder: Bool) {
-        lanes = start.parts.enumerated().map { Lane(number: $0, part: $1) }
+    package init(_ start: [Part], isInOrder: Bool) {
+        lanes = start.enumerated().map { Lane(number: $0, part: $1) }
         nextNumber = lanes.count
-        epoch = start.epoch
-        origin = start.origin
         self.isInOrder = isInOrder
     }
 
     /// The position up to which all changes are reported.
-    var position: WatchPosition {
-        let parts = lanes.map { lane in
+    package var position: [Part] {
+        lanes.map { lane in
             var part = lane.part
             part.version = lane.changes.first?.version.previous ?? part.version
             return part
         }
-        return WatchPosition(parts, epoch: epoch, origin: origin)
     }
 
     /// Whether a lane needs ``divide(among:)`` before it can ask.
-    var needsTablets: Bool { lanes.contains { $0.tablet == nil && $0.changes.isEmpty } }
+    package var needsTablets: Bool { lanes.contains { $0.tablet == nil && $0.changes.isEmpty } }
 
     /// Gives each lane without a tablet its tablet. A lane over several tablets becomes several.
-    mutating func divide(among tablets: [TabletDescriptor]) {
+    package mutating func divide(among tablets: [TabletDescriptor]) {
         lanes = lanes.flatMap { lane -> [Lane] in
             guard lane.tablet == nil, lane.changes.isEmpty else { return [lane] }
             return tablets.compactMap { tablet in
@@ -102,7 +115,8 @@ struct WatchProgress {
     ///
     /// For one order over tablets, an idle tablet must promise that it has no older change. Its
     /// request makes the tablet reach the newest version that waits here (Rule S8).
-    mutating func nextPolls() -> [(poll: Poll, tablet: Participant, request: WatchRequest)] {
+    package mutating func nextPolls() -> [(poll: Poll, tablet: Participant, request: WatchRequest)]
+    {
         joinLanes()
         let waiting = isInOrder ? lanes.compactMap(\.changes.last?.version).max() : nil
         var polls: [(Poll, Participant, WatchRequest)] = []
@@ -121,7 +135,7 @@ struct WatchProgress {
     }
 
     /// Takes the answer to a request. Two answers for a lane may overlap.
-    mutating func received(_ batch: ChangeBatch, for poll: Poll) {
+    package mutating func received(_ batch: ChangeBatch, for poll: Poll) {
         guard let place = end(poll) else { return }
         let known = lanes[place].part.version
         let limit = meetingVersion(at: place) ?? .newest
@@ -131,7 +145,7 @@ struct WatchProgress {
     }
 
     /// Notes that a request got no answer. If the tablet was split, the lane is divided again.
-    mutating func failed(_ poll: Poll, hasMoved: Bool) {
+    package mutating func failed(_ poll: Poll, hasMoved: Bool) {
         guard let place = end(poll), hasMoved else { return }
         lanes[place].tablet = nil
     }
@@ -143,7 +157,7 @@ struct WatchProgress {
     }
 
     /// Removes and returns the changes of the lowest version that may be reported; nil for none.
-    mutating func nextEvent() -> WatchEvent? {
+    package mutating func nextEvent() -> (version: Timestamp, changes: [Change])? {
         guard let version = lanes.compactMap(\.changes.first?.version).min(),
             !isInOrder || lanes.allSatisfy({ $0.part.version >= version })
         else { return nil }
@@ -155,6 +169,6 @@ struct WatchProgress {
             // An empty slice would keep its whole answer in memory.
             if lanes[place].changes.isEmpty { lanes[place].changes = [] }
         }
-        return WatchEvent(version: version, changes: changes, position: position)
+        return (version, changes)
     }
 }
