@@ -78,7 +78,7 @@ package struct WorkloadCall: Sendable {
     /// The index of the node to ask first, modulo the number of nodes. Nil stands for the node that
     /// the client asked last.
     package var rank: Int?
-    /// The generation of ``tablet`` for which a read was made. The call fails if the tablet has
+    /// The generation of ``tablet`` for which a body was made. The call fails if the tablet has
     /// changed. Nil routes the call by its first key.
     package var generation: Generation?
 

@@ -264,7 +264,7 @@
             case .directoryUnpaged: "borders"
             case .refusedInMemory, .commitForgottenEarly, .sessionForgetsNo, .sharedLocksLeftOut,
                 .readPassesLock, .commitAtOwnVersion, .watchPassesOpen, .watchPassesSnapshot,
-                .expiryIgnoresVersion, .expiryIgnoresLocks, .dueValuePasses:
+                .expiryIgnoresVersion, .expiryIgnoresLocks, .dueValuePasses, .deletedRangeUnlocked:
                 "transactions"
             case .purgeDropsNeededTombstone, .purgePassesFloor, .garbageIgnored: "aging"
             case .shareIgnoresHolders, .sumWrittenEarly: "payday"
@@ -295,6 +295,7 @@
                 .readPassesLock, .splitWhileOpen:
                 [.noCycles, .bankTotal]
             case .phantomPasses, .rangeLocksLeftOut: [.noCycles]
+            case .deletedRangeUnlocked: [.rangesGoAtOnce]
             case .shareIgnoresHolders: [.boundsKept]
             case .sumWrittenEarly: [.sumsExact, .boundsKept]
             case .commitAtOwnVersion: [.bankTotal]

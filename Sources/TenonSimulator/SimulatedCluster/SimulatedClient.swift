@@ -11,6 +11,17 @@ package enum CallResult: Sendable {
     case notApplied(Refusal?)
     /// The request may have run. The deadline passed, or a node refused a later attempt.
     case unknown(Refusal?)
+
+    /// Stands for ``CallError/Kind/moved``, which no node sends.
+    fileprivate static let moved = Refusal(.staleDescriptor, "the client knows another generation")
+
+    /// Whether a call has failed because its tablet has changed since the call was made.
+    var hasMoved: Bool {
+        switch self {
+        case .answer: false
+        case .notApplied(let refusal), .unknown(let refusal): refusal == CallResult.moved
+        }
+    }
 }
 
 /// A program that makes one call at a time to a simulated cluster.
@@ -91,12 +102,14 @@ package final class SimulatedClient {
         let (deadline, firstLink) = (cluster.now + timeout, rank.map { $0 % cluster.hosts.count })
         let isRepeated =
             !draws.happens(percent: UInt64(manners.singleAttempts)) || cluster.areClientsPatient
-        if let directory = imposedDirectory(firstRank: firstLink) { loop.adopt(directory) }
+        if generation == nil, let directory = imposedDirectory(firstRank: firstLink) {
+            loop.adopt(directory)
+        }
         let part =
             manners.expectsBorders && generation == nil
             ? TabletPart(of: body, in: loop.directory, founding: tablet) : nil
         var call =
-            generation.map { Call(work: .ask(body), route: .part(tablet, $0), deadline: deadline) }
+            generation.map { Self.call(body, route: .part(tablet, $0), deadline: deadline) }
             ?? part?.call(deadline: deadline) ?? makeCall(body, tablet: tablet, deadline: deadline)
         (call.firstLink, call.isRepeated) = (firstLink, isRepeated)
         loop.submit(call) { [weak self] end in
@@ -112,13 +125,25 @@ package final class SimulatedClient {
         }
     }
 
-    /// Returns the tablet of the default keyspace that contains `key`, as far as the client knows.
-    package func participant(holding key: Bytes, founding: TabletID) -> Participant {
-        let tablet = loop.directory?.tablet(of: .default, holding: stretch.key(key))
-        return Participant(tablet: tablet?.id ?? founding, generation: tablet?.generation ?? .first)
+    /// The tablets of the default keyspace, as the client knows them or would learn them.
+    var tabletMap: TabletMap? {
+        loop.directory.flatMap { TabletMap(of: .default, in: $0) }
+            ?? cluster.hosts.lazy.compactMap { $0.node?.cluster.directory }
+            .compactMap { TabletMap(of: .default, in: $0) }.first
     }
 
     // MARK: Requests
+
+    /// Returns the call for a request that has its padding and its session already.
+    private static func call(_ body: RequestBody, route: Call.Route, deadline: Instant) -> Call {
+        guard case .write(let bytes) = body else {
+            return Call(work: .ask(body), route: route, deadline: deadline)
+        }
+        let command = command(in: bytes)
+        return Call(
+            work: .write(command.operation), route: route, deadline: deadline,
+            context: command.session.map { .replacingSession(of: nil, by: $0) })
+    }
 
     /// Returns the call for a request, with padded keys and values.
     private func makeCall(_ body: RequestBody, tablet: TabletID, deadline: Instant) -> Call {
@@ -199,6 +224,7 @@ package final class SimulatedClient {
             // see a single history for each key.
             return .answer((stretch.isNone ? answer : stretch.short(answer)).standing(in: tablet))
         case .failure(let error):
+            if error.kind == .moved { lastRefusal = CallResult.moved }
             // A node can already deny the request for the directory.
             let refusal = error.kind == .denied ? Refusal(.denied, error.message) : lastRefusal
             return error.outcome == .unknown ? .unknown(refusal) : .notApplied(refusal)

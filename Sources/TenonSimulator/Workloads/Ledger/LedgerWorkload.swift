@@ -1,5 +1,6 @@
 package import TenonChecker
 package import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
 extension Check {
@@ -11,20 +12,23 @@ extension Check {
     package static let valuesStay = Check("values stay for their lifetime")
     /// No transaction that begins after the end of a lifetime reads the value (Rule S12).
     package static let valuesEnd = Check("values end with their lifetime")
+    /// A repetition of a committed transaction never gets another outcome (Rule M4).
+    package static let outcomesStay = Check("repeated transactions keep their outcome")
 }
 
 /// One bank with accounts in all tablets (Rules S10 to S12).
 ///
 /// Tellers move money between tablets. An auditor sums all accounts at one version. A watcher
-/// follows the changes, and a porter writes values that expire.
+/// follows the changes, and a porter writes values that expire. Two clerks keep ``LedgerNotes``.
 package final class LedgerWorkload: Workload {
     package static let name = "ledger"
     static let accountsPerRoom = 5
     private static let openingBalance = 100
     private static let tellers = 5
     private static let (auditor, watcher, porter) = (tellers, tellers + 1, tellers + 2)
+    private static let clerks = porter + 1...porter + 2
 
-    package let clientCount = LedgerWorkload.porter + 1
+    package let clientCount = LedgerWorkload.clerks.upperBound + 1
     /// The checks of other histories know only single tablets, so this history stays private.
     package let history: [HistoryOperation] = []
 
@@ -46,6 +50,11 @@ package final class LedgerWorkload: Workload {
     /// The version of the audit under way, and its values so far.
     private var audit: (version: Timestamp, values: [StoredValue?])?
     private var watchers: [LedgerWatcher]
+    /// The index of the watcher whose request is under way.
+    private var watching = 0
+    /// The version of the value that the last get of each account has returned.
+    private var finalVersions: [Bytes: Timestamp] = [:]
+    private var notes: LedgerNotes
     /// The porter's last write of each key, if it was acknowledged, and the end of its lifetime.
     private var passes: [Bytes: (value: Bytes, due: Timestamp)] = [:]
     /// The lifetime of each value of the porter that must end on time.
@@ -61,8 +70,11 @@ package final class LedgerWorkload: Workload {
         rooms = KeyRoom.rooms(of: LedgerWorkload.name, in: parameters)
         accounts = rooms.flatMap { (0..<LedgerWorkload.accountsPerRoom).map($0.key) }
         generator = SeededGenerator(seed: parameters.seed)
-        watchers = rooms.map(LedgerWatcher.init)
-        working = Set(0...LedgerWorkload.porter)
+        watchers = rooms.enumerated().map {
+            LedgerWatcher($1, isInOrder: (parameters.seed &+ UInt64($0)).isMultiple(of: 2))
+        }
+        notes = LedgerNotes(in: rooms)
+        working = Set(0...LedgerWorkload.clerks.upperBound)
     }
 
     // MARK: Calls
@@ -71,8 +83,12 @@ package final class LedgerWorkload: Workload {
         -> WorkloadCall?
     {
         if running[place] == nil {
-            guard !moment.isClosing else { return closingCall(at: place) }
-            if let read = read(at: place) { return read }
+            guard !moment.isClosing else { return closingCall(of: client, at: place) }
+            if place == LedgerWorkload.watcher {
+                watching = Int(generator.below(UInt64(watchers.count)))
+                return watchers[watching].call(of: client, isClosing: false, &generator)
+            }
+            if let read = read(of: client, at: place) { return read }
             count += 1
             let session = Session(
                 client: ClientID(high: parameters.seed, low: UInt64(place)),
@@ -80,22 +96,35 @@ package final class LedgerWorkload: Workload {
                 firstIssue: max(Timestamp(moment.wallTime), newestVersion),
                 lowWaterMark: SequenceNumber(count))
             running[place] = ScriptedTransaction(
-                place == LedgerWorkload.porter ? pass() : transfer(), session, worker: place,
-                now: moment.now)
+                transaction(at: place), session, worker: place, now: moment.now)
+            running[place]?.isRepeated =
+                LedgerWorkload.clerks.contains(place) && generator.happens(percent: 10)
         }
         return running[place]?.nextCall(of: client, parameters, moment, &generator)
     }
 
-    /// Returns a read for a client; nil if the client begins a transaction instead.
-    private func read(at place: Int) -> WorkloadCall? {
+    private func transaction(at place: Int) -> Transaction {
         switch place {
-        case LedgerWorkload.watcher: return watch(generator.pick(watchers), isClosing: false)
+        case LedgerWorkload.porter: pass()
+        case LedgerWorkload.clerks: notes.transaction(number: count, &generator)
+        default: transfer()
+        }
+    }
+
+    /// Returns a read for a client; nil if the client begins a transaction instead.
+    private func read(of client: SimulatedClient, at place: Int) -> WorkloadCall? {
+        switch place {
+        case LedgerWorkload.clerks:
+            return generator.happens(percent: 40) ? get(generator.pick(notes.keys)) : nil
         case LedgerWorkload.auditor:
-            let room = rooms[(audit?.values.count ?? 0) / LedgerWorkload.accountsPerRoom]
-            let keys = (0..<LedgerWorkload.accountsPerRoom).map(room.key)
+            let tablets = client.tabletMap
+            let rest = accounts.dropFirst(audit?.values.count ?? 0).prefix(Self.accountsPerRoom)
+            let holders = rest.map { tablets?.holder(of: client.stretch.key($0)) }
+            let keys = Array(rest.prefix(holders.prefix { $0 == holders[0] }.count))
             let staleness: Staleness = generator.happens(percent: 30) ? .any : .none
             return WorkloadCall(
-                .getMany(keys: keys, at: audit?.version, staleness: staleness), tablet: room.tablet,
+                .getMany(keys: keys, at: audit?.version, staleness: staleness),
+                tablet: parameters.tablet(holding: keys[0]),
                 timeout: .seconds(1), rank: staleness == .any ? Int(generator.below(8)) : nil)
         case LedgerWorkload.porter:
             return briefKey == nil && generator.happens(percent: 60) ? get(passKey()) : nil
@@ -108,15 +137,8 @@ package final class LedgerWorkload: Workload {
             .get(key: key, at: nil), tablet: parameters.tablet(holding: key), timeout: timeout)
     }
 
-    private func watch(_ watcher: LedgerWatcher, isClosing: Bool) -> WorkloadCall {
-        WorkloadCall(
-            .watch(watcher.request(isClosing: isClosing, &generator)), tablet: watcher.room.tablet,
-            timeout: isClosing ? Simulation.livenessBound : .milliseconds(400),
-            rank: Int(generator.below(8)))
-    }
-
     /// After the load, the last client reads all accounts, and brings all watches to their end.
-    private func closingCall(at place: Int) -> WorkloadCall? {
+    private func closingCall(of client: SimulatedClient, at place: Int) -> WorkloadCall? {
         guard working == [place] else {
             working.remove(place)
             return nil
@@ -125,7 +147,11 @@ package final class LedgerWorkload: Workload {
             closedAccounts += 1
             return get(accounts[closedAccounts - 1], timeout: Simulation.livenessBound)
         }
-        return watchers.first { !$0.isAtEnd }.map { watch($0, isClosing: true) }
+        guard let index = watchers.firstIndex(where: { $0.isBehind(finalVersions) }) else {
+            return nil
+        }
+        watching = index
+        return watchers[index].call(of: client, isClosing: true, &generator)
     }
 
     /// Returns a transfer. Some transfers also depend on an account that they do not write.
@@ -195,28 +221,41 @@ package final class LedgerWorkload: Workload {
         case (.write, _):
             if case .answer(.outcome(let outcome, _)) = result { checkEnds(in: outcome) }
             guard running[place]?.ended(result, now: moment.now, &generator) == true,
-                let operation = running.removeValue(forKey: place)?.operation
+                let script = running.removeValue(forKey: place)
             else { return }
-            newestVersion = max(newestVersion, operation.version ?? .zero)
-            place == LedgerWorkload.porter ? notePass(operation) : noteTransfer(operation)
+            note(script, at: place)
         case (.watch(let request), _):
-            guard let index = watchers.firstIndex(where: { $0.room.prefix == request.from }),
-                let text = watchers[index].ended(request, result, isClosing: !request.mayWait)
+            guard let text = watchers[watching].ended(request, result, newest: newestVersion)
             else { return }
             found.append(CheckFailure(.watchesComplete, text))
         case (.getMany, _): continueAudit(result)
         case (.get(let key, _, _), .answer(.value(let value, let point)))
         where !accounts.contains(key):
             checkPass(key, value, at: point.version)
+            if notes.keys.contains(key) { notes.saw(value, of: key, at: point.version) }
         case (.get(let key, _, _), .answer(.value(let value, _))):
             var operation = HistoryOperation(
                 worker: place, sentAt: sentAt, answeredAt: nil, action: .get(key: key), result: .ok)
             operation.note(result, now: moment.now)
             operations.append(operation)
             balances[key] = value?.bytes
+            finalVersions[key] = value?.version
         case (.get(let key, _, _), _) where call.timeout == Simulation.livenessBound:
             found.append(CheckFailure(.liveness, "\(key) cannot be read at the end: \(result)"))
         default: break
+        }
+    }
+
+    private func note(_ script: ScriptedTransaction, at place: Int) {
+        let operation = script.operation
+        newestVersion = max(newestVersion, operation.version ?? .zero)
+        if let ending = script.contradiction {
+            found.append(CheckFailure(.outcomesStay, "\(operation) is repeated as \(ending)"))
+        }
+        switch place {
+        case LedgerWorkload.porter: notePass(operation)
+        case LedgerWorkload.clerks: notes.note(operation)
+        default: noteTransfer(operation)
         }
     }
 
@@ -237,9 +276,7 @@ package final class LedgerWorkload: Workload {
     }
 
     private func continueAudit(_ result: CallResult) {
-        guard case .answer(.values(let values, let point)) = result,
-            values.count == LedgerWorkload.accountsPerRoom
-        else { return audit = nil }
+        guard case .answer(.values(let values, let point)) = result else { return audit = nil }
         let all = (audit?.values ?? []) + values
         audit = all.count < accounts.count ? (point.version, all) : nil
         let amounts = all.compactMap { $0.map { LedgerWorkload.balance($0.bytes) } }
@@ -288,7 +325,11 @@ package final class LedgerWorkload: Workload {
 
     package func failures() -> [CheckFailure] {
         let cycle = TransactionCheck.violation(in: operations).map { CheckFailure(.noCycles, $0) }
-        let gaps = watchers.compactMap { $0.violation(replaced: replaced, balances: balances) }
-        return (cycle.map { [$0] } ?? []) + found + gaps.map { CheckFailure(.watchesComplete, $0) }
+        let gaps = watchers.compactMap {
+            $0.violation(replaced: replaced, balances: balances, notes: notes.changes)
+        }
+        let torn = notes.violation().map { [CheckFailure(.rangesGoAtOnce, $0)] } ?? []
+        let first = cycle.map { [$0] } ?? []
+        return first + found + torn + gaps.map { CheckFailure(.watchesComplete, $0) }
     }
 }

@@ -1,86 +1,132 @@
 internal import TenonChecker
 internal import TenonCore
+internal import TenonDispatch
 internal import TenonWire
 
-/// One transaction of a simulated client, over any number of tablets.
+/// One transaction of a simulated client. ``TransactionAttempt`` decides, as it does in TenonClient.
 ///
 /// The client sends its prepares one after the other, in a random order. Sometimes it stalls
 /// between two prepares for longer than the leaders wait, and sometimes it dies.
 struct ScriptedTransaction {
     /// The transaction for the history. Its result is unknown until the end.
     private(set) var operation: HistoryOperation
+    /// Whether the client repeats the request after its commit, as with an idempotency key.
+    var isRepeated = false
+    /// The end of a repetition that contradicts the commit.
+    private(set) var contradiction: TransactionRun.Ending?
     private let transaction: Transaction
-    private let session: Session
+    private var session: Session
+    private var attempt: TransactionAttempt?
     private var run: TransactionRun?
-    /// The prepares that are not answered yet. The last one is next.
-    private var prepares: [(participant: Participant, prepare: Prepare)] = []
-    private var divisions = 0
+    /// The requests of the present step that are not answered yet. The last one is next.
+    private var requests: [(receiver: Participant, operation: Operation)] = []
+    private var steps: UInt64 = 0
     private var notBefore = Instant.zero
 
-    /// The number of times that the client divides the keys anew after a split.
-    private static let divisionsMax = 3
+    /// The number of steps after which the client gives up. Each can begin two sessions.
+    private static let stepsMax: UInt64 = 6
 
     init(_ transaction: Transaction, _ session: Session, worker: Int, now: Instant) {
         self.transaction = transaction
         self.session = session
+        self.session.sequence = SequenceNumber(session.sequence.rawValue * 4 * Self.stepsMax)
+        self.session.lowWaterMark = self.session.sequence
         operation = HistoryOperation(
             worker: worker, sentAt: now, answeredAt: nil, action: .transaction(transaction),
             result: .unknown)
     }
 
-    /// Returns the next request; nil while the client stalls.
+    private var isCommitted: Bool { operation.result == .ok }
+
+    /// Returns the next request; nil while the client stalls, or knows no tablet.
     mutating func nextCall(
         of client: SimulatedClient, _ parameters: WorkloadParameters, _ moment: WorkloadMoment,
         _ generator: inout SeededGenerator
     ) -> WorkloadCall? {
         guard moment.now >= notBefore || moment.isClosing else { return nil }
-        func holder(_ key: Bytes) -> Participant {
-            client.participant(holding: key, founding: parameters.tablet(holding: key))
+        if requests.isEmpty, let tablets = client.tabletMap {
+            steps += 1
+            beginStep(of: client.stretch.transaction(transaction), among: tablets)
+            requests.shuffle(using: &generator)
         }
-        if run == nil {
-            divisions += 1
-            // The division fails if a single tablet has all keys.
-            run = try? TransactionRun(transaction, age: session.firstIssue, holder: holder)
-            prepares = (run?.prepares ?? []).shuffled(using: &generator)
+        guard let (receiver, operation) = requests.last else { return nil }
+        var call = WorkloadCall(
+            .write(command: Bytes(Command(operation: operation, session: session).encoded())),
+            tablet: receiver.tablet, timeout: .seconds(2))
+        call.generation = receiver.generation
+        return call
+    }
+
+    private mutating func beginStep(of padded: Transaction, among tablets: TabletMap) {
+        var plan =
+            attempt
+            ?? TransactionAttempt(padded, age: session.firstIssue, mayBeRepeated: isCommitted)
+        let step = plan.nextStep(among: tablets)
+        (attempt, run) = (plan, nil)
+        switch step {
+        case .write(let holder): requests = [(holder, .transaction(padded))]
+        case .vote(let votes):
+            run = votes
+            requests = votes.prepares.map { ($0.participant, .step(.prepare($0.prepare))) }
+        case .renew:
+            renewSession()
+            beginStep(of: padded, among: tablets)
+        case .recall, .refuse:
+            // The library sends no such request, but a node must refuse it as well.
+            requests = tablets.holder(of: Bytes()).map { [($0, .transaction(padded))] } ?? []
         }
-        let step: Operation =
-            prepares.last.map { .step(.prepare($0.prepare)) } ?? .transaction(transaction)
-        let command = Command(operation: step, session: session)
-        return WorkloadCall(
-            .write(command: Bytes(command.encoded())),
-            tablet: parameters.tablet(holding: step.firstKey ?? Bytes()), timeout: .seconds(2))
+    }
+
+    private mutating func renewSession() {
+        (attempt, session.sequence) = (nil, session.sequence.next)
     }
 
     /// Takes the result of the last request. Returns whether the transaction has ended.
     mutating func ended(_ result: CallResult, now: Instant, _ generator: inout SeededGenerator)
         -> Bool
     {
-        switch result {
-        case .answer(.outcome(let outcome, _)):
-            guard let asked = prepares.popLast() else {
-                return finish(TransactionRun.ending(of: transaction, answeredBy: outcome), now)
-            }
-            if let ending = run?.take(outcome, from: asked.participant.tablet) {
-                return finish(ending, now)
-            }
-            if generator.happens(percent: 4) {
-                notBefore = now + .milliseconds(900 + Int(generator.below(600)))
-            }
-            return generator.happens(percent: 2)
-        case .notApplied(let refusal?), .unknown(let refusal?):
-            // After a split, the prepare names a generation that the tablet no longer has.
-            run = nil
-            return refusal.reason != .invalid || divisions == ScriptedTransaction.divisionsMax
-        case .answer, .notApplied, .unknown: return true
+        guard case .answer(.outcome(let outcome, _)) = result, let asked = requests.popLast()
+        else { return fail(result, now) }
+        let ending =
+            run == nil
+            ? TransactionRun.ending(of: transaction, answeredBy: outcome)
+            : run?.take(outcome, from: asked.receiver.tablet)
+        if let ending { return finish(ending, now) }
+        if generator.happens(percent: 4) {
+            notBefore = now + .milliseconds(900 + Int(generator.below(600)))
         }
+        return generator.happens(percent: 2)
+    }
+
+    private mutating func fail(_ result: CallResult, _ now: Instant) -> Bool {
+        requests = []
+        let mayHaveRun = if case .notApplied = result { false } else { true }
+        let failure = TransactionAttempt.Failure(
+            hasMoved: result.hasMoved, isRefusal: false, mayHaveRun: mayHaveRun)
+        if attempt?.resume(after: failure) == true, steps < Self.stepsMax { return false }
+        if attempt?.isOutcomeUnknown(after: failure) == false {
+            (operation.result, operation.answeredAt) = (.fail, now)
+        }
+        return true
     }
 
     private mutating func finish(_ ending: TransactionRun.Ending, _ now: Instant) -> Bool {
+        requests = []
         switch ending {
+        case .committed(.transaction(let version, _, let results)) where isCommitted:
+            if version != operation.version || results != operation.results {
+                contradiction = ending
+            }
+        case .lost where isCommitted, .refused where isCommitted: contradiction = ending
         case .committed(.transaction(let version, let succeeded, let results)):
             (operation.result, operation.answeredAt) = (.ok, now)
             (operation.version, operation.succeeded) = (version, succeeded)
             operation.results = results
+            (attempt, notBefore) = (nil, now + .milliseconds(400))
+            return !isRepeated
+        case .lost where steps < Self.stepsMax:
+            renewSession()
+            return false
         case .lost, .refused: (operation.result, operation.answeredAt) = (.fail, now)
         case .committed, .unknown: break
         }
