@@ -68,6 +68,11 @@ extension Keyspace {
         return walk.window
     }
 
+    /// This keyspace for a restore, whose calls pass while other clients are refused (Rule D2).
+    package var forRestore: Keyspace {
+        with(CallContext(session: nil, trace: .restore, readBytesMax: .max))
+    }
+
     /// Makes all tablets refuse the writes that were first issued before `version` (Rule S3).
     package func expireSessions(before version: Timestamp) async throws(TenonError) {
         try await following { () async throws(TenonError) in

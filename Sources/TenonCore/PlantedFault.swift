@@ -156,6 +156,14 @@ package enum PlantedFault: Sendable {
     case directoryUnpaged
     /// The planner moves a busy tablet to any idle node, whatever the policy of its keyspace says.
     case loadIgnoresPolicy
+    /// Load splits a keyspace whose owner has not allowed this (Rule D1).
+    case loadSplitsUnasked
+    /// Splits by load stay after the owner has turned them off (Rule D1).
+    case loadSplitsStay
+    /// A dropped or half-restored keyspace serves its clients (Rule D2).
+    case closedKeyspaceServes
+    /// A drop ends although the absent replicas of a tablet are a majority (Rule D3).
+    case dropLeavesMajority
     /// The history floor rises above the version of a running scan (Rule S4).
     case historyNotHeld
     /// A leader accepts writes however much the store still has to merge.
@@ -406,6 +414,8 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
                 .remoteSizesIgnored, .snapshotsUnpaced:
                 true
             case .loadIgnoresPolicy: true
+            case .loadSplitsUnasked, .loadSplitsStay, .closedKeyspaceServes, .dropLeavesMajority:
+                true
             case .approvalFitsNamesake, .agentApprovedByOne: true
             case .scanRestartsTablet, .oldReadersIgnored: true
             case .timeNeedsMostClocks, .timeWaitsForClocks, .oneNodeMovesTime: true

@@ -2,7 +2,7 @@
 ///
 /// The directory records the plan. Every message and every log entry of the merge repeats it.
 package struct TabletMerge: Hashable, Sendable {
-    /// The largest source, in bytes of its store.
+    /// The largest source, in bytes of its store, unless the merge undoes a split by load.
     package static let sourceBytesMax: UInt64 = 64 << 20
 
     /// The version of the directory that the plan is based on. A later plan for either tablet has

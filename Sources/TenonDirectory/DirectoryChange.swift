@@ -97,8 +97,20 @@ package struct DirectoryChange {
     }
 
     /// Lets the new tablet of a split merge again by itself. Older programs do not know the record.
-    mutating func loosenBorder(of id: TabletID) {
-        if state.directory.logic.inForce >= .aging { put(.looseBorder(id), ByteWriter()) }
+    mutating func loosenBorder(of id: TabletID, cause: BorderCause) {
+        guard state.directory.logic.inForce >= .aging else { return }
+        var writer = ByteWriter()
+        if state.directory.logic.inForce >= .combining { cause.encode(to: &writer) }
+        put(.looseBorder(id), writer)
+    }
+
+    /// Keeps the members of a deleted tablet. Its borders are data, and must not outlast the drop.
+    mutating func put(leftover tablet: TabletDescriptor) {
+        var tablet = tablet
+        (tablet.lower, tablet.upper) = (Bytes(), nil)
+        var writer = ByteWriter()
+        tablet.encode(to: &writer)
+        put(.leftover(tablet.id), writer)
     }
 
     mutating func put(_ drills: [DrillRecord]) {

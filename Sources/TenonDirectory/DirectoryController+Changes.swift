@@ -87,7 +87,10 @@ extension DirectoryController {
         var change = DirectoryChange(state)
         let directory = state.directory
         for tablet in directory.tablets where isDropped(tablet) && !change.isFull {
-            if remainingReplicas(of: tablet).isEmpty { change.delete(.tablet(tablet.id)) }
+            clear(tablet, &change)
+        }
+        for tablet in state.leftovers where !change.isFull {
+            if remainingReplicas(of: tablet).isEmpty { change.delete(.leftover(tablet.id)) }
         }
         for keyspace in directory.keyspaces where keyspace.isDropped && !change.isFull {
             if !directory.tablets.contains(where: { $0.keyspace == keyspace.id }) {
@@ -100,6 +103,21 @@ extension DirectoryController {
             if hasLeft(node.id), !isInvited { change.delete(.node(node.id)) }
         }
         return change
+    }
+
+    /// Deletes the record of a dropped tablet that can never serve again (Rule D3).
+    private func clear(_ tablet: TabletDescriptor, _ change: inout DirectoryChange) {
+        let remaining = remainingReplicas(of: tablet)
+        guard !remaining.isEmpty else { return change.delete(.tablet(tablet.id)) }
+        let absent = remaining.map(\.member.node)
+        guard state.directory.logic.inForce >= .combining, !absent.contains(where: isAlive),
+            !tablet.mayHaveQuorum(on: absent) || isPlanted(.dropLeavesMajority)
+        else { return }
+        change.delete(.tablet(tablet.id))
+        change.put(leftover: tablet)
+        if let split = state.split(of: tablet.id), state.tablet(split.newTablet) == nil {
+            change.put(leftover: newTablet(of: split, tablet))
+        }
     }
 
     /// Returns the replicas of a dropped tablet that are not yet removed. Until the directory has
@@ -121,5 +139,15 @@ extension DirectoryController {
 
     private func isLeavingInSilence(_ node: NodeID) -> Bool {
         state.directory.node(node)?.state == .leaving && !isAlive(node)
+    }
+}
+
+extension TabletDescriptor {
+    /// Whether the replicas on `nodes` may be able to elect a leader among themselves.
+    fileprivate func mayHaveQuorum(on nodes: [NodeID]) -> Bool {
+        func count(_ members: [Member]) -> Int { members.count { nodes.contains($0.node) } }
+        // A joint record does not tell its two sets apart. Some replicas may know only one set.
+        if isJoint { return count(voters) > 0 }
+        return [voters, target].contains { 2 * count($0) > $0.count }
     }
 }

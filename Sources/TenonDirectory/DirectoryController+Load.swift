@@ -27,11 +27,13 @@ extension DirectoryController {
         for split in moves.loadSteps.takeSplits() where !change.isFull {
             guard state.splits.count + planned < SizeSplits.underWayMax,
                 state.hasRoom(forTablets: planned + 1),
-                let tablet = splittable(split.tablet, in: split.generation, at: split.cut.key)
+                let tablet = splittable(split.tablet, in: split.generation, at: split.cut.key),
+                state.directory.keyspace(tablet.keyspace)?.allowsLoadSplits == true
+                    || isPlanted(.loadSplitsUnasked)
             else { continue }
             reached(.splitByLoad)
             planned += 1
-            change.loosenBorder(of: numbers.tablet)
+            change.loosenBorder(of: numbers.tablet, cause: .load)
             state.planSplit(of: tablet, at: split.cut.key, newTablet: numbers.tablet, &change)
             moves.loadSteps.began(split, newTablet: numbers.tablet, now: now)
             numbers.tablet = numbers.tablet.next

@@ -163,7 +163,11 @@ extension DirectoryController {
     }
 
     private func isCalm(_ id: TabletID, now: Instant) -> Bool {
-        guard let tablet = state.tablet(id), !moves.load.isPlacedByLoad(id, now: now) else {
+        guard let tablet = state.tablet(id) else { return false }
+        if moves.load.isPlacedByLoad(id, now: now),
+            state.directory.keyspace(tablet.keyspace)?.forbidsLoadSplits != true
+                || isPlanted(.loadSplitsStay)
+        {
             return false
         }
         return tablet.everyone.allSatisfy { isAlive($0.node) }

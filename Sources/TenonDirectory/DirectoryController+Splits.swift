@@ -48,8 +48,8 @@ extension DirectoryController {
                 tablet.configuration != split.configuration, !isDropped(tablet)
             {
                 reached(.splitPlannedAnew)
-                if state.looseBorders.contains(split.newTablet) {
-                    change.loosenBorder(of: numbers.tablet)
+                if let cause = state.borderCauses[split.newTablet] {
+                    change.loosenBorder(of: numbers.tablet, cause: cause)
                 }
                 state.planSplit(of: tablet, at: split.at, newTablet: numbers.tablet, &change)
                 numbers.tablet = numbers.tablet.next
@@ -133,7 +133,7 @@ extension DirectoryController {
             else { continue }
             reached(.splitBySize)
             underWay += 1
-            change.loosenBorder(of: numbers.tablet)
+            change.loosenBorder(of: numbers.tablet, cause: .size)
             state.planSplit(of: tablet, at: request.at, newTablet: numbers.tablet, &change)
             numbers.tablet = numbers.tablet.next
         }

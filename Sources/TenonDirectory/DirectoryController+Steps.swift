@@ -77,7 +77,8 @@ extension DirectoryController {
     }
 
     private var removals: [Step] {
-        state.directory.tablets.filter(isDropped).flatMap(remainingReplicas)
+        let late = state.leftovers.flatMap(remainingReplicas).filter { isAlive($0.member.node) }
+        return (state.directory.tablets.filter(isDropped).flatMap(remainingReplicas) + late)
             .map { .removeReplica($0.member, of: $0.tablet) }
     }
 

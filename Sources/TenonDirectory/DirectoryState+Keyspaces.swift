@@ -14,6 +14,9 @@ extension DirectoryState {
             throw invalid(
                 "a keyspace's name has 1 to \(Limits.nameBytesMax) letters, digits, - and _")
         }
+        guard directory.keyspace(named: name)?.isDropped != true else {
+            throw invalid("\(name) is being dropped: `tenon keyspace drop` waits for the end")
+        }
         guard directory.keyspace(named: name) == nil, name != AuditKeys.keyspace else {
             throw invalid("there is a keyspace \(name) already: choose another name")
         }
@@ -113,14 +116,21 @@ extension DirectoryState {
     private func options(of keyspace: Directory.Keyspace, after changes: KeyspaceOptions)
         throws(Refusal) -> KeyspaceOptions
     {
-        guard changes.isEmpty || directory.logic.inForce >= .aging else {
+        guard directory.logic.inForce >= changes.logicVersion else {
             throw invalid("the setting needs a finished upgrade: see `tenon upgrade status`")
         }
         if let tag = changes.tags.first(where: { !KeyspaceOptions.known.contains($0) }) {
             throw invalid("this cluster does not know option \(tag.number): upgrade its nodes")
         }
         if let problem = KeyspaceQuota.problem(in: changes) { throw invalid(problem) }
-        return changes.applied(to: keyspace.options)
+        var options = changes.applied(to: keyspace.options)
+        guard keyspace.splitAboveBytes == 0, options.splitsByLoad == true else { return options }
+        guard changes.splitsByLoad != true else {
+            throw invalid(
+                "--split-by-load on: \(keyspace.name) is never split; give --split-above a size")
+        }
+        options.splitsByLoad = false
+        return options
     }
 
     private func checkSplitBound(_ keyspace: Directory.Keyspace) throws(Refusal) {

@@ -15,6 +15,10 @@ package struct DirectoryState {
     package private(set) var merges: [MergeRecord] = []
     /// The tablets that may merge into the tablet before them by themselves.
     private(set) var looseBorders: [TabletID] = []
+    /// The cause of each of the ``looseBorders``.
+    private(set) var borderCauses: [TabletID: BorderCause] = [:]
+    /// The deleted tablets of dropped keyspaces that absent nodes still have (Rule D3).
+    package private(set) var leftovers: [TabletDescriptor] = []
     package private(set) var rules = AccessRules.founding
     /// The events of cluster changes that the audit log may lack, oldest first. Each event has the
     /// version of its change as its number.
@@ -46,7 +50,10 @@ package struct DirectoryState {
             case .keyspace: directory.keyspaces.append(try Directory.Keyspace(from: &reader))
             case .tablet: directory.tablets.append(try TabletDescriptor(from: &reader))
             case .merge: merges.append(try MergeRecord(from: &reader))
-            case .looseBorder(let id): looseBorders.append(id)
+            case .looseBorder(let id):
+                looseBorders.append(id)
+                borderCauses[id] = try BorderCause(from: &reader)
+            case .leftover: leftovers.append(try TabletDescriptor(from: &reader))
             case .split: splits.append(try TabletSplit(from: &reader))
             case .access: rules = try AccessRules(from: &reader)
             case .drills: directory.drills = try reader.list("drills", atMost: DrillRecord.keptMax)

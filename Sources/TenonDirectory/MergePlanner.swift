@@ -18,6 +18,8 @@ package enum MergeRequest: Hashable, Sendable {
 /// The planner removes only borders that a split by size or by load has made. Such a split leaves
 /// at least an eighth of the keyspace's bound, or much load, on each side. A source has at most a
 /// sixteenth, and no such load, so merges and splits do not alternate.
+///
+/// If the owner turns splits by load off, their borders go whatever the load is (Rule D1).
 struct MergePlanner {
     /// The time after which the planner knows the load at a border. It must be short: a merge can
     /// move the directory's leadership, and the next leader waits again.
@@ -84,10 +86,23 @@ struct MergePlanner {
         -> TabletMerge?
     {
         guard let source = state.tablet(id), var plan = try? state.planMerge(of: source),
-            let bound = state.directory.keyspace(source.keyspace)?.splitAboveBytes, bound > 0,
+            let keyspace = state.directory.keyspace(source.keyspace),
+            let cause = state.borderCauses[id],
+            let bytesMax = sourceBytesMax(behind: cause, in: keyspace),
             isCalm(id), isCalm(plan.receiver.tablet)
         else { return nil }
-        plan.bytesMax = min(plan.bytesMax, bound / sizeDivisor)
+        plan.bytesMax = bytesMax
         return plan
+    }
+
+    /// Returns the size up to which the tablet behind a border merges; nil if the border stays.
+    static func sourceBytesMax(behind cause: BorderCause, in keyspace: Directory.Keyspace)
+        -> UInt64?
+    {
+        let standard = Directory.Keyspace.splitAboveDefault
+        if keyspace.splitAboveBytes == 0, cause == .size { return nil }
+        let bound = keyspace.splitAboveBytes > 0 ? keyspace.splitAboveBytes : standard
+        if cause == .load, !keyspace.allowsLoadSplits { return min(bound, standard) }
+        return min(TabletMerge.sourceBytesMax, bound / sizeDivisor)
     }
 }

@@ -13,8 +13,10 @@ package enum DirectoryKey: Hashable, Sendable {
     case split(TabletID)
     /// The record of a merge in progress, under the number of its source.
     case merge(TabletID)
-    /// An empty record: the cluster has chosen the first key of this tablet, and may merge it away.
+    /// A record that the cluster has chosen the first key of this tablet, and may merge it away.
     case looseBorder(TabletID)
+    /// The members of a dropped tablet, of which a minority still has to remove its replicas.
+    case leftover(TabletID)
     /// The ``AccessRules``; missing while the cluster has the founding rules.
     case access
     /// The ``AuditEvent`` of a cluster change under a random number, until the audit log has it.
@@ -42,6 +44,7 @@ package enum DirectoryKey: Hashable, Sendable {
         case .tablet(let id): Bytes("tablet/" + DirectoryKey.decimal(id.rawValue))
         case .merge(let id): Bytes("merge/" + DirectoryKey.decimal(id.rawValue))
         case .looseBorder(let id): Bytes("loose/" + DirectoryKey.decimal(id.rawValue))
+        case .leftover(let id): Bytes("leftover/" + DirectoryKey.decimal(id.rawValue))
         case .split(let id): Bytes("split/" + DirectoryKey.decimal(id.rawValue))
         }
     }
@@ -68,6 +71,8 @@ package enum DirectoryKey: Hashable, Sendable {
             self = .merge(TabletID(number))
         } else if let number = DirectoryKey.number(bytes, after: "loose/") {
             self = .looseBorder(TabletID(number))
+        } else if let number = DirectoryKey.number(bytes, after: "leftover/") {
+            self = .leftover(TabletID(number))
         } else {
             throw .malformed("a key that the directory does not know")
         }

@@ -19,7 +19,7 @@ package struct KeyspaceOptions: Hashable, Sendable {
 
     /// The settings that an order may change.
     package static let known: [Tag] = [
-        .rateMax, .bytesMax, .weight,
+        .rateMax, .bytesMax, .weight, .splitsByLoad, .restoring,
     ]
 
     /// The size of the largest value, in bytes.
@@ -32,6 +32,12 @@ package struct KeyspaceOptions: Hashable, Sendable {
 
     package var isEmpty: Bool { fields.isEmpty }
     package var tags: [Tag] { fields.map(\.tag) }
+
+    /// The logic version that must be in force for an order with these options (Rule U1).
+    package var logicVersion: LogicVersion {
+        if self[.splitsByLoad] != nil || self[.restoring] != nil { return .combining }
+        return isEmpty ? .first : .aging
+    }
 
     /// The value of a setting. In an order, an empty value restores the default.
     package subscript(tag: Tag) -> Bytes? {

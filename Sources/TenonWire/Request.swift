@@ -135,7 +135,7 @@ extension RequestBody {
         case .compact, .lifetime: .aging
         case .direct(.access(.safeguard)): .aging
         case .direct(.createKeyspace(_, let settings)), .direct(.alterKeyspace(_, let settings)):
-            settings.options.isEmpty ? .first : .aging
+            settings.options.logicVersion
         case .scan(let scan): scan.holdsHistory ? .first : .aging
         case .write(let command) where !command.isEmpty:
             command[0] == CommandKind.raiseSessionFloor.rawValue ? .backups : .first

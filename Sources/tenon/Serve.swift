@@ -80,7 +80,7 @@ struct Serve: AsyncParsableCommand {
     @Option(
         help: """
             The requests/s of the cluster from which load splits and moves tablets; 0 for never \
-            (default: 2500, and 0 on loopback). Equal on all nodes.
+            (default: 2500). Equal on all nodes.
             """)
     var balanceAbove: String?
     @Option(help: "The cores that decide the numbers of threads (default: all usable cores).")

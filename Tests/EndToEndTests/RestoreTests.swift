@@ -76,6 +76,36 @@ struct RestoreTests {
         }
     }
 
+    @Test func `an interrupted restore refuses clients until it is resumed or given up`()
+        async throws
+    {
+        defer { try? FileManager.default.removeItem(atPath: backup) }
+        try await TestCluster.with(nodes: 1) { cluster in
+            try await cluster.succeed("keyspace", "alter", "default", "--split-by-load", "on")
+            try await cluster.succeed("put", "a", "1")
+            try await cluster.succeed("backup", "run", "--to", backup, "--once")
+            // The restore of this principal fails at its first write.
+            let limited = try await cluster.client("limited", roles: "operator")
+            let restore = ["restore", "--from", backup, "--keyspace", "default", "--into"]
+            for name in ["resumed", "ended"] {
+                let result = try await limited.tenon(arguments: restore + [name])
+                #expect(result.errors.contains("the restore is incomplete"), "\(result)")
+            }
+            let list = try await cluster.succeed("keyspace", "list")
+            #expect(list.ranges(of: "being restored").count == 2)
+            let put = try await cluster.tenon(
+                "put", "--keyspace", "ended", "b", "1", "--timeout", "1s")
+            #expect(put.exitCode != 0)
+            try await cluster.succeed("keyspace", "alter", "ended", "--end-restore")
+            try await cluster.succeed("put", "--keyspace", "ended", "b", "1")
+            #expect(
+                try await cluster.tenon(arguments: restore + ["resumed", "--resume"]).exitCode == 0)
+            #expect(try await cluster.succeed("get", "--keyspace", "resumed", "a") == "1\n")
+            let settings = try await cluster.succeed("keyspace", "describe", "resumed")
+            #expect(settings.contains("split by load: on"))
+        }
+    }
+
     @Test func `a dry run meets each refusal, and revocations return`() async throws {
         defer { try? FileManager.default.removeItem(atPath: backup) }
         try await TestCluster.with(nodes: 1, options: ["locality=city=rome,dc=a"]) { old in

@@ -18,6 +18,8 @@ import Testing
         }
         #expect(cluster.form())
         cluster.run(for: .seconds(1))
+        let refusal = cluster.direct(.alterKeyspace(name: "default", .init(splitsByLoad: true)))
+        #expect((refusal == nil) == (logic >= .combining))
         return cluster
     }
 
@@ -46,14 +48,17 @@ import Testing
         let clients = BusyClients(2, on: cluster, capacity: 80)
         clients.run(seconds: 10)
         #expect(clients.tablets.count == 1)
-        let allowing = KeyspaceSettings(splitAboveBytes: 1 << 30)
+        var allowing = KeyspaceSettings(splitsByLoad: true)
+        let refusal = cluster.direct(.alterKeyspace(name: "default", allowing))
+        #expect(refusal?.contains("is never split") == true)
+        allowing.splitAboveBytes = 1 << 30
         #expect(cluster.direct(.alterKeyspace(name: "default", allowing)) == nil)
         clients.run(seconds: 5)
         #expect(clients.tablets.count > 1)
     }
 
     @Test func `load splits nothing while older programs may run`() {
-        let clients = BusyClients(2, on: formed(logic: .backups), capacity: 80)
+        let clients = BusyClients(2, on: formed(logic: .aging), capacity: 80)
         clients.run(seconds: 10)
         #expect(clients.tablets.count == 1 && clients.failures == 0)
     }

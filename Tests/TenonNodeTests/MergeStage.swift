@@ -88,6 +88,11 @@ struct MergeStage {
         cluster.hosts.lazy.compactMap { $0.node?.probeMergeStage(of: MergeStage.receiver) }.first
     }
 
+    func alter(_ settings: KeyspaceSettings) throws {
+        let refusal = cluster.direct(.alterKeyspace(name: "default", settings))
+        try check(refusal == nil, refusal ?? "")
+    }
+
     func split(at key: Bytes = "m") throws {
         let id = tablets.last { $0.lower <= key }?.id ?? MergeStage.receiver
         try check(cluster.direct(.splitTablet(id, at: key)) == nil, "the split is ordered")

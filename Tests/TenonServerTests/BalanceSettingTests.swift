@@ -13,10 +13,10 @@ import Testing
         return settings.nodeConfiguration.balanceAboveRate
     }
 
-    @Test func `nodes on one machine balance their load only on request`() async throws {
+    @Test func `nodes on one machine balance their load as deployed nodes do`() async throws {
         #expect(try await rate(at: "192.0.2.1") == 2_500)
         #expect(try await rate(at: "192.0.2.1", given: "0") == 0)
-        #expect(try await rate(at: "127.0.0.1") == 0)
+        #expect(try await rate(at: "127.0.0.1") == 2_500)
         #expect(try await rate(at: "127.0.0.1", given: "300") == 300)
         await #expect(throws: SettingError.self) { try await rate(at: "127.0.0.1", given: "-1") }
     }

@@ -20,6 +20,10 @@ struct ClusterBuilder {
     var safeguards = Safeguards()
     /// Settings that were left out, each with its remedy.
     private(set) var notes: [String] = []
+    /// The version of the directory in which all keyspaces refuse their clients.
+    private(set) var closedAt = Timestamp.zero
+    /// The orders with which ``finish()`` lets the clients in.
+    private(set) var openings: [DirectoryOrder] = []
 
     /// Gives all orders to a model of the cluster, and throws the first refusal. Returns notes.
     func rehearse() async throws -> [String] {
@@ -36,9 +40,11 @@ struct ClusterBuilder {
         for order in safeguardPlan.beforeLoad + safeguardPlan.afterLoad {
             try cluster.apply(.access(order))
         }
+        for order in openingOrders(in: cluster.directory) { try cluster.apply(order) }
         for order in plan?.rights ?? [] { try cluster.apply(.access(order)) }
         let unchecked = "without the role auditor or security, your rights for data are unchecked"
-        return (plan?.notes ?? []) + (cluster.sender == nil ? [unchecked] : [])
+        return (plan?.notes ?? []) + stateNotes(in: cluster.directory)
+            + (cluster.sender == nil ? [unchecked] : [])
     }
 
     /// Revokes certificates, and creates the keyspaces.
@@ -51,7 +57,33 @@ struct ClusterBuilder {
             progress("creating \(name)")
             try await create(settings, as: name)
         }
+        let directory = try await client.describeAtLeader()
+        await client.awaitDirectory(max(directory.version, closedAt), on: directory.nodes)
+        notes += stateNotes(in: directory)
+        openings = openingOrders(in: directory)
         try await enforce(safeguardPlan.beforeLoad)
+    }
+
+    /// Whether the nodes can refuse the clients of a half-restored keyspace (Rule U1).
+    private func canClose(_ directory: Directory) -> Bool { directory.logic.inForce >= .combining }
+
+    /// Returns the orders that let clients in, except where the backup itself has only a part.
+    private func openingOrders(in directory: Directory) -> [DirectoryOrder] {
+        guard canClose(directory) else { return [] }
+        var settings = KeyspaceSettings()
+        settings.options.setRestoring(false)
+        return keyspaces.filter { !$0.settings.wasHalfRestored }
+            .map { .alterKeyspace(name: $0.name, settings) }
+    }
+
+    private func stateNotes(in directory: Directory) -> [String] {
+        guard canClose(directory) else {
+            return ["until `tenon upgrade finish`, clients can see half-restored keyspaces"]
+        }
+        return keyspaces.filter(\.settings.wasHalfRestored).map {
+            "\($0.name) was half restored at that time, and refuses clients until "
+                + "`tenon keyspace alter \($0.name) --end-restore`"
+        }
     }
 
     private var safeguardPlan: SafeguardPlan { SafeguardPlan(safeguards, of: keyspaces) }
@@ -76,11 +108,12 @@ struct ClusterBuilder {
         }
     }
 
-    /// Sets the options, and replaces the roles, grants and tokens. It plans again, because grants
-    /// end during a long load.
+    /// Sets the options, lets clients in, and replaces the roles, grants and tokens. It plans again,
+    /// because grants end during a long load.
     func finish() async throws {
         for order in optionOrders { try await client.direct(order) }
         try await enforce(safeguardPlan.afterLoad)
+        for order in openings { try await client.direct(order) }
         guard rules != nil, let plan = accessPlan(in: try await model()) else { return }
         for order in plan.rights { try await client.direct(.access(order)) }
     }
@@ -107,7 +140,8 @@ struct ClusterBuilder {
     private func order(
         for keyspace: ClusterSettings.Keyspace, as name: String, in directory: Directory
     ) -> DirectoryOrder {
-        let settings = KeyspaceSettings(keyspace.record, withPolicy: keepsPolicies)
+        var settings = KeyspaceSettings(keyspace.record, withPolicy: keepsPolicies)
+        if canClose(directory) { settings.options.setRestoring(true) }
         return directory.keyspace(named: name) == nil
             ? .createKeyspace(name: name, settings) : .alterKeyspace(name: name, settings)
     }
@@ -115,8 +149,9 @@ struct ClusterBuilder {
     /// Creates a keyspace, and splits it at its borders.
     private mutating func create(_ keyspace: ClusterSettings.Keyspace, as name: String) async throws
     {
-        try await client.direct(
+        let version = try await client.direct(
             order(for: keyspace, as: name, in: client.describe(notBefore: .zero)))
+        closedAt = max(closedAt, version)
         var (left, since) = (Int.max, ContinuousClock.now)
         while case let missing = try await split(name, at: keyspace.borders), missing > 0 {
             if missing < left { (left, since) = (missing, .now) }
@@ -152,6 +187,11 @@ struct ClusterBuilder {
         }
         return missing.values.reduce(0) { $0 + $1.count }
     }
+}
+
+extension ClusterSettings.Keyspace {
+    /// Whether the backup has copied the keyspace during a restore.
+    fileprivate var wasHalfRestored: Bool { record.options[.restoring] != nil }
 }
 
 extension KeyspaceSettings {

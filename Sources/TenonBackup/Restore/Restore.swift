@@ -7,6 +7,8 @@ package import TenonWire
 ///
 ///     init      plans each keyspace, and checks the cluster and all needed files; writes nothing
 ///     run       revokes certificates; creates, writes and reads back each keyspace; grants rights
+///
+/// The keyspaces refuse other clients until all of them are read back (Rule D2).
 package struct Restore {
     package struct Options: Sendable {
         /// The version to restore; nil for the last round.
@@ -122,7 +124,7 @@ package struct Restore {
             guard let plan = RestorePlan(keyspace.record.id, at: version, in: rounds) else {
                 throw catalog.missing(version, of: name, without: omitted)
             }
-            let into = client.keyspace(options.keyspace?.newName ?? keyspace.record.name)
+            let into = client.keyspace(options.keyspace?.newName ?? keyspace.record.name).forRestore
             keyspaces.append((keyspace, KeyspaceLoader(plan: plan, target: target, keyspace: into)))
         }
         try await planSafeguards(at: manifest, newest: newest)
@@ -187,7 +189,7 @@ package struct Restore {
     private func requireSpace(in directory: Directory) async throws {
         try directory.requireBackups()
         let isSource = directory.cluster == catalog.cluster
-        for existing in directory.keyspaces where !existing.id.isSystem {
+        for existing in directory.keyspaces where !existing.id.isSystem && !existing.isDropped {
             let planned = keyspaces.first { $0.loader.keyspace.name == existing.name }
             guard planned != nil || options.keyspace == nil else { continue }
             if isSource, options.keyspace == nil || existing.id == planned?.settings.record.id {
@@ -196,7 +198,8 @@ package struct Restore {
                     "the backup is of this cluster: restore into a new cluster, or give --keyspace "
                         + "NAME --into NEW-NAME")
             }
-            var items = client.keyspace(existing.name).scan(pageLimit: 1).makeAsyncIterator()
+            var items = client.keyspace(existing.name).forRestore.scan(pageLimit: 1)
+                .makeAsyncIterator()
             guard try await items.next() != nil else { continue }
             guard options.resumes, try await planned?.loader.compare().hasForeignData == false
             else {

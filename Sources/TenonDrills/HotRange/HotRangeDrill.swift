@@ -38,6 +38,7 @@ package struct HotRangeDrill {
     }
 
     private func run(with client: TenonClient, seconds: Int) async throws -> HotRangeReport {
+        try await client.direct(.alterKeyspace(name: "default", .init(splitsByLoad: true)))
         let load = HotRangeLoad(keyspace: client.keyspace("default"), seed: seed)
         // The first connections are not part of the longest put.
         try await load.keyspace.put("cold", "")

@@ -226,6 +226,9 @@ extension Node {
         tablet.history.backups = keyspaceID.isSystem ? [] : cluster.directory.backups
         tablet.raft.usesLeases = keyspace?.policy.reads == .lease
         tablet.settings.splitAboveBytes = keyspace?.splitAboveBytes ?? 0
+        tablet.settings.splitsByLoad =
+            keyspace?.allowsLoadSplits == true || isPlanted(.loadSplitsUnasked)
+        tablet.settings.gate = keyspaceID.isSystem ? .open : KeyspaceGate(keyspace?.state)
     }
 
     private func saveDirectory(now: Instant) {

@@ -72,7 +72,7 @@ struct LoadReporter {
         var load = LoadReport.Tablet(id: tablet.id, generation: tablet.generation, rate: rate)
         let partRateMin = LoadBook.partRateMin(threshold: tablet.configuration.balanceAboveRate)
         // While the store cannot write its files, the tablet cannot be split (Rule L6).
-        guard rank < sampledMax, rate >= 2 * partRateMin, tablet.settings.splitAboveBytes > 0,
+        guard rank < sampledMax, rate >= 2 * partRateMin, tablet.settings.splitsByLoad,
             !tablet.storeWork.isFailing
         else {
             tablet.tally.load?.endSampling()

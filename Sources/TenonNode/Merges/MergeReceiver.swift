@@ -13,8 +13,9 @@ final class MergeReceiver {
     static let patience = TimeSpan.seconds(5)
     /// The time after which the leader asks for a page again.
     private static let repetition = TimeSpan.milliseconds(500)
-    /// The bytes after which the copy ends, because the source's writes are faster than the copy.
-    private static let copiedBytesMax = 512 << 20
+    /// The multiple of the largest source after which the copy ends, because the source's writes
+    /// are faster than the copy.
+    private static let copiesMax = 8
 
     let plan: TabletMerge
     let term: Term
@@ -50,7 +51,9 @@ final class MergeReceiver {
         guard machine.appliedIndex >= proposed else { return nil }
         let canContinue = position == nil ? machine.canBegin(plan) : machine.merge.plan == plan
         if !canContinue || now.since(lastStep) > MergeReceiver.patience { giveUp(.interrupted) }
-        if copiedBytes > MergeReceiver.copiedBytesMax { giveUp(.tooLarge) }
+        if copiedBytes / MergeReceiver.copiesMax > max(plan.bytesMax, TabletMerge.sourceBytesMax) {
+            giveUp(.tooLarge)
+        }
         if let (page, hold) = arrived, let reason = machine.merge.obstacle(to: page, hold: hold) {
             giveUp(reason)
         }

@@ -198,6 +198,7 @@ extension Node {
         into output: inout TabletOutput
     ) {
         if let refusal = routingRefusal(of: request.header, for: tablet)
+            ?? tablet.settings.gate.refusal(of: request, by: waiter.connection.caller)
             ?? keepBorders(of: tablet, for: request.body, of: waiter.connection, now: now)
         {
             return tablet.answer(waiter, .refusal(refusal), into: &output)

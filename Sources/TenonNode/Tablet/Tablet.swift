@@ -204,6 +204,9 @@ struct LogShare {
 struct TabletSettings {
     /// Bytes of data above which the leader asks for a split; 0 for never.
     var splitAboveBytes: UInt64 = 0
+    /// Whether the leader looks for keys at which a split would divide its load (Rule D1).
+    var splitsByLoad = false
+    var gate = KeyspaceGate.open
     /// Whether another voter is in a more preferred city.
     var isRemote = false
     /// The logic version of the entries that this replica proposes (Rule S6).

@@ -144,6 +144,10 @@ extension Tablet {
     private func finish(
         _ read: PendingRead, with batch: ChangeBatch, into output: inout TabletOutput
     ) {
+        // The watch may have waited since before a restore began.
+        if let refusal = settings.gate.refusal {
+            return answer(read.waiter, .refusal(refusal), into: &output)
+        }
         guard accepts(rulesVersion: read.waiter.rulesVersion) else {
             return answer(read.waiter, .refusal(Tablet.rulesOutdated), into: &output)
         }

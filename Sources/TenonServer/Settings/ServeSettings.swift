@@ -29,7 +29,7 @@ package struct ServeSettings: Sendable {
     /// The number of data tablets in a new cluster.
     package var tablets = 1
     /// See `NodeConfiguration.balanceAboveRate`.
-    private var balanceAboveRate = 0
+    private var balanceAboveRate = NodeConfiguration.standardBalanceAboveRate
     package var retentionMilliseconds = 60_000
     package var scanRetentionMilliseconds = 3_600_000
     /// Whether the node works without TLS, and takes every client for `admin`.
@@ -189,14 +189,9 @@ package struct ServeSettings: Sendable {
         }
     }
 
-    /// Reads `--balance-above`. Nodes at loopback addresses share a machine, so spreading their load
-    /// would only shrink their batches.
+    /// Reads `--balance-above`.
     private mutating func takeBalance(_ reader: SettingReader) async throws(SettingError) {
-        guard let rate = try await reader.integer("balance-above") else {
-            let address = members.first { $0.name == name }?.address ?? advertised ?? listen
-            return balanceAboveRate =
-                address.isLoopback ? 0 : NodeConfiguration.standardBalanceAboveRate
-        }
+        guard let rate = try await reader.integer("balance-above") else { return }
         guard rate >= 0 else {
             throw SettingError(
                 setting: "balance-above",

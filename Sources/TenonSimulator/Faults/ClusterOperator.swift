@@ -167,6 +167,14 @@ final class ClusterOperator {
         cluster.schedule(after: ClusterOperator.pace) { [self] in useLeases() }
     }
 
+    /// Lets load split the default keyspace (Rule D1). Repeats the order until the directory shows
+    /// the change.
+    func allowLoadSplits() {
+        guard directory?.keyspace(.default)?.allowsLoadSplits != true else { return }
+        if !isBusy { order(.alterKeyspace(name: "default", KeyspaceSettings(splitsByLoad: true))) }
+        cluster.schedule(after: ClusterOperator.pace) { [self] in allowLoadSplits() }
+    }
+
     /// Sets the acknowledgement rule of the default keyspace (Rule C6). Repeats the order until the
     /// directory shows the change, because nodes without a known locality cause a refusal.
     func ask(_ rule: AcknowledgementRule) {

@@ -46,6 +46,9 @@ final class ScheduleRunner {
     /// Lets leaders read by leases, as soon as the directory accepts the order.
     func useLeases() { administrator.useLeases() }
 
+    /// Lets load split the default keyspace.
+    func allowLoadSplits() { administrator.allowLoadSplits() }
+
     /// Sets the acknowledgement rule of the default keyspace.
     func ask(_ rule: AcknowledgementRule) { administrator.ask(rule) }
 

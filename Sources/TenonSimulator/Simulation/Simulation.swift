@@ -148,6 +148,7 @@ package final class Simulation {
         guard joinWitnesses() else { return }
         for run in runs { run.begin() }
         if scenario.readsByLease { injector.useLeases() }
+        if scenario.setting[.balanceAbove] != nil { injector.allowLoadSplits() }
         if scenario.acknowledgement != .majority { injector.ask(scenario.acknowledgement) }
         if scenario.hasLocalReads { injector.askForLocalReads() }
         if scenario.setting[.cities] != nil { injector.surviveCities(replicas: 3) }

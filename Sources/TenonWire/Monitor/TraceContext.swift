@@ -13,6 +13,9 @@ package struct TraceContext: Hashable, Sendable {
 
     /// The context of a request outside of any trace.
     package static let none = TraceContext()
+    /// The context that marks the requests of a restore (Rule D2). No header `traceparent` can
+    /// express it, because that has only eight flags.
+    package static let restore = TraceContext(flags: 1 << 31)
 
     /// Whether the request is part of a trace.
     package var exists: Bool { traceHigh | traceLow != 0 }

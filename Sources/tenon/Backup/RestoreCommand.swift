@@ -13,7 +13,8 @@ struct RestoreCommand: AsyncParsableCommand {
         discussion: """
             Without --keyspace, the cluster must be new and empty. The command then restores all \
             keyspaces and the access rules. The command checks the files before its first write. \
-            At the end, the command reads all data back. Restored values have new versions.
+            At the end, the command reads all data back. Until then, the keyspaces refuse other \
+            clients. Restored values have new versions.
 
             EXAMPLES
               tenon restore --from /srv/backup
@@ -106,6 +107,9 @@ struct RestoreCommand: AsyncParsableCommand {
                 Console.error("\(error)")
                 Console.note(
                     "the restore is incomplete: repeat it with --resume --at \(restore.version)")
+                Console.note(
+                    "a keyspace that is being restored refuses clients; to give up, drop it, or "
+                        + "run `tenon keyspace alter NAME --end-restore`")
                 throw Exit.unknown
             }
         }

@@ -76,6 +76,7 @@ extension KeyspaceCommand {
                 EXAMPLES
                   tenon keyspace alter accounts --survive city
                   tenon keyspace alter accounts --no-homes
+                  tenon keyspace alter sessions --split-by-load on
                   tenon keyspace alter reports --max-rate 5000 --max-bytes 10GiB --weight 2
                 """)
 
@@ -87,6 +88,8 @@ extension KeyspaceCommand {
         var noThen = false
         @Flag(help: "Remove the copies that exist only for local reads.")
         var noLocalReads = false
+        @Flag(help: "Give up an interrupted restore, and let clients use the incomplete data.")
+        var endRestore = false
         @Argument(help: "The name of the keyspace.")
         var name: String
 
@@ -106,6 +109,7 @@ extension KeyspaceCommand {
             if noHomes { settings.homes = [] }
             if noThen { settings.failover = [] }
             if noLocalReads { settings.localReadsWithin = .zero }
+            if endRestore { settings.options.setRestoring(false) }
             return settings
         }
 
@@ -167,6 +171,7 @@ extension KeyspaceCommand {
                         "\(keyspace.name): \(keyspace.replicas) replicas, retention "
                             + "\(row.retention), split above \(row.splitAbove), \(row.state)\n"
                             + keyspace.policy.text)
+                    print("split by load: \(keyspace.allowsLoadSplits ? "on" : "off")")
                     print("quota: \(keyspace.quota.text)")
                     if let line = directory.safeguards[keyspace.id].text { print(line) }
                     print(TextTable(header: TabletRow.header, rows: tablets.map(\.cells)))
@@ -204,17 +209,36 @@ extension KeyspaceCommand {
                     print("this deletes all data of \(name) for good (tablets: \(tablets))")
                     return try await connection.rehearse(GuardedAction(.drop, name), client)
                 }
-                try await client.direct(.dropKeyspace(name: name))
-                try await wait.wait(
-                    "keyspace \(name) still exists", success: "keyspace \(name) is deleted", client
-                ) { directory in
-                    guard let own = directory.keyspace(named: name) else { return nil }
-                    let left = directory.tablets.count { $0.keyspace == own.id }
-                    let cause =
-                        directory.backups.isEmpty ? "" : ", after the next round of the backup"
-                    return "\(left) tablets still have to be deleted\(cause)"
-                }
+                try await drop(client)
             }
+        }
+
+        private func drop(_ client: TenonClient) async throws {
+            let before = try await client.describeAtLeader()
+            let version = max(before.version, try await client.direct(.dropKeyspace(name: name)))
+            let id = before.keyspace(named: name)?.id
+            func absentNodes(in directory: Directory) async -> String? {
+                let holders = Set(
+                    directory.tablets.filter { $0.keyspace == id }
+                        .flatMap { $0.voters + $0.learners + $0.target }.map(\.node))
+                let absent = await client.awaitDirectory(
+                    version, on: directory.nodes.filter { holders.contains($0.id) })
+                return absent.isEmpty ? nil : absent.map(\.name).joined(separator: ", ")
+            }
+            try await wait.wait(
+                "keyspace \(name) still exists", success: "keyspace \(name) is deleted", client
+            ) { directory in
+                guard directory.version >= version else { return "a node lacks the order" }
+                guard let own = directory.keyspace(named: name), own.isDropped else { return nil }
+                let left = directory.tablets.count { $0.keyspace == own.id }
+                let cause =
+                    directory.backups.isEmpty ? "" : ", after the next round of the backup"
+                let absent = await absentNodes(in: directory).map { "; no answer from \($0)" }
+                return "\(left) tablets still have to be deleted\(cause)\(absent ?? "")"
+            }
+            // Even with --no-wait, all nodes that answer refuse clients after this (Rule D2).
+            guard let absent = await absentNodes(in: before) else { return }
+            Console.note("note: no answer from \(absent); a node deletes its copy when it returns")
         }
     }
 }
@@ -229,7 +253,7 @@ private struct KeyspaceRow {
         tablets = directory.tablets.count { $0.keyspace == keyspace.id }
     }
 
-    var state: String { keyspace.isDropped ? "being dropped" : "serving" }
+    var state: String { keyspace.state.rawValue }
     var retention: String {
         keyspace.retention == .zero
             ? "the nodes' setting" : "\(keyspace.retention.wholeMilliseconds) ms"
@@ -254,6 +278,7 @@ private struct KeyspaceRow {
                     keyspace.retention == .zero
                         ? .null : .integer(keyspace.retention.wholeMilliseconds)),
                 .init("splitAboveBytes", .integer(keyspace.splitAboveBytes)),
+                .init("splitByLoad", .bool(keyspace.allowsLoadSplits)),
                 .init("quota", keyspace.quota.json),
             ] + keyspace.policy.json + [
                 .init("state", .string(state)), .init("tablets", .integer(tablets)),

@@ -48,9 +48,15 @@ struct PolicyOptions: ParsableArguments {
     @Option(
         help: ArgumentHelp(
             "The size on disk at which a tablet is split: 512MiB, 1GiB, never (default: 1GiB). "
-                + "With never, load splits no tablet either.",
+                + "never also turns --split-by-load off.",
             valueName: "size"))
     var splitAbove: SizeOption?
+    @Option(
+        help: ArgumentHelp(
+            "Whether load may split tablets (default: off). Outside of transactions, reads, range "
+                + "deletions and watches are atomic only within a tablet. off undoes such splits.",
+            valueName: "switch"))
+    var splitByLoad: SwitchOption?
     @OptionGroup var quota: QuotaOptions
 
     /// The settings that the command line names. All other settings are nil.
@@ -62,6 +68,7 @@ struct PolicyOptions: ParsableArguments {
             localReadsWithin: localReadsWithin?.span,
             splitAboveBytes: splitAbove?.bytes)
         settings.options = quota.changes
+        settings.options.splitsByLoad = splitByLoad.map { $0 == .on }
         return settings
     }
 
@@ -99,6 +106,11 @@ extension AcknowledgementRule: ExpressibleByArgument {
         self = rule
     }
     package static var allValueStrings: [String] { allCases.map(\.name) }
+}
+
+/// A setting that is on or off.
+enum SwitchOption: String, CaseIterable, ExpressibleByArgument {
+    case on, off
 }
 
 /// `PREFIX=CITY`. The last `=` ends the prefix.
