@@ -202,7 +202,7 @@ package struct NodeStatus: Hashable, Sendable {
         /// The number of clocks in the cluster.
         package var members: UInt32
         /// The distance by which ``time`` is ahead of the clocks, after they were set back.
-        package var aheadMilliseconds: UInt64
+        package var aheadMilliseconds: UInt64 = 0
 
         /// Whether the time stands still. All releases begin such a ``state`` with the same word.
         package var isStopped: Bool { state.starts(with: "stopped") }

@@ -72,8 +72,8 @@ extension Raft {
             }
             guard !leaving.isEmpty, !whole.contains(where: isSecond) else { return nil }
             let lagging = staying.filter(isSecond)
-            return lagging.first(where: isHeard)
-                ?? (leaving.contains(where: isHeard) ? lagging.first : nil)
+            return lagging.first(where: { isHeard($0) })
+                ?? (leaving.contains(where: { isHeard($0) }) ? lagging.first : nil)
         }
         let site = whole.first.flatMap { dataSites[$0.node] }
         return (awaited { dataSites[$0.node] != site } ?? awaited { $0 != whole.first })?.replica
@@ -132,7 +132,7 @@ extension Raft {
             return data.count < 2 ? .zero : data.map { durableIndex(of: $0.replica) }.min() ?? .zero
         }
         let sites = voters.map { dataSites[$0.node] ?? .unknown }
-        return Membership.twoSitesValue(of: voters, sites, durableIndex) ?? .zero
+        return Membership.twoSitesValue(of: voters, sites) { durableIndex(of: $0) } ?? .zero
     }
 
     // MARK: Handing over
