@@ -46,6 +46,7 @@ final class AgingWorkload: Workload {
     private static let valueBytes = 200
 
     private let tablet: TabletID
+    private let writerID: ClientID
     private let recordsPerWrite: Int
     private var draws: SeededGenerator
     /// The write whose outcome is not known yet.
@@ -62,6 +63,7 @@ final class AgingWorkload: Workload {
             kind, prefix: room.prefix, liveCount: parameters.agingSize.live,
             valueBytes: AgingWorkload.valueBytes)
         (tablet, recordsPerWrite) = (room.tablet, parameters.agingSize.perWrite)
+        writerID = ClientID(high: parameters.seed, low: 1)
         draws = SeededGenerator(seed: parameters.seed)
     }
 
@@ -73,7 +75,14 @@ final class AgingWorkload: Workload {
         guard place == AgingWorkload.writer else { return moment.isClosing ? nil : nextRead() }
         if pending == nil, !moment.isClosing {
             let steps = load.steps(writing: live.upperBound..<live.upperBound + recordsPerWrite)
-            pending = client.write(.transaction(Transaction(conditions: [], then: steps)))
+            // A session of the client would be replaced at each repetition.
+            let number = SequenceNumber(UInt64(versions.count + 1))
+            let session = Session(
+                client: writerID, sequence: number,
+                firstIssue: max(Timestamp(moment.wallTime), versions.last ?? .zero),
+                lowWaterMark: number)
+            let write = Operation.transaction(Transaction(conditions: [], then: steps))
+            pending = .write(command: Bytes(Command(operation: write, session: session).encoded()))
         }
         return pending.map { WorkloadCall($0, tablet: tablet) }
     }
