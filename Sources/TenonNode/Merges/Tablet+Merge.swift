@@ -65,7 +65,9 @@ extension Tablet {
         // The look-ups for later entries have left out the keys of the source.
         applying.fetched.removeAll()
         if machine.refusesClients { return refuseMisrouted(into: &output) }
-        guard let plan = before, generation == plan.newGeneration else { return }
+        guard let plan = before, plan.receiver.tablet == id else { return }
+        // The copy of a cancelled merge is garbage only after a flush has recorded the key range.
+        guard generation == plan.newGeneration else { return storeWork.wantFlush() }
         reached(.tabletMerged)
         digests.content.giveUp()
         history.noteWrite(machine.lastVersion)
