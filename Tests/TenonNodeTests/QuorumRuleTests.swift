@@ -72,8 +72,9 @@ struct QuorumRuleTests {
     /// Checks that a lifetime of 3 s lasts that long, and that old versions go.
     private func checkPace(_ cluster: SimulatedCluster, during event: () -> Void = {}) throws {
         let version = try write(cluster)
-        _ = cluster.write(
-            .putExpiring(key: "lease", value: "1", lifetime: .seconds(3)), tablet: tablet)
+        let put = Operation.putExpiring(key: "lease", value: "1", lifetime: .seconds(3))
+        _ = cluster.write(.transaction(Transaction(conditions: [], then: [put])), tablet: tablet)
+        try check(cluster.text(of: "lease") == "1", "the lease is written")
         event()
         cluster.run(for: .milliseconds(2_800))
         try check(cluster.text(of: "lease") == "1", "nothing expires early")
