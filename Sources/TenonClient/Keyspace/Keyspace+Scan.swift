@@ -92,9 +92,14 @@ extension Keyspace {
         guard case .page(let items, let next, let point) = answer else {
             throw answer.unexpectedAnswer
         }
+        var place = step.place(after: next)
+        // Below logic version 4, no tablets merge, and a border keeps its first form (Rule U1).
+        if lineage.stamp == nil, next == nil, place != nil {
+            place = (range.isReversed ? step.request.from : step.request.to).map(ScanPlace.border)
+        }
         return ScanPage(
             items: items.map { Item(key: $0.key, value: $0.value) },
-            next: step.place(after: next).map { ScanToken($0, origin: lineage.stamp) },
+            next: place.map { ScanToken($0, origin: lineage.stamp) },
             at: Point(point), age: point.age)
     }
 

@@ -43,6 +43,7 @@ package struct ExpiryWindow {
         guard keys.contains(border) else { return }
         keys.upper = border
         times = times.filter { $0.key.key < border }
+        // Tidy: the sum is the same in every order.
         byteCount = times.keys.reduce(0) { $0 + $1.byteCount }
     }
 }

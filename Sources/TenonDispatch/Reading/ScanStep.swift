@@ -4,7 +4,7 @@ package import TenonWire
 /// The position of a scan between two pages.
 package enum ScanPlace: Hashable, Sendable {
     /// A forward scan continues at the key, and a reversed scan below it. Only the tokens of
-    /// libraries from before logic version 5 have this form.
+    /// older libraries, and of clusters below logic version 4, have this form.
     case border(Bytes)
     /// An encoded `PageToken`, and the tablet that has served the previous page.
     case within(TabletID, token: Bytes)
