@@ -14,10 +14,10 @@ struct VanishedTablets {
 
     /// - Parameter lackingMerges: the tablets that the plan sets back before a merge.
     init(
-        besides known: [TabletID], _ plan: RecoveryPlan, _ reports: [SurvivorReport],
+        besides tablets: [TabletID], _ plan: RecoveryPlan, _ reports: [SurvivorReport],
         _ directory: Directory, lackingMerges: [TabletID]
     ) {
-        self.known = Set(known)
+        known = Set(tablets)
         for copy in reports.flatMap(\.tablets) where copy.verdict.isWhole {
             keyspaces[copy.tablet] = copy.keyspace
         }
@@ -27,7 +27,7 @@ struct VanishedTablets {
         let recovered = Dictionary(
             plan.tablets.map { ($0.tablet, $0.lossStart) }, uniquingKeysWith: min)
         let emptied = Set(plan.abandoned + lackingMerges)
-        for id in known {
+        for id in tablets {
             guard let keyspace = keyspaces[id],
                 let through = emptied.contains(id)
                     ? Timestamp.zero : recovered[id].map({ max($0, listed) })

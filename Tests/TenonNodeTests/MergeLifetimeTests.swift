@@ -125,7 +125,7 @@ struct MergeLifetimeTests {
         }
         try stage.write(step("n"))
         stage.cluster.run(for: .seconds(1))
-        for group in 0..<4 { try stage.write(all: (0..<40).map { step("a\(group)/\($0)") }) }
+        for group in 0..<40 { try stage.write(all: (0..<4).map { step("a\(group)/\($0)") }) }
         var request = BackupRequest(
             subject, of: stage.tablets[0].keys, after: .zero, through: try stage.put("b", ""))
         let first = try stage.page(request)

@@ -184,7 +184,7 @@ import Testing
     }
 
     @Test mutating func `the requests of a new version are refused until it is in force`() {
-        old = .first
+        (old, new) = (.first, .aging)
         let cluster = oldCluster(seed: 7)
         for node in 1...3 { install(new, on: node, cluster) }
         let record = BackupRecord(name: "main", agent: "a", run: 1, interval: .seconds(60))
