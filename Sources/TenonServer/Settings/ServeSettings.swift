@@ -161,10 +161,12 @@ package struct ServeSettings: Sendable {
 
     /// Reads the members of `--cluster`, which a node that joins does not need.
     private mutating func takeMembers(_ reader: SettingReader) async throws(SettingError) {
-        if let text = try await reader.text("founding-wait") {
-            foundingWait =
-                text == "never"
-                ? nil : .milliseconds(try Self.milliseconds(text, setting: "founding-wait"))
+        switch try await reader.text("founding-wait") {
+        case nil: break
+        case "never": foundingWait = nil
+        case "0", "0ms", "0s": foundingWait = .zero
+        case let text?:
+            foundingWait = .milliseconds(try Self.milliseconds(text, setting: "founding-wait"))
         }
         let joinFile = CertificateFolder(certificateFolder, of: .node).joinFile
         if !isJoining, joinFile.exists {
