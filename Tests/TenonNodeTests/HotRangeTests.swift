@@ -8,7 +8,7 @@ import Testing
 /// Splits and moves by load, in clusters of whole nodes under virtual time.
 @Suite struct HotRangeTests {
     private func formed(
-        nodes: Int = 3, seed: UInt64 = 1, logic: LogicVersion = .newest
+        nodes: Int = 3, seed: UInt64 = 1, logic: LogicVersion = .newest, splitsByLoad: Bool = true
     ) -> SimulatedCluster {
         var options = ClusterOptions(seed: seed)
         options.nodeCount = nodes
@@ -18,6 +18,7 @@ import Testing
         }
         #expect(cluster.form())
         cluster.run(for: .seconds(1))
+        guard splitsByLoad else { return cluster }
         let refusal = cluster.direct(.alterKeyspace(name: "default", .init(splitsByLoad: true)))
         #expect((refusal == nil) == (logic >= .combining))
         return cluster
@@ -66,7 +67,7 @@ import Testing
     /// The followers have slower disks, so the first request for a pre-vote finds no replica.
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func `writers wait for no timer during a split`(seed: UInt64) {
-        let cluster = formed(nodes: seed > 2 ? 9 : 3, seed: seed)
+        let cluster = formed(nodes: seed > 2 ? 9 : 3, seed: seed, splitsByLoad: false)
         for node in 1...cluster.hosts.count where node != cluster.leader() {
             cluster.host(node).logSlowness = .milliseconds(3)
         }

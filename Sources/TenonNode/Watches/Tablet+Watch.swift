@@ -14,6 +14,10 @@ extension Tablet {
 
     /// Answers a request, or keeps it until there is something to report.
     func serve(_ request: WatchRequest, of read: PendingRead, into output: inout TabletOutput) {
+        // The watch may have waited since before a restore began (Rule D2).
+        if let refusal = settings.gate.refusal {
+            return answer(read.waiter, .refusal(refusal), into: &output)
+        }
         let interval = request.interval
         guard interval.clipped(to: machine.bounds) == interval else {
             return answer(read.waiter, .refusal(Refusal(ReadError.outsideTablet)), into: &output)
@@ -144,7 +148,6 @@ extension Tablet {
     private func finish(
         _ read: PendingRead, with batch: ChangeBatch, into output: inout TabletOutput
     ) {
-        // The watch may have waited since before a restore began.
         if let refusal = settings.gate.refusal {
             return answer(read.waiter, .refusal(refusal), into: &output)
         }
