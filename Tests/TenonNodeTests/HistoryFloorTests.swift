@@ -43,8 +43,10 @@ import Testing
         try #require(cluster.form() && cluster.put("other", "1") != nil)
         let leader = try #require(cluster.leader())
         let position = try #require(cluster.status(leader)).lastVersion
-        let watch = RequestBody.watch(WatchRequest(from: "a", to: "b", after: position))
-        // With the first request, the replica begins to keep its recent changes.
+        var request = WatchRequest(from: "a", to: "b", after: position)
+        request.staleness = .none
+        let watch = RequestBody.watch(request)
+        // With the first request, the leader begins to keep its recent changes.
         try #require(cluster.call(watch, within: .seconds(20)).isAnswered)
         try #require(cluster.put("other", "2") != nil)
         try #require(cluster.call(watch, within: .seconds(20)).isAnswered)
