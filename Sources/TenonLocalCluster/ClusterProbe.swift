@@ -24,7 +24,7 @@ package struct ClusterProbe: Sendable {
     }
 
     /// The longest wait for an answer. A healthy node on this machine answers much sooner.
-    private static let timeout = Duration.seconds(1)
+    var timeout = Duration.seconds(1)
 
     /// Runs `body` with a probe of `cluster`.
     package static func with<Result>(
@@ -37,6 +37,7 @@ package struct ClusterProbe: Sendable {
         let known = localities
         return try await cluster.withClient { client in
             var probe = ClusterProbe(client: client, nodes: { numbers }, localities: known)
+            probe.timeout *= cluster.layout.timerFactor
             probe.expectsAuditLog = !cluster.layout.isInsecure
             return try await body(probe)
         }
@@ -52,7 +53,7 @@ package struct ClusterProbe: Sendable {
     func problem(after reads: inout TabletReads) async -> String? {
         do throws(TenonError) {
             try await finish(&reads)
-            let directory = try await client.describe(timeout: ClusterProbe.timeout)
+            let directory = try await client.describe(timeout: timeout)
             reads.add(directory.tablets.filter { $0.keyspace == .default })
             try await finish(&reads)
             if expectsAuditLog, !directory.isClipped, directory.tablets.last?.keyspace != .audit {
@@ -71,7 +72,7 @@ package struct ClusterProbe: Sendable {
     private func finish(_ reads: inout TabletReads) async throws(TenonError) {
         while !reads.nextKeys.isEmpty {
             _ = try await client.keyspace("default").readMany(
-                reads.nextKeys, timeout: ClusterProbe.timeout)
+                reads.nextKeys, timeout: timeout)
             reads.nextKeysAnswered()
         }
     }
@@ -93,7 +94,7 @@ package struct ClusterProbe: Sendable {
     /// Returns the status of a node; nil if the node does not answer.
     package func status(of node: NodeID) async -> NodeStatus? {
         do throws(TenonError) {
-            return try await client.status(of: node, timeout: ClusterProbe.timeout)
+            return try await client.status(of: node, timeout: timeout)
         } catch {
             return nil
         }

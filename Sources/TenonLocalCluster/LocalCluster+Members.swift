@@ -84,7 +84,7 @@ extension LocalCluster {
     package func findingMissingNumbers() async -> LocalCluster {
         guard numbers.contains(NodeID(0)) else { return self }
         let directory = try? await withClient { client in
-            try await client.describe(timeout: .seconds(1))
+            try await client.describe(timeout: .seconds(layout.timerFactor))
         }
         var cluster = self
         for place in layout.nodes.indices where layout.number(of: layout.nodes[place]) == nil {
@@ -113,7 +113,7 @@ extension LocalCluster {
     {
         try await client.direct(.remove(node: node.name, replacement: replacement?.name))
         try await awaiting("\(node.name) is no member", LocalCluster.removalSecondsMax) {
-            let directory = try? await client.describe(timeout: .seconds(1))
+            let directory = try? await client.describe(timeout: .seconds(layout.timerFactor))
             return directory.map { $0.node(named: node.name) == nil } ?? false
         }
         if try await !ends(node, withinSeconds: LocalCluster.stopSecondsMax) {
@@ -146,7 +146,7 @@ extension LocalCluster {
         var number: NodeID?
         try await awaiting("\(node.name) is a member", LocalCluster.joinSecondsMax) {
             try requireRunning(node)
-            let directory = try? await client.describe(timeout: .seconds(1))
+            let directory = try? await client.describe(timeout: .seconds(layout.timerFactor))
             number = directory?.node(named: node.name)?.id
             return number != nil
         }
@@ -157,7 +157,8 @@ extension LocalCluster {
     /// log and listens.
     private func awaitAnswer(of node: Node, using client: TenonClient) async throws {
         guard let number = layout.number(of: node) else { return }
-        let probe = ClusterProbe(client: client) { [number] }
+        var probe = ClusterProbe(client: client) { [number] }
+        probe.timeout *= layout.timerFactor
         try await awaiting("\(node.name) answers", LocalCluster.joinSecondsMax) {
             try requireRunning(node)
             return await probe.status(of: number) != nil
