@@ -82,10 +82,12 @@ package struct DirectoryState {
     private mutating func skipUsedNumbers() {
         guard var free = numbers else { return }
         for node in directory.nodes { free.node = max(free.node, node.id.next) }
-        for keyspace in directory.keyspaces where !keyspace.id.isSystem {
-            free.keyspace = max(free.keyspace, keyspace.id.next)
+        // Nodes erase the keys of each keyspace that has the number of a destroyed one.
+        let destroyed = directory.encryption?.destructions.map(\.keyspace) ?? []
+        for id in directory.keyspaces.map(\.id) + destroyed where !id.isSystem {
+            free.keyspace = max(free.keyspace, id.next)
         }
-        for id in directory.tablets.map(\.id) + splits.map(\.newTablet) {
+        for id in (directory.tablets + leftovers).map(\.id) + splits.map(\.newTablet) {
             free.tablet = max(free.tablet, id.next)
         }
         (areNumbersUnsaved, numbers) = (free != numbers, free)

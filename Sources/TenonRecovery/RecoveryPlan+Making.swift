@@ -229,6 +229,7 @@ private struct SurvivorSurvey {
             copies(of: $0).filter(\.copy.hasData).newest?.copy
         }
         plan.directory = RestoredDirectory(directory, copies: newest, plan, reports)
+        plan.directory?.retire(reports.compactMap(\.lastRemoved) + tablets.filter(isMerged))
         plan.listsAllSurvivors = survivors.allSatisfy { directory.node($0.id) != nil }
     }
 

@@ -16,6 +16,8 @@ package struct RestoredDirectory: Hashable, Sendable {
     private var content: Directory
     /// The splits that the survivors apply after their start.
     private var splits: [TabletSplit] = []
+    /// The highest number of a deleted tablet, if it is above all records.
+    private var retired: TabletID?
 
     /// Returns nil if the plan does not set tablet 1 back behind `saved`.
     ///
@@ -79,6 +81,12 @@ package struct RestoredDirectory: Hashable, Sendable {
         content.tablets.insert(record, at: place + 1)
     }
 
+    /// Keeps these numbers from new tablets, whose replicas a tombstone would forbid (Rule I3).
+    mutating func retire(_ used: [TabletID]) {
+        let recorded = (content.tablets.map(\.id) + splits.map(\.newTablet)).max() ?? .directory
+        retired = used.filter { $0 > recorded && $0.rawValue < Limits.numberBound }.max()
+    }
+
     // MARK: Applying
 
     /// The directory after ``entries(after:)``. Each survivor saves this copy, so it accepts all
@@ -125,6 +133,7 @@ package struct RestoredDirectory: Hashable, Sendable {
             operations.append(.put(key: key.bytes, value: Bytes(writer.take()), condition: .none))
         }
         put(.logic, content.logic.encode)
+        if let encryption = content.encryption { put(.encryption, encryption.encode) }
         for node in content.nodes { put(.node(node.id), node.encode) }
         for keyspace in content.keyspaces { put(.keyspace(keyspace.id), keyspace.encode) }
         for var tablet in content.tablets {
@@ -132,15 +141,24 @@ package struct RestoredDirectory: Hashable, Sendable {
             put(.tablet(tablet.id), tablet.encode)
         }
         for split in splits { put(.split(split.tablet), split.encode) }
+        if let retired {
+            // The directory raises its free numbers above this record, and then deletes it.
+            let record = TabletDescriptor(
+                id: retired, keyspace: .default, generation: .first, lower: Bytes(), upper: nil,
+                configuration: .none, voters: [], nextReplica: ReplicaID(1))
+            put(.leftover(retired), record.encode)
+        }
         return operations
     }
 
     // MARK: Bytes
 
-    /// Layout: split count 4 · splits · directory.
+    /// Layout: split count 4 · splits · (flag 1, retired tablet 8) · directory.
     func encode(to writer: inout ByteWriter) {
         writer.uint32(UInt32(splits.count))
         for split in splits { split.encode(to: &writer) }
+        writer.flag(retired != nil)
+        if let retired { writer.identifier(retired) }
         content.encode(to: &writer)
     }
 
@@ -148,6 +166,7 @@ package struct RestoredDirectory: Hashable, Sendable {
         for _ in 0..<(try reader.count("splits", itemBytes: 36, atMost: Directory.tabletsMax)) {
             splits.append(try TabletSplit(from: &reader))
         }
+        if try reader.flag("retired") { retired = try reader.identifier(TabletID.self) }
         content = try Directory(from: &reader)
         guard content.version.rawValue < Limits.numberBound else {
             throw .malformed("version \(content.version) of a directory")

@@ -40,11 +40,15 @@ extension SurvivorFolder {
         } catch {
             throw .folder(.file(error))
         }
-        return SurvivorReport(
+        var report = SurvivorReport(
             cluster: identity.cluster, epoch: identity.epoch, node: identity.node,
             name: identity.name, folder: folder.directory,
             directory: directory ?? Directory(nodes: [], keyspaces: [], tablets: []),
             tablets: try replicas().map(\.report))
+        if report.directory.logic.inForce >= .combining {
+            report.lastRemoved = recovery.tombstones.map(\.tablet).max()
+        }
+        return report
     }
 
     /// Returns all replicas that the log names, sorted by tablet.

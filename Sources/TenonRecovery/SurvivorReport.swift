@@ -17,6 +17,8 @@ package struct SurvivorReport: Hashable, Sendable {
     package var directory: Directory
     /// The node's replicas, sorted by tablet.
     package var tablets: [Tablet]
+    /// The highest tablet with a tombstone in the node's log; nil below logic version 5.
+    var lastRemoved: TabletID?
 
     package init(
         cluster: ClusterID, epoch: Epoch, node: NodeID, name: String, folder: String,

@@ -50,7 +50,8 @@ struct SurvivingCopyTests {
     private func report(_ disk: SimulatedDisk, _ cluster: SimulatedCluster) throws -> SurvivorReport
     {
         let report = try SurvivorReport.read(
-            SimulatedHost.directory, fileSystem: disk, log: cluster.options.log)
+            SimulatedHost.directory, fileSystem: disk, log: cluster.options.log,
+            masterKey: cluster.keyService)
         return try SurvivorReport(decoding: report.encoded())
     }
 
@@ -60,7 +61,9 @@ struct SurvivingCopyTests {
         // Each record gets a batch of its own, so that a crash can separate any two records.
         var log = cluster.options.log
         log.batchRecordsMax = 1
-        _ = try FolderRecovery.apply(plan, to: SimulatedHost.directory, fileSystem: disk, log: log)
+        _ = try FolderRecovery.apply(
+            plan, to: SimulatedHost.directory, fileSystem: disk, log: log,
+            masterKey: cluster.keyService)
     }
 
     /// Reads the keys `a` and `z` with the routes in the directory, as a new client does.
@@ -93,7 +96,7 @@ struct SurvivingCopyTests {
     /// While n1 is down, n4 joins and takes its replica of the tablet, but none of the directory.
     private func withLateNode() throws -> SimulatedCluster {
         var options = ClusterOptions(seed: 1)
-        options.spareCount = 1
+        (options.spareCount, options.hasMasterKeys) = (1, true)
         let cluster = SimulatedCluster(options)
         try #require(cluster.form())
         try write("old", cluster)
@@ -118,7 +121,25 @@ struct SurvivingCopyTests {
         try order(.createKeyspace(name: "later", KeyspaceSettings(replicas: 1)), cluster)
         #expect(
             cluster.directoryComes { $0.keyspaces.map(\.name) == ["default", "late", "later"] })
-        #expect(cluster.directory?.tablets.map(\.id.rawValue) == [1, 2, 3, 4])
+        #expect(cluster.directoryComes { $0.tablets.map(\.id.rawValue) == [1, 2, 3, 4] })
+    }
+
+    @Test func `encryption stays on, and the number of a destroyed keyspace is not reused`() throws
+    {
+        let cluster = try withLateNode()
+        try order(.key(.enable(.aes256GCM)), cluster)
+        try order(.createKeyspace(name: "late", KeyspaceSettings(replicas: 3)), cluster)
+        try #require(cluster.directoryComes { $0.tablets.count == 3 })
+        let late = try #require(cluster.directory?.keyspace(named: "late")).id
+        try order(.key(.destroy(keyspace: "late", late)), cluster)
+        try #require(cluster.directoryComes { $0.keyspace(late) == nil })
+        cluster.run(for: .seconds(3))
+        try recover(cluster, [1, 4])
+        #expect(values(cluster) == ["new", "new"])
+        #expect(cluster.directory?.encryption?.isDestroyed(late) == true)
+        try order(.createKeyspace(name: "later", KeyspaceSettings(replicas: 1)), cluster)
+        #expect(cluster.directoryComes { $0.keyspace(named: "later")?.id == late.next })
+        #expect(cluster.directoryComes { $0.tablets.map(\.id.rawValue) == [1, 2, 4] })
     }
 
     @Test(arguments: [true, false])
@@ -136,6 +157,20 @@ struct SurvivingCopyTests {
         try check(values(cluster) == ["split", "split"], "both tablets serve")
         try split(at: "f", cluster)
         #expect(cluster.directory?.tablets.map(\.id.rawValue) == [1, 2, 4, 3])
+    }
+
+    @Test func `the number of a merged tablet is not reused`() throws {
+        let cluster = try withLateNode()
+        try split(at: "m", cluster)
+        try order(.mergeTablet(TabletID(3)), cluster)
+        try #require(cluster.directoryComes { $0.tablets.count == 2 })
+        try write("merged", cluster)
+        try #require(cluster.host(4).node?.tablets.peek(TabletID(3)) == nil)
+        try recover(cluster, [1, 4])
+        try split(at: "f", cluster)
+        cluster.run(for: .seconds(8))
+        #expect(cluster.directory?.tablets.map(\.id.rawValue) == [1, 2, 4])
+        #expect(values(cluster) == ["merged", "merged"])
     }
 
     @Test func `a crash while the directory is restored changes no result`() throws {
