@@ -38,11 +38,19 @@ import Testing
     @Test func `a run names the features that had an effect`() throws {
         let report = try run([
             .threads: 2, .keyMilliseconds: 500, .mergeMilliseconds: 100, .innerCuts: 1,
-            .cities: 112, .lifetimes: 1, .stale: 1, .ledger: 1, .spanSeconds: 4,
+            .tablets: 1, .lifetimes: 1, .stale: 1, .ledger: 1, .spanSeconds: 5,
         ])
         #expect(report.failure == nil)
         #expect(
-            Set(Feature.allCases).subtracting(report.features) == [.load, .quotas, .nodeChanges])
+            Set(Feature.allCases).subtracting(report.features) == [
+                .load, .quotas, .unevenCities, .nodeChanges,
+            ])
+    }
+
+    @Test func `cities of different sizes count as uneven`() throws {
+        let report = try run([.cities: 113, .spanSeconds: 1])
+        #expect(report.failure == nil)
+        #expect(report.features.contains(.unevenCities))
     }
 
     @Test func `a feature that is only turned on does not count`() throws {

@@ -40,7 +40,7 @@ final class Merger {
         guard let directory = copies.max(by: { $0.version < $1.version }) else { return nil }
         let sources = directory.tablets.filter { $0.keyspace == .default }.dropFirst()
         let count = cluster.options.tabletCount
-        if draws.below(UInt64(2 * count + rooms.count / 2)) < sources.count {
+        if draws.below(UInt64(2 * count + min(2, rooms.count / 2))) < sources.count {
             return .mergeTablet(draws.pick(Array(sources)).id)
         }
         let long = cluster.options.clients.stretch.key(nextBorder())
