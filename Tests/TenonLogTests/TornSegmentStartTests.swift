@@ -20,26 +20,29 @@ struct TornSegmentStartTests {
         _ = try openLog(trial)
         let path = try #require(try startedFile(disk, trial))
         let head = try #require(trial.contents(of: path)).prefix(30)
+        if try !disk.exists(path) {
+            try disk.open(path, .create).write([UInt8](repeating: 0, count: 4_096), at: 0)
+        }
         disk.overwrite(Array(head), at: 0, of: path)
     }
 
-    /// Returns for each start of a segment whether the log is whole after two crashes there.
+    /// Returns for each reuse of a segment whether the log is whole after two crashes there.
     private func outcomes() throws -> [Bool] {
         let disk = try makeDisk()
         let log = try openLog(disk).log
-        while try log.prepareAhead() {}
         var reference = ReferenceLog()
         var outcomes: [Bool] = []
-        for index in UInt64(2)...60 {
+        for index in UInt64(2)...30 {
             let before = disk.copy(seed: 0)
-            let records =
-                [reset(1, at: index - 1), entries(1, index...index, bytes: 1_500)]
-                + (index % 32 == 2 ? [hardState(1, term: index)] : [])
+            let records = [
+                reset(1, at: index - 1), entries(1, index...index, bytes: 1_500),
+                hardState(1, term: index),
+            ]
             try log.append(records)
-            if let path = try startedFile(before, disk) {
+            if let path = try startedFile(before, disk), let old = before.contents(of: path) {
                 for tornAt in [4_096 + 20, 4_096 + 1_000] {
                     let torn = disk.copy(seed: 0)
-                    torn.flipBit(0, at: tornAt, of: path)
+                    torn.overwrite(Array(old[tornAt...]), at: tornAt, of: path)
                     try tearNextHeader(torn)
                     let found = try recover(torn)
                     outcomes.append(!found.report.isNodeSuspect && ReferenceLog(found) == reference)
@@ -51,7 +54,8 @@ struct TornSegmentStartTests {
     }
 
     @Test func `two crashes at the start of a segment make no replica suspect`() throws {
-        #expect(try Set(outcomes()) == [true])
+        let outcomes = try outcomes()
+        #expect(Set(outcomes) == [true], "\(outcomes)")
     }
 
     #if PLANTED_FAULTS

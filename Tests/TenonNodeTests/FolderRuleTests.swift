@@ -99,6 +99,8 @@ struct FolderRuleTests {
         }
         cluster.resume(1)
         cluster.run(for: .milliseconds(300))
+        let memory = cluster.host(2).node?.registry.memory(of: NodeID(3))
+        try check(memory?.boot == BootNumber(1), "the image is never accepted")
         try check(!cluster.host(3).isRunning, "the folder ends")
         try check(cluster.text(of: "a") == "new", "writes stay")
     }
@@ -261,12 +263,7 @@ struct FolderRuleTests {
             _ fault: PlantedFault, breaking promise: String = "the folder ends",
             by run: (FolderRuleTests) throws -> Void
         ) {
-            unsafe plantedFault = fault
-            guard case .failure(let error) = Result(catching: { try run(FolderRuleTests()) }) else {
-                preconditionFailure("\(fault) is not found")
-            }
-            precondition(
-                error as? BrokenPromise == BrokenPromise(promise: promise), "\(fault): \(error)")
+            BrokenPromise.find(fault, breaking: promise) { try run(FolderRuleTests()) }
         }
 
         private static func findAll() {
@@ -277,10 +274,11 @@ struct FolderRuleTests {
             find(.bootsForgotten) {
                 try $0.`an image does not outgrow its refusal by writes and restarts`()
             }
-            find(.newLifeUnasked) {
+            find(.newLifeUnasked, breaking: "the image is never accepted") {
                 try $0.`a node that was away asks a slow node, and passes its memory on`(pause: 0)
             }
-            for original in Original.allCases {
+            // A running original writes, which exposes the copy in any case.
+            for original in [Original.paused, .starting] {
                 find(.rivalConcealed, breaking: "a folder votes once") {
                     try $0.`only one process of a doubled folder is heard`(original: original)
                 }

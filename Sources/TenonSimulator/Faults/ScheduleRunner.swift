@@ -282,9 +282,8 @@ final class ScheduleRunner {
         let heard = host.node
         cluster.schedule(after: .milliseconds(lasts / 2)) { [self] in
             guard holds[node - 1] == 0, checker.disksTakenOut[host.id] == nil else { return }
-            // If another fault ended that boot early, the other nodes may not know it. Then no node
-            // could recognize the old copy.
-            guard !isCopy || (heard != nil && host.node === heard) else { return }
+            // Only nodes that know that boot can recognize the old copy.
+            guard !isCopy || (host.node === heard && cluster.isBootKnown(of: host)) else { return }
             guard isCopy || otherFounderHasItsFolder(than: host) else { return }
             cluster.crash(node)
             checker.disksTakenOut[host.id] = host.disk

@@ -87,7 +87,10 @@ final class SimulatedClientLoop {
 
     private func connect(_ link: Int) {
         let incarnation = dispatch.links[link].incarnation
-        let host = cluster.hosts.first { $0.endpoint == dispatch.links[link].endpoint }
+        let endpoint = dispatch.links[link].endpoint
+        let host = cluster.hosts.first {
+            $0.endpoint == endpoint || $0.address == "\(endpoint.host):\(endpoint.port)"
+        }
         guard let host, let process = host.process, isReachable(host) else {
             let isSilent =
                 host.map(isReachable) != true && draws.happens(percent: Self.timeoutPercent)

@@ -20,6 +20,14 @@ extension SimulatedCluster {
         for _ in 0..<times where start(node) { crash(node) }
     }
 
+    /// Whether other members run, and all of them remember the current boot of a host (Rule I2).
+    func isBootKnown(of host: SimulatedHost) -> Bool {
+        guard let own = host.node?.identity else { return false }
+        let others = hosts.compactMap(\.node).filter { $0.id != own.node && $0.isFormed }
+        let memories = others.map { $0.hello(to: own.node, stream: .consensus).remembered }
+        return !memories.isEmpty && memories.allSatisfy { $0.first?.nonce == own.nonce }
+    }
+
     /// Stops the process (SIGTERM). The node hands over its leaderships, and the process ends after
     /// 300 ms.
     package func stop(_ node: Int) {
