@@ -132,6 +132,10 @@ package struct NodeStart {
         } catch {
             throw .file(error)
         }
+        // A damaged directory can be from a formation that has not ended (Rule I1).
+        guard hasEntries || listedMembers.isEmpty else {
+            throw .folder(.otherMembers(directory: dataFolder))
+        }
         var recoveredTablets: [TabletID: RecoveredTablet] = [:]
         for tablet in recovery.tablets { recoveredTablets[tablet.tablet] = tablet }
         for record in takeRecords(from: recovery) {
