@@ -262,8 +262,7 @@ final class ScheduleRunner {
     /// time to its end. The node restarts at both moments.
     private func replaceFolder(of node: Int, isCopy: Bool, lasts: Int) -> () -> Void {
         let host = cluster.host(node)
-        // If a joined node lost its folder, it would ask to join again, and the directory would
-        // refuse it.
+        // Without its folder, a joined node would ask to join again, and would be refused.
         guard isCopy || !host.isJoining else { return {} }
         // Only a single folder can replace the node's own folder at a time.
         guard checker.disksTakenOut[host.id] == nil, holds[node - 1] == 0 else { return {} }
@@ -272,8 +271,7 @@ final class ScheduleRunner {
         if isCopy {
             checker.copied(host.disk, to: stranger)
             stranger.cutPower(keeping: .everything)
-            // The node starts again from its own folder. The other nodes thereby learn of a boot
-            // that is newer than the copy.
+            // A restart shows the other nodes a boot that is newer than the copy.
             cluster.crash(node)
             startIfFree(node - 1)
         } else {
