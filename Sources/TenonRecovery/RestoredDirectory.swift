@@ -31,7 +31,8 @@ package struct RestoredDirectory: Hashable, Sendable {
         // Later versions in the log prove nothing, because they can come from an isolated leader.
         guard let first = plan.tablets.first, first.tablet == .directory,
             saved.version > first.lossStart, saved.version != first.lastVersion,
-            !isPlanted(.savedDirectoryIgnored)
+            let chosen = reports.first(where: { $0.node == first.chosen.node }),
+            !chosen.directoryVersions.contains(saved.version), !isPlanted(.savedDirectoryIgnored)
         else { return nil }
         content = saved
         content.version = max(saved.version, first.lastVersion)

@@ -29,6 +29,8 @@ extension SurvivorFolder {
         /// The position at which the log must begin again; nil if the log is valid. This happens
         /// after a crash between the installation of a snapshot and the reset of the log.
         var logReset: LogPosition?
+        /// For tablet 1, the last version of each entry with commands.
+        var versions: [Timestamp] = []
     }
 
     func report() throws(RecoveryError) -> SurvivorReport {
@@ -40,13 +42,16 @@ extension SurvivorFolder {
         } catch {
             throw .folder(.file(error))
         }
+        let replicas = try replicas()
         var report = SurvivorReport(
             cluster: identity.cluster, epoch: identity.epoch, node: identity.node,
             name: identity.name, folder: folder.directory,
             directory: directory ?? Directory(nodes: [], keyspaces: [], tablets: []),
-            tablets: try replicas().map(\.report))
+            tablets: replicas.map(\.report))
         if report.directory.logic.inForce >= .combining {
             report.lastRemoved = recovery.tombstones.map(\.tablet).max()
+            report.directoryVersions = replicas.flatMap(\.versions)
+                .suffix(SurvivorReport.directoryVersionsMax)
         }
         return report
     }
@@ -158,6 +163,7 @@ extension SurvivorFolder {
         ]
         report.lastVersion = machine.lastVersion
         report.committedVersion = machine.lastVersion
+        var versions: [Timestamp] = []
         for entry in entries {
             if entry.term != report.terms.last?.term {
                 report.terms.append(
@@ -166,6 +172,7 @@ extension SurvivorFolder {
             guard entry.kind == .commands, let stamps = CommandBatch.stamps(of: entry.payload)
             else { continue }
             report.lastVersion = max(report.lastVersion, stamps.last)
+            if report.tablet == .directory { versions.append(stamps.last) }
             if entry.index <= report.commit {
                 report.committedVersion = max(report.committedVersion, stamps.last)
             }
@@ -177,7 +184,7 @@ extension SurvivorFolder {
         } catch {
             report.verdict = .damaged("an entry of its log is unreadable: \(error)")
         }
-        return Replica(report: report, logReset: replica.logReset)
+        return Replica(report: report, logReset: replica.logReset, versions: versions)
     }
 
     /// Adds the splits and merges that take effect when the replica applies `entries`. A split

@@ -6,7 +6,8 @@ import TenonWire
 ///
 ///     magic 4 · version 2 · cluster 16 · epoch 8 · node 4 · name · folder · directory
 ///     tablet count 4 · tablets · generation 8 of each, from logic version 4 on
-///     (last removed tablet 8, from logic version 5 on) · CRC-32C of all before 4
+///     (flag 1, last removed tablet 8) · version count 4 · version 8…, from logic version 5 on
+///     CRC-32C of all before 4
 extension SurvivorReport {
     private static let magic: UInt32 = 0x5352_4E54  // "TNRS"
     private static let formatVersion: UInt16 = 3
@@ -24,10 +25,16 @@ extension SurvivorReport {
         directory.encode(to: &writer)
         writer.uint32(UInt32(tablets.count))
         for tablet in tablets { tablet.encode(to: &writer) }
-        if lastRemoved != nil || tablets.contains(where: { $0.generation > .none }) {
+        let hasMore = lastRemoved != nil || !directoryVersions.isEmpty
+        if hasMore || tablets.contains(where: { $0.generation > .none }) {
             for tablet in tablets { writer.identifier(tablet.generation) }
         }
-        if let lastRemoved { writer.identifier(lastRemoved) }
+        if hasMore {
+            writer.flag(lastRemoved != nil)
+            if let lastRemoved { writer.identifier(lastRemoved) }
+            writer.uint32(UInt32(directoryVersions.count))
+            for version in directoryVersions { writer.identifier(version) }
+        }
         writer.uint32(CRC32C(writer.bytes).rawValue)
         return writer.take()
     }
@@ -48,7 +55,13 @@ extension SurvivorReport {
         for place in reader.isAtEnd ? 0..<0 : tablets.indices {
             tablets[place].generation = try reader.identifier(Generation.self)
         }
-        if !reader.isAtEnd { lastRemoved = try reader.identifier(TabletID.self) }
+        if !reader.isAtEnd {
+            if try reader.flag("removed") { lastRemoved = try reader.identifier(TabletID.self) }
+            let bound = SurvivorReport.directoryVersionsMax
+            for _ in 0..<(try reader.count("versions", itemBytes: 8, atMost: bound)) {
+                directoryVersions.append(try reader.identifier(Timestamp.self))
+            }
+        }
         try reader.finish()
     }
 }

@@ -19,6 +19,10 @@ package struct SurvivorReport: Hashable, Sendable {
     package var tablets: [Tablet]
     /// The highest tablet with a tombstone in the node's log; nil below logic version 5.
     var lastRemoved: TabletID?
+    /// The versions of the newest entries in the log of tablet 1; empty below logic version 5.
+    var directoryVersions: [Timestamp] = []
+    /// The bound of ``directoryVersions``, far above the changes that a saved copy can lack.
+    static let directoryVersionsMax = 4_096
 
     package init(
         cluster: ClusterID, epoch: Epoch, node: NodeID, name: String, folder: String,

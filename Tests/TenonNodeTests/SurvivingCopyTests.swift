@@ -173,6 +173,27 @@ struct SurvivingCopyTests {
         #expect(values(cluster) == ["merged", "merged"])
     }
 
+    @Test(arguments: [true, false])
+    func `a saved directory replaces only a log that lacks it`(isInLog: Bool) throws {
+        let cluster = try withLateNode()
+        var saved = try #require(cluster.host(4).node).cluster.directory
+        if !isInLog { saved.version = saved.version.next }
+        try order(.createKeyspace(name: "late", KeyspaceSettings(replicas: 3)), cluster)
+        cluster.run(for: .seconds(3))
+        for node in 2...4 { cluster.crash(node) }
+        var reports = try [2, 4].map { try report(cluster.host($0).disk, cluster) }
+        for place in reports.indices { reports[place].directory = saved }
+        reports[0].tablets[0].committedVersion = saved.version.previous
+        var generator = SeededGenerator(seed: 1)
+        let plan = try RecoveryPlan.make(
+            from: reports, lost: ["n1", "n3"], lostAt: cluster.wallTime, using: &generator)
+        #expect((plan.directory == nil) == isInLog)
+        guard isInLog else { return }
+        for node in [2, 4] { try apply(plan, cluster.host(node).disk, cluster) }
+        for node in [2, 4] { try #require(cluster.start(node)) }
+        #expect(cluster.directoryComes { $0.nodes.count == 2 && $0.keyspace(named: "late") != nil })
+    }
+
     @Test func `a crash while the directory is restored changes no result`() throws {
         let cluster = try withLateNode()
         let plan = try plan(cluster, [1, 4])
