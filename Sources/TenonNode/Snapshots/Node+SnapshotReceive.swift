@@ -73,7 +73,14 @@ extension Node {
         let transfer = snapshots.incoming[place]
         switch transfer.phase {
         case .receiving:
-            let isLate = now.since(transfer.lastProgress) > OutgoingSnapshot.patience
+            // Another leader may have sent the entries instead. The files then only take space.
+            var patience = OutgoingSnapshot.patience
+            if let tablet = tablets.peek(key.tablet), !tablet.health.isRebuilding,
+                tablet.machine.appliedIndex >= transfer.manifest.flush.index
+            {
+                patience = patience / 4
+            }
+            let isLate = now.since(transfer.lastProgress) > patience
             if isLate && !transfer.isWriting { abandon(key, "its sender went silent") }
         case .installing where transfer.manifest.files.isEmpty: installMetadata(key, now: now)
         case .installing: install(key, now: now)
