@@ -15,8 +15,8 @@ package struct FolderStanding: Sendable {
     /// The end of each message about an old copy of a folder.
     static let copyRemedy =
         "If this is a second copy of a node, delete it. Otherwise, put the node's newest folder "
-        + "back, or replace the node with `tenon node invite NAME --replace` and an empty folder. If "
-        + "no majority is left, see `tenon recover dismiss --help`"
+        + "back, or replace the node with `tenon node invite NAME --replace` and an empty folder. "
+        + "If no majority is left, see `tenon recover dismiss --help`"
 
     /// The end of each message about the empty folder of a founder.
     static let emptyRemedy =

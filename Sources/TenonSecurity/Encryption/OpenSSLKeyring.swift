@@ -100,7 +100,9 @@ private struct GCMSealer: Sealer {
         let outputBytes = count + (encrypts ? KeyStamp.tagBytes : 0)
         let context = takeContext(encrypts: encrypts)
         var result: Int32 = 0
-        let output = unsafe [UInt8](unsafeUninitializedCapacity: outputBytes) { buffer, written in
+        // With no capacity, Swift writes the count into the empty array that all threads share.
+        let output = unsafe [UInt8](unsafeUninitializedCapacity: max(1, outputBytes)) {
+            buffer, written in
             let target = buffer.baseAddress
             result = unsafe context.with { context in
                 unsafe header.withUnsafeBytes { header in
