@@ -144,6 +144,7 @@ private final class PosixFile: File {
 
     func read(at offset: Int, count: Int) throws(FileError) -> [UInt8] {
         precondition(offset >= 0 && count >= 0, "reading \(count) B at \(offset) of \(path)")
+        guard count > 0 else { return [] }
         var failure: FileError?
         let bytes = unsafe [UInt8](unsafeUninitializedCapacity: count) { target, filled in
             guard let start = target.baseAddress else { return }
@@ -164,6 +165,7 @@ private final class PosixFile: File {
 
     func readWithoutWaiting(at offset: Int, count: Int) -> [UInt8]? {
         precondition(offset >= 0 && count >= 0, "reading \(count) B at \(offset) of \(path)")
+        guard count > 0 else { return [] }
         let bytes = unsafe [UInt8](unsafeUninitializedCapacity: count) { target, filled in
             guard let start = target.baseAddress else { return }
             let result = unsafe ctenon_read_without_waiting(
