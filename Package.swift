@@ -25,6 +25,283 @@ let strict: [SwiftSetting] = [.swiftLanguageMode(.v6), .strictMemorySafety()] + 
 /// Returning a span needs this experimental feature; TenonCore alone uses it.
 let lifetimes: [SwiftSetting] = [.enableExperimentalFeature("Lifetimes")]
 
+extension Target.Dependency {
+    static var nioCore: Self { .product(name: "NIOCore", package: "swift-nio") }
+    static var nioPosix: Self { .product(name: "NIOPosix", package: "swift-nio") }
+    static var nioHTTP1: Self { .product(name: "NIOHTTP1", package: "swift-nio") }
+    static var logging: Self { .product(name: "Logging", package: "swift-log") }
+    static var coreMetrics: Self { .product(name: "CoreMetrics", package: "swift-metrics") }
+    static var argumentParser: Self {
+        .product(name: "ArgumentParser", package: "swift-argument-parser")
+    }
+    static var unixSignals: Self {
+        .product(name: "UnixSignals", package: "swift-service-lifecycle")
+    }
+    static var swiftProtobuf: Self { .product(name: "SwiftProtobuf", package: "swift-protobuf") }
+    static var nioHTTP2: Self { .product(name: "NIOHTTP2", package: "swift-nio-http2") }
+}
+
+/// Deterministic logic, with only the toolchain and liblz4.
+let engine: [Target] = [
+    .systemLibrary(name: "CLZ4", pkgConfig: "liblz4", providers: [.apt(["liblz4-dev"])]),
+    .target(name: "CTenon"),
+    .target(name: "TenonCore", dependencies: ["CTenon"], swiftSettings: lifetimes),
+    .target(name: "TenonCompression", dependencies: ["CLZ4", "TenonCore"]),
+    .target(name: "TenonRaft", dependencies: ["TenonCore"]),
+    .target(name: "TenonLog", dependencies: ["TenonCore", "TenonCompression"]),
+    .target(name: "TenonStore", dependencies: ["TenonCore", "TenonCompression"]),
+    .target(name: "TenonPlacement", dependencies: ["TenonCore"]),
+    .target(name: "TenonWire", dependencies: ["TenonCore"]),
+    .target(name: "TenonDispatch", dependencies: ["TenonCore", "TenonWire"]),
+    .target(name: "TenonKV", dependencies: ["TenonCore", "TenonStore"]),
+    .target(name: "TenonDirectory", dependencies: ["TenonCore", "TenonPlacement", "TenonWire"]),
+    .target(
+        name: "TenonNode",
+        dependencies: [
+            "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonPlacement", "TenonWire",
+            "TenonKV", "TenonDirectory",
+        ]),
+    .target(
+        name: "TenonRecovery",
+        dependencies: ["TenonCore", "TenonRaft", "TenonLog", "TenonWire", "TenonKV", "TenonNode"]),
+]
+
+/// The client library.
+let client: [Target] = [
+    .target(name: "TenonText", dependencies: ["TenonCore"]),
+    .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
+    .target(
+        name: "TenonSecurity",
+        dependencies: ["COpenSSL", "TenonCore", "TenonWire", "TenonText", .nioCore]),
+    .target(
+        name: "TenonClient",
+        dependencies: [
+            "TenonSecurity", "TenonText", "TenonCore", "TenonDispatch", "TenonWire", .coreMetrics,
+            .logging, .nioCore, .nioPosix,
+        ]),
+]
+
+/// The sockets, threads and files of a node.
+let server: [Target] = [
+    .target(
+        name: "TenonAudit",
+        dependencies: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"]),
+    .target(name: "TenonRequests", dependencies: ["TenonClient", "TenonText", "TenonCore"]),
+    .target(
+        name: "TenonOperations",
+        dependencies: ["TenonClient", "TenonText", "TenonPlacement", "TenonWire", "TenonCore"]),
+    .target(name: "CTenonSite", exclude: ["files"]),
+    .target(
+        name: "TenonHTTP",
+        dependencies: [
+            "CTenonSite", "TenonOperations", "TenonRequests", "TenonClient", "TenonSecurity",
+            "TenonText", "TenonDispatch", "TenonWire", "TenonCore", .nioCore, .nioPosix, .nioHTTP1,
+        ]),
+    .target(
+        name: "TenonServer",
+        dependencies: [
+            "TenonSecurity", "TenonClient", "TenonAudit", "TenonHTTP", "TenonOperations",
+            "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode", "TenonText", "CTenon",
+            .product(name: "NIOConcurrencyHelpers", package: "swift-nio"), .nioCore, .nioPosix,
+            .logging, .product(name: "Configuration", package: "swift-configuration"),
+            .product(name: "SystemPackage", package: "swift-system"),
+        ]),
+]
+
+/// etcd's API on top of the client.
+let gateway: [Target] = [
+    // Generated code, which does not follow the strict settings.
+    .target(name: "TenonEtcdMessages", dependencies: [.swiftProtobuf], exclude: ["etcd.proto"]),
+    .target(
+        name: "TenonEtcd",
+        dependencies: [
+            "TenonEtcdMessages", "TenonClient", "TenonWire", "TenonCore", .swiftProtobuf,
+        ]),
+    .target(
+        name: "TenonGateway",
+        dependencies: [
+            "TenonEtcd", "TenonEtcdMessages", "TenonOperations", "TenonClient", "TenonSecurity",
+            "TenonText", "TenonWire", "TenonCore", .nioCore, .nioPosix, .nioHTTP1, .nioHTTP2,
+            .product(name: "NIOHPACK", package: "swift-nio-http2"), .swiftProtobuf,
+        ]),
+    .target(
+        name: "TenonEtcdMigration",
+        dependencies: [
+            "TenonEtcd", "TenonEtcdMessages", "TenonClient", "TenonSecurity", "TenonCore", .nioCore,
+            .nioPosix, .nioHTTP2, .swiftProtobuf,
+        ]),
+    .executableTarget(
+        name: "tenon-gateway",
+        dependencies: [
+            "TenonGateway", "TenonEtcd", "TenonClient", "TenonSecurity", "TenonText",
+            "TenonEtcdMigration", "TenonCore", .argumentParser, .nioCore, .nioPosix, .unixSignals,
+        ]),
+]
+
+/// The operator's command line.
+let tools: [Target] = [
+    .target(
+        name: "TenonAuthority",
+        dependencies: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"]),
+    .target(name: "TenonTransfer", dependencies: ["TenonText", "TenonCore"]),
+    .systemLibrary(name: "CExpat", pkgConfig: "expat", providers: [.apt(["libexpat1-dev"])]),
+    .target(
+        name: "TenonBackup",
+        dependencies: [
+            "CExpat", "TenonCompression", "TenonDirectory", "TenonAudit", "TenonClient",
+            "TenonSecurity", "TenonText", "TenonWire", "TenonCore", .nioCore, .nioPosix, .nioHTTP1,
+        ]),
+    .executableTarget(
+        name: "tenon",
+        dependencies: [
+            "TenonAudit", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonRequests",
+            "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
+            "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
+            "TenonChecker", "TenonTransfer", "TenonDispatch", "TenonCore", .argumentParser,
+            .product(name: "Histogram", package: "hdrhistogram-swift"), .logging, .unixSignals,
+        ]),
+]
+
+/// Checkers, simulator and drills.
+let testing: [Target] = [
+    .target(name: "TenonChecker", dependencies: ["TenonCore"]),
+    .target(
+        name: "TenonSimulator",
+        dependencies: [
+            "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonDispatch", "TenonWire",
+            "TenonKV", "TenonNode", "TenonChecker", "TenonDirectory",
+        ]),
+    .target(name: "TenonHistory", dependencies: ["TenonText", "TenonChecker", "TenonCore"]),
+    .target(
+        name: "TenonLocalCluster",
+        dependencies: [
+            "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonServer", "TenonClient",
+            "TenonText", "TenonNode", "TenonRecovery", "TenonStore", "TenonCompression",
+            "TenonWire", "TenonCore", "CTenon",
+        ]),
+    .target(
+        name: "TenonDrills",
+        dependencies: [
+            "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
+            "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
+            "TenonRecovery", "TenonWire", "TenonCore", .nioCore,
+        ]),
+    // Whole clusters under virtual time, from seeds. No NIO in it.
+    .executableTarget(
+        name: "tenon-sim",
+        dependencies: [
+            "TenonSimulator", "TenonHistory", "TenonChecker", "TenonCore", .argumentParser,
+        ]),
+]
+
+let tests: [Target] = [
+    .testTarget(name: "TenonCoreTests", dependencies: ["TenonCore", "TenonCompression"]),
+    .testTarget(
+        name: "TenonRaftTests", dependencies: ["TenonRaft", "TenonPlacement", "TenonCore"]),
+    .testTarget(name: "TenonLogTests", dependencies: ["TenonLog", "TenonCore", "TenonSimulator"]),
+    .testTarget(
+        name: "TenonStoreTests", dependencies: ["TenonStore", "TenonCore", "TenonSimulator"]),
+    .testTarget(name: "TenonPlacementTests", dependencies: ["TenonPlacement", "TenonCore"]),
+    .testTarget(name: "TenonWireTests", dependencies: ["TenonWire", "TenonCore"]),
+    .testTarget(
+        name: "TenonKVTests",
+        dependencies: ["TenonKV", "TenonStore", "TenonCore", "TenonSimulator"]),
+    .testTarget(
+        name: "TenonDirectoryTests", dependencies: ["TenonDirectory", "TenonWire", "TenonCore"]),
+    .testTarget(
+        name: "TenonNodeTests",
+        dependencies: [
+            "TenonNode", "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonWire", "TenonKV",
+            "TenonSimulator", "TenonChecker", "TenonDirectory", "TenonRecovery", "TenonDispatch",
+        ]),
+    .testTarget(
+        name: "TenonMigrationTests",
+        dependencies: [
+            "TenonNode", "TenonCore", "TenonWire", "TenonSimulator", "TenonDirectory", "TenonKV",
+            "TenonRaft",
+        ]),
+    .testTarget(
+        name: "TenonCheckerTests", dependencies: ["TenonChecker", "TenonHistory", "TenonCore"]),
+    .testTarget(name: "TenonTextTests", dependencies: ["TenonText", "TenonCore"]),
+    .testTarget(
+        name: "TenonTransferTests", dependencies: ["TenonTransfer", "TenonText", "TenonCore"]),
+    .testTarget(
+        name: "TenonHistoryTests", dependencies: ["TenonHistory", "TenonChecker", "TenonCore"]),
+    .testTarget(
+        name: "TenonSimulatorTests",
+        dependencies: [
+            "TenonSimulator", "TenonChecker", "TenonNode", "TenonWire", "TenonCore",
+            "TenonDirectory", "tenon-sim",
+        ]),
+    .testTarget(
+        name: "TenonSecurityTests",
+        dependencies: [
+            "TenonSecurity", "TenonAudit", "TenonAuthority", "TenonText", "TenonWire", "TenonCore",
+            .nioCore,
+        ]),
+    .testTarget(
+        name: "TenonServerTests",
+        dependencies: [
+            "TenonServer", "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode",
+            "TenonDirectory", "TenonAuthority", "TenonLocalCluster", "TenonClient", "TenonSecurity",
+            "TenonText", .logging, .nioCore, .nioPosix,
+        ]),
+    .testTarget(
+        name: "TenonClientTests",
+        dependencies: [
+            "TenonClient", "TenonCore", "TenonDispatch", "TenonWire", .coreMetrics, .logging,
+            .nioCore, .nioPosix,
+        ]),
+    .testTarget(
+        name: "TenonOperationsTests",
+        dependencies: ["TenonOperations", "TenonText", "TenonWire", "TenonCore"]),
+    .testTarget(
+        name: "TenonBackupTests",
+        dependencies: [
+            "TenonBackup", "TenonClient", "TenonKV", "TenonStore", "TenonSimulator", "TenonAudit",
+            "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
+        ]),
+    .testTarget(
+        name: "TenonHTTPTests",
+        dependencies: [
+            "TenonHTTP", "TenonOperations", "TenonClient", "TenonWire", "TenonCore", .nioCore,
+            .nioPosix, .nioHTTP1,
+        ]),
+    .testTarget(
+        name: "TenonDrillsTests",
+        dependencies: [
+            "TenonDrills", "TenonLocalCluster", "TenonChecker", "TenonClient", "TenonNode",
+            "TenonDirectory", "TenonRecovery", "TenonStore", "TenonWire", "TenonCore",
+        ]),
+    .testTarget(
+        name: "TenonCommandTests",
+        dependencies: [
+            "tenon", "TenonOperations", "TenonRequests", "TenonLocalCluster", "TenonClient",
+            "TenonText", "TenonPlacement", "TenonServer", "TenonNode", "TenonRecovery", "TenonWire",
+            "TenonCore", .argumentParser,
+        ]),
+    .testTarget(
+        name: "TenonEtcdTests",
+        dependencies: ["TenonEtcd", "TenonEtcdMessages", "TenonWire", "TenonCore", .swiftProtobuf]),
+    // Checks of the source tree itself: imports, layout, words. No target of ours needed.
+    .testTarget(name: "TidyTests"),
+    // Real processes of the release binary.
+    .testTarget(
+        name: "EndToEndTests",
+        dependencies: [
+            "TenonAuthority", "TenonSecurity", "TenonText", "TenonWire", "TenonDrills",
+            "TenonLocalCluster", "TenonClient", "TenonDispatch", "TenonChecker", "TenonCore",
+        ]),
+]
+
+let layers: KeyValuePairs<String, [Target]> = [
+    "Engine": engine, "Client": client, "Server": server, "Gateway": gateway, "Tools": tools,
+    "Testing": testing,
+]
+for (folder, targets) in layers {
+    for target in targets { target.path = "Sources/\(folder)/\(target.name)" }
+}
+
 let package = Package(
     name: "tenon",
     products: [
@@ -59,331 +336,14 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-nio-http2", from: "1.46.0"),
         .package(url: "https://github.com/apple/swift-protobuf", from: "1.39.0", traits: []),
     ],
-    targets: [
-        // The engine: the toolchain and liblz4 only.
-        .systemLibrary(name: "CLZ4", pkgConfig: "liblz4", providers: [.apt(["liblz4-dev"])]),
-        .target(name: "CTenon"),
-        .target(name: "TenonCore", dependencies: ["CTenon"], swiftSettings: strict + lifetimes),
-        .target(
-            name: "TenonCompression", dependencies: ["CLZ4", "TenonCore"], swiftSettings: strict),
-        .target(name: "TenonRaft", dependencies: ["TenonCore"], swiftSettings: strict),
-        .target(
-            name: "TenonLog", dependencies: ["TenonCore", "TenonCompression"],
-            swiftSettings: strict),
-        .target(
-            name: "TenonStore", dependencies: ["TenonCore", "TenonCompression"],
-            swiftSettings: strict),
-        .target(
-            name: "TenonPlacement", dependencies: ["TenonCore"], swiftSettings: strict),
-        .target(name: "TenonWire", dependencies: ["TenonCore"], swiftSettings: strict),
-        .target(
-            name: "TenonDispatch", dependencies: ["TenonCore", "TenonWire"], swiftSettings: strict),
-        .target(name: "TenonKV", dependencies: ["TenonCore", "TenonStore"], swiftSettings: strict),
-        .target(
-            name: "TenonDirectory", dependencies: ["TenonCore", "TenonPlacement", "TenonWire"],
-            swiftSettings: strict),
-        .target(
-            name: "TenonNode",
-            dependencies: [
-                "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonPlacement", "TenonWire",
-                "TenonKV", "TenonDirectory",
-            ], swiftSettings: strict),
-        .target(
-            name: "TenonRecovery",
-            dependencies: [
-                "TenonCore", "TenonRaft", "TenonLog", "TenonWire", "TenonKV", "TenonNode",
-            ], swiftSettings: strict),
-        .target(name: "TenonChecker", dependencies: ["TenonCore"], swiftSettings: strict),
-        .target(
-            name: "TenonSimulator",
-            dependencies: [
-                "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonDispatch", "TenonWire",
-                "TenonKV",
-                "TenonNode", "TenonChecker", "TenonDirectory",
-            ], swiftSettings: strict),
-        // The edge: where sockets, threads and real files are.
-        .target(name: "TenonText", dependencies: ["TenonCore"], swiftSettings: strict),
-        .target(
-            name: "TenonHistory", dependencies: ["TenonText", "TenonChecker", "TenonCore"],
-            swiftSettings: strict),
-        .systemLibrary(name: "COpenSSL", pkgConfig: "openssl", providers: [.apt(["libssl-dev"])]),
-        .target(
-            name: "TenonSecurity",
-            dependencies: [
-                "COpenSSL", "TenonCore", "TenonWire", "TenonText",
-                .product(name: "NIOCore", package: "swift-nio"),
-            ], swiftSettings: strict),
-        .target(
-            name: "TenonAudit",
-            dependencies: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"],
-            swiftSettings: strict),
-        .target(
-            name: "TenonAuthority",
-            dependencies: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"],
-            swiftSettings: strict),
-        .target(
-            name: "TenonRequests", dependencies: ["TenonClient", "TenonText", "TenonCore"],
-            swiftSettings: strict),
-        .target(
-            name: "TenonOperations",
-            dependencies: ["TenonClient", "TenonText", "TenonPlacement", "TenonWire", "TenonCore"],
-            swiftSettings: strict),
-        .target(
-            name: "TenonTransfer", dependencies: ["TenonText", "TenonCore"], swiftSettings: strict),
-        .systemLibrary(name: "CExpat", pkgConfig: "expat", providers: [.apt(["libexpat1-dev"])]),
-        .target(
-            name: "TenonBackup",
-            dependencies: [
-                "CExpat", "TenonCompression", "TenonDirectory", "TenonAudit",
-                "TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-            ], swiftSettings: strict),
-        .target(name: "CTenonSite", exclude: ["files"]),
-        .target(
-            name: "TenonHTTP",
-            dependencies: [
-                "CTenonSite", "TenonOperations", "TenonRequests", "TenonClient", "TenonSecurity",
-                "TenonText", "TenonDispatch", "TenonWire", "TenonCore",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-            ], swiftSettings: strict),
-        .target(
-            name: "TenonServer",
-            dependencies: [
-                "TenonSecurity", "TenonClient", "TenonAudit", "TenonHTTP", "TenonOperations",
-                "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode", "TenonText",
-                "CTenon",
-                .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "Configuration", package: "swift-configuration"),
-                .product(name: "SystemPackage", package: "swift-system"),
-            ], swiftSettings: strict),
-        .target(
-            name: "TenonClient",
-            dependencies: [
-                "TenonSecurity", "TenonText", "TenonCore", "TenonDispatch", "TenonWire",
-                .product(name: "CoreMetrics", package: "swift-metrics"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-            ], swiftSettings: strict),
-        .target(
-            name: "TenonLocalCluster",
-            dependencies: [
-                "TenonAuthority", "TenonSecurity", "TenonOperations",
-                "TenonServer", "TenonClient", "TenonText", "TenonNode", "TenonRecovery",
-                "TenonStore", "TenonCompression", "TenonWire", "TenonCore", "CTenon",
-            ], swiftSettings: strict),
-        .target(
-            name: "TenonDrills",
-            dependencies: [
-                "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
-                "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
-                "TenonRecovery", "TenonWire", "TenonCore",
-                .product(name: "NIOCore", package: "swift-nio"),
-            ], swiftSettings: strict),
-        .executableTarget(
-            name: "tenon",
-            dependencies: [
-                "TenonAudit", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonRequests",
-                "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
-                "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
-                "TenonChecker", "TenonTransfer", "TenonDispatch", "TenonCore",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-                .product(name: "Histogram", package: "hdrhistogram-swift"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-            ], swiftSettings: strict),
-        // Generated code, which does not follow the strict settings.
-        .target(
-            name: "TenonEtcdMessages",
-            dependencies: [.product(name: "SwiftProtobuf", package: "swift-protobuf")],
-            exclude: ["etcd.proto"]),
-        .target(
-            name: "TenonEtcd",
-            dependencies: [
-                "TenonEtcdMessages", "TenonClient", "TenonWire", "TenonCore",
-                .product(name: "SwiftProtobuf", package: "swift-protobuf"),
-            ], swiftSettings: strict),
-        .target(
-            name: "TenonGateway",
-            dependencies: [
-                "TenonEtcd", "TenonEtcdMessages", "TenonOperations", "TenonClient", "TenonSecurity",
-                "TenonText", "TenonWire", "TenonCore",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-                .product(name: "NIOHTTP2", package: "swift-nio-http2"),
-                .product(name: "NIOHPACK", package: "swift-nio-http2"),
-                .product(name: "SwiftProtobuf", package: "swift-protobuf"),
-            ], swiftSettings: strict),
-        .target(
-            name: "TenonEtcdMigration",
-            dependencies: [
-                "TenonEtcd", "TenonEtcdMessages", "TenonClient", "TenonSecurity", "TenonCore",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOHTTP2", package: "swift-nio-http2"),
-                .product(name: "SwiftProtobuf", package: "swift-protobuf"),
-            ], swiftSettings: strict),
-        .executableTarget(
-            name: "tenon-gateway",
-            dependencies: [
-                "TenonGateway", "TenonEtcd", "TenonClient", "TenonSecurity", "TenonText",
-                "TenonEtcdMigration", "TenonCore",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "UnixSignals", package: "swift-service-lifecycle"),
-            ], swiftSettings: strict),
-        // Whole clusters under virtual time, from seeds. No NIO in it.
-        .executableTarget(
-            name: "tenon-sim",
-            dependencies: [
-                "TenonSimulator", "TenonHistory", "TenonChecker", "TenonCore",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ], swiftSettings: strict),
-        .testTarget(
-            name: "TenonCoreTests", dependencies: ["TenonCore", "TenonCompression"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonRaftTests", dependencies: ["TenonRaft", "TenonPlacement", "TenonCore"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonLogTests", dependencies: ["TenonLog", "TenonCore", "TenonSimulator"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonStoreTests", dependencies: ["TenonStore", "TenonCore", "TenonSimulator"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonPlacementTests", dependencies: ["TenonPlacement", "TenonCore"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonWireTests", dependencies: ["TenonWire", "TenonCore"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonKVTests",
-            dependencies: ["TenonKV", "TenonStore", "TenonCore", "TenonSimulator"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonDirectoryTests",
-            dependencies: ["TenonDirectory", "TenonWire", "TenonCore"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonNodeTests",
-            dependencies: [
-                "TenonNode", "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonWire",
-                "TenonKV", "TenonSimulator", "TenonChecker", "TenonDirectory", "TenonRecovery",
-                "TenonDispatch",
-            ], swiftSettings: strict),
-        .testTarget(
-            name: "TenonMigrationTests",
-            dependencies: [
-                "TenonNode", "TenonCore", "TenonWire", "TenonSimulator", "TenonDirectory",
-                "TenonKV", "TenonRaft",
-            ],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonCheckerTests", dependencies: ["TenonChecker", "TenonHistory", "TenonCore"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonTextTests", dependencies: ["TenonText", "TenonCore"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonTransferTests", dependencies: ["TenonTransfer", "TenonText", "TenonCore"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonHistoryTests", dependencies: ["TenonHistory", "TenonChecker", "TenonCore"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonSimulatorTests",
-            dependencies: [
-                "TenonSimulator", "TenonChecker", "TenonNode", "TenonWire", "TenonCore",
-                "TenonDirectory", "tenon-sim",
-            ],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonSecurityTests",
-            dependencies: [
-                "TenonSecurity", "TenonAudit", "TenonAuthority", "TenonText", "TenonWire",
-                "TenonCore", .product(name: "NIOCore", package: "swift-nio"),
-            ], swiftSettings: strict),
-        .testTarget(
-            name: "TenonServerTests",
-            dependencies: [
-                "TenonServer", "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode",
-                "TenonDirectory", "TenonAuthority", "TenonLocalCluster", "TenonClient",
-                "TenonSecurity", "TenonText",
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-            ], swiftSettings: strict),
-        .testTarget(
-            name: "TenonClientTests",
-            dependencies: [
-                "TenonClient", "TenonCore", "TenonDispatch", "TenonWire",
-                .product(name: "CoreMetrics", package: "swift-metrics"),
-                .product(name: "Logging", package: "swift-log"),
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-            ], swiftSettings: strict),
-        .testTarget(
-            name: "TenonOperationsTests",
-            dependencies: ["TenonOperations", "TenonText", "TenonWire", "TenonCore"],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonBackupTests",
-            dependencies: [
-                "TenonBackup", "TenonClient", "TenonKV", "TenonStore", "TenonSimulator",
-                "TenonAudit",
-                "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
-            ], swiftSettings: strict),
-        .testTarget(
-            name: "TenonHTTPTests",
-            dependencies: [
-                "TenonHTTP", "TenonOperations", "TenonClient", "TenonWire", "TenonCore",
-                .product(name: "NIOCore", package: "swift-nio"),
-                .product(name: "NIOPosix", package: "swift-nio"),
-                .product(name: "NIOHTTP1", package: "swift-nio"),
-            ], swiftSettings: strict),
-        .testTarget(
-            name: "TenonDrillsTests",
-            dependencies: [
-                "TenonDrills", "TenonLocalCluster", "TenonChecker", "TenonClient", "TenonNode",
-                "TenonDirectory", "TenonRecovery", "TenonStore", "TenonWire", "TenonCore",
-            ], swiftSettings: strict),
-        .testTarget(
-            name: "TenonCommandTests",
-            dependencies: [
-                "tenon", "TenonOperations", "TenonRequests", "TenonLocalCluster", "TenonClient",
-                "TenonText", "TenonPlacement", "TenonServer",
-                "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
-                .product(name: "ArgumentParser", package: "swift-argument-parser"),
-            ],
-            swiftSettings: strict),
-        .testTarget(
-            name: "TenonEtcdTests",
-            dependencies: [
-                "TenonEtcd", "TenonEtcdMessages", "TenonWire", "TenonCore",
-                .product(name: "SwiftProtobuf", package: "swift-protobuf"),
-            ], swiftSettings: strict),
-        // Checks of the source tree itself: imports, layout, words. No target of ours needed.
-        .testTarget(name: "TidyTests", swiftSettings: strict),
-        // Real processes of the release binary.
-        .testTarget(
-            name: "EndToEndTests",
-            dependencies: [
-                "TenonAuthority", "TenonSecurity", "TenonText", "TenonWire", "TenonDrills",
-                "TenonLocalCluster", "TenonClient", "TenonDispatch", "TenonChecker", "TenonCore",
-            ],
-            swiftSettings: strict),
-    ]
+    targets: layers.flatMap(\.value) + tests
 )
+
+// The names of C targets begin with C.
+for target in package.targets
+where !target.name.hasPrefix("C") && target.name != "TenonEtcdMessages" {
+    target.swiftSettings = strict + (target.swiftSettings ?? [])
+}
 
 // `deploy/test --sanitize` runs only these tests, and SwiftPM would build all others too.
 if Context.environment["TENON_THREADED_TESTS_ONLY"] != nil {

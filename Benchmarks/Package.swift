@@ -1,5 +1,5 @@
 // swift-tools-version: 6.2
-// The engine's own source folders, reached through the link `Engine`: their interfaces are
+// The engine's own source folders, reached through the link `Layers`: their interfaces are
 // `package`, which another package could not use (Docs/Design/Testing.md).
 import PackageDescription
 
@@ -18,24 +18,24 @@ let strict: [SwiftSetting] = [
 let package = Package(
     name: "tenon-benchmarks",
     targets: [
-        .systemLibrary(name: "CLZ4", path: "Engine/CLZ4", pkgConfig: "liblz4"),
-        .target(name: "CTenon", path: "Engine/CTenon"),
+        .systemLibrary(name: "CLZ4", path: "Layers/Engine/CLZ4", pkgConfig: "liblz4"),
+        .target(name: "CTenon", path: "Layers/Engine/CTenon"),
         .target(
-            name: "TenonCore", dependencies: ["CTenon"], path: "Engine/TenonCore",
+            name: "TenonCore", dependencies: ["CTenon"], path: "Layers/Engine/TenonCore",
             swiftSettings: strict + [.enableExperimentalFeature("Lifetimes")]),
         .target(
             name: "TenonCompression", dependencies: ["CLZ4", "TenonCore"],
-            path: "Engine/TenonCompression", swiftSettings: strict),
+            path: "Layers/Engine/TenonCompression", swiftSettings: strict),
         .target(
             name: "TenonLog", dependencies: ["TenonCore", "TenonCompression"],
-            path: "Engine/TenonLog", swiftSettings: strict),
+            path: "Layers/Engine/TenonLog", swiftSettings: strict),
         .target(
             name: "TenonStore", dependencies: ["TenonCore", "TenonCompression"],
-            path: "Engine/TenonStore", swiftSettings: strict),
+            path: "Layers/Engine/TenonStore", swiftSettings: strict),
         // Real files, without the sockets of the server.
         .target(
             name: "PosixFiles", dependencies: ["TenonCore", "CTenon"],
-            path: "Engine/TenonServer/Files", swiftSettings: strict),
+            path: "Layers/Server/TenonServer/Files", swiftSettings: strict),
         .executableTarget(
             name: "tenon-benchmarks",
             dependencies: ["TenonCore", "TenonLog", "TenonStore", "PosixFiles"],

@@ -22,7 +22,7 @@ PLANS = {
     "workers": ["cores=1", "worker-threads=4"],
     "all": ["cores=8"],
 }
-# The column of each name in Sources/TenonServer/Loop/ThreadName.swift.
+# The column of each name in Sources/Server/TenonServer/Loop/ThreadName.swift.
 KINDS = {
     "tenon-loop": "loop",
     "tenon-io": "I/O",

@@ -57,14 +57,14 @@ enum Program2 {
     func amount(_ balance: StoredValue?) -> Int { Int(balance?.text ?? "") ?? 0 }
 }
 
-// Sources/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
+// Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
 func example3(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     if let balance = try await accounts.get("alice"), let amount = Int(balance.text ?? "") {
         try await accounts.put("alice", "\(amount - 10)", if: .version(balance.version))
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
+// Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
 func example4(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Returns false if the account has too little money.
     func withdraw(_ amount: Int, from key: String, in accounts: Keyspace) async throws -> Bool {
@@ -82,7 +82,7 @@ func example4(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
+// Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
 func example5(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let balances = try await accounts.getMany(["alice", "bob"])
     if let alice = balances[0], let bob = balances[1],
@@ -95,21 +95,21 @@ func example5(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
+// Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
 func example6(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let transfer = try await accounts.transaction(
         then: [.add(-10, to: "alice", within: 0 ... .max), .add(10, to: "bob")])
     print(transfer.succeeded ? "transferred" : "too little money")
 }
 
-// Sources/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
+// Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
 func example7(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let salary = try await accounts.transaction(
         then: [.adjust("employer", by: -3_000, within: 0 ... .max), .adjust("alice", by: 3_000)])
     print(salary.succeeded ? "paid" : "too little money")
 }
 
-// Sources/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
+// Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
 func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let fee = try await accounts.transaction { tx in
         let plan = try await tx.get("alice/plan")?.text
@@ -122,7 +122,7 @@ func example8(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     print("the fee was \(fee)")
 }
 
-// Sources/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
+// Sources/Client/TenonClient/TenonClient.docc/ConditionsAndTransactions.md
 func example9(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Card: Codable {
         var limit: Int
@@ -137,12 +137,12 @@ func example9(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     print(isIssued ? "issued" : "too many cards")
 }
 
-// Sources/TenonClient/TenonClient.docc/ExpiryAndLocks.md
+// Sources/Client/TenonClient/TenonClient.docc/ExpiryAndLocks.md
 func example10(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.put("session/4711", "alice", expiresIn: .seconds(30))
 }
 
-// Sources/TenonClient/TenonClient.docc/ExpiryAndLocks.md
+// Sources/Client/TenonClient/TenonClient.docc/ExpiryAndLocks.md
 func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let calls = try await accounts.add(1, to: "calls/alice", lifetime: .keep(orSet: .seconds(60)))
     if calls > 100, let wait = try await accounts.getWithLifetime("calls/alice")?.expiresIn {
@@ -150,7 +150,7 @@ func example11(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/ExpiryAndLocks.md
+// Sources/Client/TenonClient/TenonClient.docc/ExpiryAndLocks.md
 func example12(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.withLock("lock/interest") { lock in
         let result = try await accounts.transaction(if: [lock.condition], then: [.add(1, to: "alice")])
@@ -158,7 +158,7 @@ func example12(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/GettingStarted.md
+// Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
 enum Program13 {
     struct Bank {
         static func main() async throws {
@@ -173,7 +173,7 @@ enum Program13 {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/GettingStarted.md
+// Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
 func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let amount = 100
     try await accounts.put("alice", String(amount))
@@ -181,7 +181,7 @@ func example14(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     print(balance)
 }
 
-// Sources/TenonClient/TenonClient.docc/GettingStarted.md
+// Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
 func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Account: Codable {
         var owner: String
@@ -193,7 +193,7 @@ func example15(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     print(account?.balance ?? 0)
 }
 
-// Sources/TenonClient/TenonClient.docc/GettingStarted.md
+// Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
 func example16(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct Account: Codable {
         var owner: String
@@ -207,7 +207,7 @@ func example16(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/GettingStarted.md
+// Sources/Client/TenonClient/TenonClient.docc/GettingStarted.md
 func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     struct AccountNumber: BytesConvertible {
         var number: Int
@@ -217,7 +217,7 @@ func example17(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await accounts.put(AccountNumber(number: 8), "50")
 }
 
-// Sources/TenonClient/TenonClient.docc/ManyCalls.md
+// Sources/Client/TenonClient/TenonClient.docc/ManyCalls.md
 func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await withThrowingDiscardingTaskGroup { group in
         for number in 0..<256 {
@@ -228,26 +228,26 @@ func example18(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/ReadConsistency.md
+// Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
 func example19(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let newest = try await accounts.get("alice")
     print(newest?.text ?? "")
 }
 
-// Sources/TenonClient/TenonClient.docc/ReadConsistency.md
+// Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
 func example20(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let recent = try await accounts.get("alice", staleness: .within(.seconds(2)))
     print(recent?.text ?? "")
 }
 
-// Sources/TenonClient/TenonClient.docc/ReadConsistency.md
+// Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
 func example21(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let answer = try await accounts.read("alice", staleness: .any)
     let age = answer.age.duration.map { "at most \($0) old" } ?? "of unknown age"
     print(answer.value?.text ?? "", "is", age)
 }
 
-// Sources/TenonClient/TenonClient.docc/ReadConsistency.md
+// Sources/Client/TenonClient/TenonClient.docc/ReadConsistency.md
 func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let names = ["alice", "bob"]
     let newest = try await accounts.readMany(names).map(\.version).max()
@@ -255,21 +255,21 @@ func example22(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     print(balances.map { $0?.text ?? "" })
 }
 
-// Sources/TenonClient/TenonClient.docc/ScanningPages.md
+// Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
 func example23(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for try await item in accounts.scan(prefix: "account/") {
         print(item.key.text ?? "", item.value.text ?? "")
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/ScanningPages.md
+// Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
 func example24(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for try await item in accounts.scan(from: "account/100", to: "account/200", isReversed: true) {
         print(item.key.text ?? "")
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/ScanningPages.md
+// Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
 func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let range = ScanRange(prefix: "account/")
     var page = try await accounts.scanPage(range, limit: 20)
@@ -284,7 +284,7 @@ func example25(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/ScanningPages.md
+// Sources/Client/TenonClient/TenonClient.docc/ScanningPages.md
 func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let range = ScanRange(prefix: "account/")
     let version = try await accounts.holdNewestVersion(of: range)
@@ -293,7 +293,7 @@ func example26(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     print(count, "accounts")
 }
 
-// Sources/TenonClient/TenonClient.docc/TenonClient.md
+// Sources/Client/TenonClient/TenonClient.docc/TenonClient.md
 func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     try await withTenonClient(endpoints: ["127.0.0.1:7501"]) { tenon in
         let accounts = tenon.keyspace("default")
@@ -303,7 +303,7 @@ func example27(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
+// Sources/Client/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
 func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     var configuration = TenonClient.Configuration()
     configuration.timeout = .seconds(2)
@@ -313,7 +313,7 @@ func example28(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
+// Sources/Client/TenonClient/TenonClient.docc/TimeoutsAndLimits.md
 func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     do {
         try await accounts.put("alice", "100")
@@ -325,7 +325,7 @@ func example29(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/UnknownOutcomes.md
+// Sources/Client/TenonClient/TenonClient.docc/UnknownOutcomes.md
 func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     enum PaymentError: Error {
         /// Nobody knows yet whether the payment has happened. Try again later, with the same number.
@@ -356,7 +356,7 @@ func example30(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/WatchingChanges.md
+// Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
 func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     let changes = try await accounts.watch(prefix: "order/")
     try await accounts.put("order/1", "paid")
@@ -366,7 +366,7 @@ func example31(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/WatchingChanges.md
+// Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
 func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Counts the changes of orders. Each change counts once, even if the program restarts.
     func countChanges(in orders: Keyspace) async throws {
@@ -380,7 +380,7 @@ func example32(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/WatchingChanges.md
+// Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
 func example33(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     /// Keeps a copy of all rates, until the task is cancelled.
     func followRates(in keys: Keyspace, show: ([Bytes: Bytes]) -> Void) async throws {
@@ -402,7 +402,7 @@ func example33(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     }
 }
 
-// Sources/TenonClient/TenonClient.docc/WatchingChanges.md
+// Sources/Client/TenonClient/TenonClient.docc/WatchingChanges.md
 func example34(_ tenon: TenonClient, _ accounts: Keyspace) async throws {
     for past in try await accounts.history(of: "alice") {
         print(past.version, past.bytes?.text ?? "deleted")

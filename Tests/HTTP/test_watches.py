@@ -12,7 +12,7 @@ from typing import Any
 import jsonschema
 from cluster import PATIENCE, ROOT, TENON, ClusterTest, eventually, uuid7
 
-COMPONENTS = json.loads((ROOT / "Sources/CTenonSite/files/openapi.json").read_text())["components"]
+COMPONENTS = json.loads((ROOT / "Sources/Server/CTenonSite/files/openapi.json").read_text())["components"]
 WATCH = f"/v1/watch/default?timeoutMs={PATIENCE * 1000}&"
 
 

@@ -125,7 +125,7 @@ def fields(schema: JSON, path: str, document: JSON) -> Iterator[str]:
 
 def routes(root: Path) -> Iterator[str]:
     """Yields the routes of the OpenAPI document, which Tests/HTTP compares with a real node."""
-    document = json.loads((root / "Sources/CTenonSite/files/openapi.json").read_text())
+    document = json.loads((root / "Sources/Server/CTenonSite/files/openapi.json").read_text())
     for path, methods in document["paths"].items():
         for method in methods.keys() & {"get", "head", "put", "post", "patch", "delete"}:
             route, operation = f"{method.upper()} {path}", methods[method]

@@ -20,7 +20,7 @@ struct DocumentedCode {
     init(in tree: SourceTree) {
         let documents =
             ["README.md"] + tree.files(under: "Docs", suffix: ".md")
-            + tree.files(under: "Sources/TenonClient/TenonClient.docc", suffix: ".md")
+            + tree.files(under: "Sources/Client/TenonClient/TenonClient.docc", suffix: ".md")
         let blocks = documents.flatMap { document in
             Self.blocks(in: tree.text(of: document) ?? "", of: document)
         }

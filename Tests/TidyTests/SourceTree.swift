@@ -73,7 +73,7 @@ struct SourceFile: Sendable {
     }
 
     /// The module of a file under Sources.
-    var module: String { path.split(separator: "/").dropFirst().first.map(String.init) ?? "" }
+    var module: String { path.split(separator: "/").dropFirst(2).first.map(String.init) ?? "" }
 
     /// Modules that the file imports, with the line of each.
     var imports: [(module: String, line: Int)] {

@@ -43,4 +43,4 @@
 // - `DirectoryController.swift`: the inputs and the state of the control plane.
 // - `DirectoryController+Steps.swift`: a round of the control plane, from changes to messages.
 // - `DirectoryState+Orders.swift`: the orders of operators.
-// - `Sources/TenonPlacement/Planner.swift`: the choice of voters for each tablet.
+// - `Sources/Engine/TenonPlacement/Planner.swift`: the choice of voters for each tablet.

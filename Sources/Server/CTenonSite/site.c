@@ -29,7 +29,7 @@ static const unsigned char runbooks_js[] = {
 #embed "files/runbooks.js" suffix(, 0)
 };
 static const unsigned char runbooks_md[] = {
-#embed "../../Docs/Guides/Runbooks.md" suffix(, 0)
+#embed "../../../Docs/Guides/Runbooks.md" suffix(, 0)
 };
 static const unsigned char openapi_json[] = {
 #embed "files/openapi.json" suffix(, 0)
