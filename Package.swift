@@ -151,14 +151,27 @@ let tools: [Target] = [
             "CExpat", "TenonCompression", "TenonDirectory", "TenonAudit", "TenonClient",
             "TenonSecurity", "TenonText", "TenonWire", "TenonCore", .nioCore, .nioPosix, .nioHTTP1,
         ]),
+    .target(
+        name: "TenonTerminal",
+        dependencies: [
+            "TenonAudit", "TenonBackup", "TenonClient", "TenonCore", "TenonLocalCluster",
+            "TenonSecurity", "TenonText", .argumentParser,
+        ]),
+    .target(
+        name: "TenonDataCommands",
+        dependencies: [
+            "TenonChecker", "TenonClient", "TenonCore", "TenonDispatch", "TenonDrills",
+            "TenonLocalCluster", "TenonOperations", "TenonRequests", "TenonSecurity",
+            "TenonTerminal", "TenonText", "TenonTransfer", "TenonWire",
+            .product(name: "Histogram", package: "hdrhistogram-swift"), .argumentParser,
+        ]),
     .executableTarget(
         name: "tenon",
         dependencies: [
-            "TenonAudit", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonRequests",
-            "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText",
-            "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
-            "TenonChecker", "TenonTransfer", "TenonDispatch", "TenonCore", .argumentParser,
-            .product(name: "Histogram", package: "hdrhistogram-swift"), .logging, .unixSignals,
+            "TenonDataCommands", "TenonTerminal", "TenonAudit", "TenonAuthority", "TenonSecurity",
+            "TenonOperations", "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient",
+            "TenonText", "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
+            "TenonCore", .argumentParser, .logging, .unixSignals,
         ]),
 ]
 
@@ -276,9 +289,9 @@ let tests: [Target] = [
     .testTarget(
         name: "TenonCommandTests",
         dependencies: [
-            "tenon", "TenonOperations", "TenonRequests", "TenonLocalCluster", "TenonClient",
-            "TenonText", "TenonPlacement", "TenonServer", "TenonNode", "TenonRecovery", "TenonWire",
-            "TenonCore", .argumentParser,
+            "TenonDataCommands", "TenonTerminal", "tenon", "TenonOperations", "TenonRequests",
+            "TenonLocalCluster", "TenonClient", "TenonText", "TenonPlacement", "TenonServer",
+            "TenonNode", "TenonRecovery", "TenonWire", "TenonCore", .argumentParser,
         ]),
     .testTarget(
         name: "TenonEtcdTests",

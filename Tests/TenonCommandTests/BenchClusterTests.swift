@@ -2,7 +2,9 @@ import ArgumentParser
 import Foundation
 import Testing
 
+@testable import TenonDataCommands
 @testable import TenonLocalCluster
+@testable import TenonTerminal
 @testable import tenon
 
 @Suite struct BenchClusterTests {

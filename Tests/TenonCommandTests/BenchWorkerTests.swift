@@ -2,6 +2,7 @@ import TenonClient
 import TenonCore
 import Testing
 
+@testable import TenonDataCommands
 @testable import tenon
 
 @Suite struct BenchWorkerTests {

@@ -7,7 +7,9 @@ import TenonText
 import TenonWire
 import Testing
 
+@testable import TenonDataCommands
 @testable import TenonOperations
+@testable import TenonTerminal
 @testable import tenon
 
 @Suite("Parts of the command")

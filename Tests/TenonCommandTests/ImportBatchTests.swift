@@ -1,6 +1,7 @@
 import TenonCore
 import Testing
 
+@testable import TenonDataCommands
 @testable import tenon
 
 @Suite struct `The batches of an import` {

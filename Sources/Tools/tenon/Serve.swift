@@ -4,6 +4,7 @@ internal import Logging
 internal import TenonCore
 internal import TenonDrills
 import TenonServer
+import TenonTerminal
 import TenonText
 import UnixSignals
 

@@ -25,25 +25,22 @@
 //
 // ## Invariants
 //
-// - If the outcome of a `put` or `delete` is unknown, the exit code is 3.
 // - An invalid option or setting is an error, and never becomes a default.
 // - `recover` applies a plan only after the operator has confirmed the plan. No process may answer
 //   at the address of a lost node (Rule C10).
-// - An export contains the data of all tablets at the same version (Rule S4).
-// - Imports, exports and `pipe` use bounded memory, however many records there are.
 //
 // ## Where to read first
 //
 // - `Tenon.swift` (this file): the list of all commands.
-// - `Data/ConnectionOptions.swift`: the client that most commands use, and its endpoints.
-// - `Terminal/Exit.swift`: the exit codes, and the advice after an error.
 // - `Operate/NodeCommand.swift`: orders to the directory, and the wait for their results.
 // - `Recover/RecoverCommand.swift`: the steps of a recovery after the loss of a majority.
 
 import ArgumentParser
 import Foundation
 import TenonCore
+import TenonDataCommands
 import TenonSecurity
+import TenonTerminal
 
 @main
 struct Tenon: AsyncParsableCommand {
@@ -71,10 +68,7 @@ struct Tenon: AsyncParsableCommand {
         groupedSubcommands: [
             CommandGroup(
                 name: "Data",
-                subcommands: [
-                    Put.self, Get.self, Delete.self, Add.self, ScanCommand.self, WatchCommand.self,
-                    HistoryCommand.self, LockCommand.self, Import.self, Export.self, Pipe.self,
-                ]),
+                subcommands: DataCommands.keys + [LockCommand.self] + DataCommands.streams),
             CommandGroup(
                 name: "Cluster",
                 subcommands: [
@@ -94,7 +88,7 @@ struct Tenon: AsyncParsableCommand {
                 ]),
             CommandGroup(
                 name: "Trial and test",
-                subcommands: [Cluster.self, DrillCommand.self, Bench.self]),
+                subcommands: [Cluster.self, DrillCommand.self, DataCommands.bench]),
         ])
 
     static func main() async {

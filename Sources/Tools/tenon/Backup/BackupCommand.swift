@@ -3,6 +3,7 @@ import Foundation
 import TenonBackup
 import TenonClient
 import TenonSecurity
+import TenonTerminal
 import TenonText
 import TenonWire
 

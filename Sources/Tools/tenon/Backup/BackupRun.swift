@@ -3,6 +3,7 @@ import Foundation
 import Glibc
 import TenonBackup
 import TenonClient
+import TenonTerminal
 import TenonText
 import TenonWire
 

@@ -2,6 +2,7 @@ import ArgumentParser
 import TenonBackup
 import TenonClient
 import TenonSecurity
+import TenonTerminal
 import TenonText
 import TenonWire
 

@@ -1,5 +1,6 @@
 import ArgumentParser
 import TenonLocalCluster
+import TenonTerminal
 import TenonText
 
 /// `tenon cluster`: nodes on this machine, for trials, tests and drills.
@@ -278,19 +279,6 @@ struct ClusterTarget: ParsableArguments {
                 print("\(node.name) \(past)")
             }
         }
-    }
-}
-
-/// Runs the work of a command. After an error, prints the error to standard error, and ends the
-/// process with exit code 2 (not applied).
-func reportingClusterErrors(_ body: () async throws -> Void) async throws {
-    do {
-        try await body()
-    } catch let exit as ExitCode {
-        throw exit
-    } catch {
-        Console.note("tenon: \(error)")
-        throw ExitCode(2)
     }
 }
 

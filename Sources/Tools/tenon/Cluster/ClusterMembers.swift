@@ -1,5 +1,6 @@
 import ArgumentParser
 import TenonLocalCluster
+import TenonTerminal
 
 struct ClusterAdd: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,5 +1,6 @@
 import ArgumentParser
 import TenonLocalCluster
+import TenonTerminal
 import TenonText
 import TenonWire
 

@@ -3,6 +3,7 @@ import Foundation
 import TenonClient
 import TenonDrills
 import TenonLocalCluster
+import TenonTerminal
 import TenonText
 import TenonWire
 

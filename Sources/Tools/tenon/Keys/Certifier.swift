@@ -3,6 +3,7 @@ import TenonClient
 import TenonCore
 import TenonOperations
 import TenonSecurity
+import TenonTerminal
 import TenonText
 import TenonWire
 

@@ -7,6 +7,7 @@ import TenonNode
 import TenonOperations
 import TenonSecurity
 import TenonServer
+import TenonTerminal
 import TenonText
 import TenonWire
 

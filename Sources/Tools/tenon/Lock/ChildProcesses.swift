@@ -1,4 +1,5 @@
 import Foundation
+import TenonTerminal
 
 /// The system calls with which `tenon lock` and its guard start and await processes.
 enum ChildProcesses {

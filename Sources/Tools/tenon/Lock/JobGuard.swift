@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import TenonCore
 import TenonLocalCluster
+import TenonTerminal
 
 /// The process between `tenon lock` and its job. It ends the job before the lease ends, also if
 /// `tenon lock` is killed or paused. The guard itself ends only after the job's last process.

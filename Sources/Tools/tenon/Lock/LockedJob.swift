@@ -3,6 +3,7 @@ import Foundation
 import TenonClient
 import TenonCore
 import TenonLocalCluster
+import TenonTerminal
 import UnixSignals
 
 /// The job of `tenon lock`, which runs below a ``JobGuard``.

@@ -1,5 +1,6 @@
 import ArgumentParser
 import TenonCore
+import TenonTerminal
 import TenonText
 import TenonWire
 

@@ -1,4 +1,5 @@
 import ArgumentParser
+import TenonTerminal
 import TenonText
 import TenonWire
 

@@ -2,6 +2,7 @@ import ArgumentParser
 import Logging
 import TenonClient
 import TenonServer
+import TenonTerminal
 import TenonWire
 
 /// The start of a node with `--join-token` or `--join`. Before the node serves, this process asks

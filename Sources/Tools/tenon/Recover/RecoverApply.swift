@@ -3,6 +3,7 @@ import TenonLocalCluster
 import TenonNode
 import TenonRecovery
 import TenonServer
+import TenonTerminal
 import TenonText
 
 struct RecoverApply: AsyncParsableCommand {

@@ -5,6 +5,7 @@ import TenonNode
 import TenonRecovery
 import TenonSecurity
 import TenonServer
+import TenonTerminal
 import TenonText
 import TenonWire
 

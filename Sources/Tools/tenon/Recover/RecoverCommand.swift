@@ -4,6 +4,7 @@ import TenonCore
 import TenonLocalCluster
 import TenonNode
 import TenonRecovery
+import TenonTerminal
 import TenonText
 
 /// `tenon recover`: continues from the survivors after the loss of a majority (Rule C10).

@@ -3,6 +3,7 @@ import TenonCore
 import TenonLocalCluster
 import TenonNode
 import TenonServer
+import TenonTerminal
 
 /// `tenon recover dismiss`: lets a node start again after the node has met a copy of its cluster in
 /// a higher epoch (Rule C10), or although its folder is outdated (Rule I2).

@@ -1,6 +1,7 @@
 import ArgumentParser
 import TenonClient
 import TenonCore
+import TenonTerminal
 import TenonText
 import TenonWire
 

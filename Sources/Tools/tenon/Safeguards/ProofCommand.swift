@@ -3,6 +3,7 @@ import TenonAudit
 import TenonClient
 import TenonCore
 import TenonSecurity
+import TenonTerminal
 import TenonText
 import TenonWire
 

@@ -1,6 +1,7 @@
 import TenonClient
 import TenonCore
 import TenonSecurity
+import TenonTerminal
 import TenonText
 import TenonWire
 

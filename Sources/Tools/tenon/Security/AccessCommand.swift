@@ -2,6 +2,7 @@ import ArgumentParser
 import TenonClient
 import TenonCore
 import TenonSecurity
+import TenonTerminal
 import TenonText
 import TenonWire
 

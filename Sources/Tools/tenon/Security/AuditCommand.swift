@@ -2,6 +2,7 @@ import ArgumentParser
 import TenonAudit
 import TenonClient
 import TenonCore
+import TenonTerminal
 import TenonText
 import TenonWire
 

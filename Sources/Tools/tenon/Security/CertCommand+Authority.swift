@@ -1,6 +1,7 @@
 import TenonLocalCluster
 import ArgumentParser
 import TenonAuthority
+import TenonTerminal
 import TenonWire
 
 extension CertCommand {

@@ -4,6 +4,7 @@ import TenonCore
 import TenonNode
 import TenonSecurity
 import TenonServer
+import TenonTerminal
 import TenonText
 import TenonWire
 

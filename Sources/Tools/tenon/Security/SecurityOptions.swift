@@ -4,6 +4,7 @@ import TenonAuthority
 import TenonClient
 import TenonCore
 import TenonSecurity
+import TenonTerminal
 import TenonText
 import TenonWire
 

@@ -3,6 +3,7 @@ import TenonClient
 import TenonCore
 import TenonLocalCluster
 import TenonPlacement
+import TenonTerminal
 import TenonText
 import TenonWire
 import TenonOperations

@@ -1,0 +1,249 @@
+import ArgumentParser
+import Foundation
+import TenonChecker
+import TenonClient
+import TenonCore
+import TenonDrills
+import TenonLocalCluster
+import TenonTerminal
+import TenonText
+
+/// The operations of a benchmark's clients.
+enum BenchWorkload: String, ExpressibleByArgument, CaseIterable, Sendable {
+    case put, get, mixed, scan, transfer, queue, sessions, window
+    case dailySet = "daily-set"
+
+    /// The load that ``AgingBench`` runs; nil for the workloads of ``BenchRun``.
+    var aging: AgingLoad.Kind? { AgingLoad.Kind(rawValue: rawValue) }
+}
+
+/// The threads that run the tasks of a benchmark's clients.
+enum BenchExecutor: String, ExpressibleByArgument, CaseIterable, Sendable {
+    /// The thread of the client library: see ``TenonClient/taskExecutor``.
+    case client
+    /// The threads of Swift's default executor.
+    case global
+}
+
+struct Bench: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Measure the throughput and latency of a cluster.",
+        discussion: """
+            Each client has one request in flight. With --rate, requests are due at fixed times, \
+            and latency counts from the due time. At the end, the command reads every written \
+            value back. The exit code is 1 if a value is wrong.
+
+            The workloads queue, sessions, window and daily-set age: they keep --keys live keys, \
+            and remove older ones by deletes, expiry, range deletions and replacement. They write \
+            until --history is reached, not for --seconds. After --rest, they report the space and \
+            the memory of each node, and the cost of a read of ten keys. They first delete all \
+            keys that begin with --key-prefix and tenon-bench/WORKLOAD/.
+
+            EXAMPLES
+              tenon bench --local 3 --workload put --clients 256 --value-size 100 \\
+                --keys 1000000 --seconds 30
+              tenon bench --keyspace accounts --key-prefix sh/ --workload get --clients 1
+              tenon bench --workload get --clients 1024 --client-threads 4
+              tenon bench --local 3 --workload queue --clients 8 --keys 100000 --history 20
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @Option(
+        help:
+            "mixed has half puts and half gets, a scan reads 100 keys, a transfer changes two keys."
+    )
+    var workload: BenchWorkload
+    @Option(help: "The number of clients.")
+    var clients = 256
+    @Option(
+        help: ArgumentHelp(
+            "Spread the clients over n threads, each with its own connections.", valueName: "n"))
+    var clientThreads = 1
+    @Option(help: "Run the clients on the client library's thread, or on Swift's global executor.")
+    var executor = BenchExecutor.client
+    @Option(help: ArgumentHelp("The size of each value.", valueName: "bytes"))
+    var valueSize = 100
+    @Option(help: "The number of different keys.")
+    var keys = 1_000_000
+    @Flag(help: "Use a few keys very often, and most keys seldom.")
+    var skewed = false
+    @Option(help: "The keyspace of a running cluster.")
+    var keyspace = "default"
+    @Option(help: "The prefix of all keys, for example to measure one home of the keyspace.")
+    var keyPrefix = ""
+    @Option(help: ArgumentHelp("Watch this number of keys during the measurement.", valueName: "n"))
+    var watches = 0
+    @Option(help: "The duration of the measurement.")
+    var seconds = 30.0
+    @Option(
+        help: ArgumentHelp("The operations per second of all clients together.", valueName: "ops"))
+    var rate: Double?
+    @Option(help: ArgumentHelp("Write n times the live keys of an aging workload.", valueName: "n"))
+    var history = 10
+    @Option(
+        help: ArgumentHelp(
+            "The time without writes after an aging workload; more than the retention (default: 90s).",
+            valueName: "time"))
+    var rest: TimeOption?
+    @Option(
+        help: ArgumentHelp(
+            "Start a temporary cluster with this number of nodes.", valueName: "nodes"))
+    var local: Int?
+    @Option(help: ArgumentHelp("The number of tablets of the temporary cluster.", valueName: "n"))
+    var tablets = 1
+    @Option(help: ArgumentHelp("The parent folder for the temporary cluster.", valueName: "folder"))
+    var dir: String?
+    @Flag(help: "Accept a file system in memory (tmpfs).")
+    var allowVolatile = false
+    @Option(
+        help: ArgumentHelp(
+            "Also report latencies without the pauses of this machine and of this folder's disk.",
+            valueName: "folder"))
+    var probe: String?
+    @Flag(help: "Print JSON.")
+    var json = false
+
+    func validate() throws {
+        guard (1...10_000).contains(clients), keys > 0, seconds > 0, rate ?? 1 > 0 else {
+            throw ValidationError(
+                "--clients must be from 1 to 10000, and --keys, --seconds and --rate above 0.")
+        }
+        guard (1...min(clients, 256)).contains(clientThreads) else {
+            throw ValidationError("--client-threads must be from 1 to 256, and at most --clients.")
+        }
+        guard (1...Limits.valueBytesMax).contains(valueSize) else {
+            throw ValidationError("--value-size must be from 1 to \(Limits.valueBytesMax).")
+        }
+        guard (0...keys).contains(watches) else {
+            throw ValidationError("--watches must be from 0 to the number of --keys.")
+        }
+        guard (1...9).contains(local ?? 1) else {
+            throw ValidationError("--local must be from 1 to 9.")
+        }
+        guard local == nil || connection.endpoints == nil else {
+            throw ValidationError("Use either --local or --endpoints.")
+        }
+        guard local == nil || keyspace == "default" else {
+            throw ValidationError("A temporary cluster (--local) has only the keyspace default.")
+        }
+        guard keyPrefix.utf8.count + 16 <= Limits.keyBytesMax else {
+            throw ValidationError("--key-prefix may have at most \(Limits.keyBytesMax - 16) bytes.")
+        }
+        if workload.aging != nil { try validateAging() }
+    }
+
+    private func validateAging() throws {
+        guard rate == nil, probe == nil, watches == 0, !skewed else {
+            throw ValidationError(
+                "Use the workload \(workload.rawValue) without --rate, --probe, --watches and --skewed."
+            )
+        }
+        guard history > 0, history <= AgingLoad.recordsMax / keys else {
+            throw ValidationError(
+                "--history times --keys must be from 1 to \(AgingLoad.recordsMax).")
+        }
+        // A transaction can contain two values.
+        guard (AgingLoad.digits...Limits.valueBytesMax / 2).contains(valueSize) else {
+            throw ValidationError(
+                "For this workload, --value-size must be from \(AgingLoad.digits) to "
+                    + "\(Limits.valueBytesMax / 2).")
+        }
+    }
+
+    func run() async throws {
+        guard let local else {
+            try await connection.withClient(defaultTimeout: .seconds(30), measure)
+            return
+        }
+        try await withFolder { folder in
+            try await reportingClusterErrors {
+                try await LocalCluster.withOwned(
+                    directory: folder, request: request(nodes: local)
+                ) { cluster in
+                    var connection = connection
+                    connection.endpoints = cluster.endpoints.joined(separator: ",")
+                    (connection.certs, connection.insecure) = (
+                        cluster.certificates, cluster.layout.isInsecure
+                    )
+                    try await connection.withClient(defaultTimeout: .seconds(30), measure)
+                }
+            }
+        }
+    }
+
+    /// The temporary cluster that `--local` asks for.
+    func request(nodes: Int) -> LocalCluster.Request {
+        LocalCluster.Request(
+            nodes: nodes, tablets: tablets,
+            serveOptions: allowVolatile ? [ClusterLayout.volatileFolder] : [])
+    }
+
+    /// Runs `body` with a folder for the temporary cluster. Then removes the folder, also after an
+    /// interrupt. After a wrong value, the folder stays, because it contains the evidence.
+    func withFolder(_ body: (String) async throws -> Void) async throws {
+        let parent = dir ?? FileManager.default.currentDirectoryPath
+        if LocalFile.isVolatile(parent), !allowVolatile {
+            Console.error(
+                "\(parent) is on a file system in memory, where a sync costs nothing: name "
+                    + "another folder with --dir, or use --allow-volatile")
+            throw Exit.notApplied
+        }
+        let folder = parent + "/.tenon-bench-\(getpid())"
+        try await withInterruptCleanUp {
+            // The nodes end first, because a running node could write to the folder again.
+            try? LocalCluster.open(directory: folder).kill()
+            try? LocalFile.remove(folder)
+        } body: {
+            do {
+                try await body(folder)
+                try? LocalFile.remove(folder)
+            } catch let exit as ExitCode where exit == Exit.negative {
+                Console.note("the data and logs of the nodes are in \(folder)")
+                throw exit
+            } catch {
+                try? LocalFile.remove(folder)
+                throw error
+            }
+        }
+    }
+
+    private func measure(_ client: TenonClient) async throws {
+        let plan = BenchPlan(
+            workload: workload, keyspace: keyspace, clients: clients, clientThreads: clientThreads,
+            executor: executor,
+            keys: BenchKeys(
+                count: UInt64(keys), valueSize: valueSize, prefix: Bytes(keyPrefix)),
+            seconds: seconds, rate: rate, isSkewed: skewed)
+        try await BenchThreads.with(client, for: plan) { try await measure(plan, $0) }
+    }
+
+    private func measure(_ plan: BenchPlan, _ threads: BenchThreads) async throws {
+        if let kind = workload.aging { return try await measure(kind, plan, threads) }
+        var pauseProbe: PauseProbe?
+        try await reportingClusterErrors { pauseProbe = try probe.map(PauseProbe.init) }
+        defer { pauseProbe?.stop() }
+        let report = try await BenchWatches(count: watches, plan: plan).during(like: threads.first)
+        {
+            try await BenchRun(threads: threads, plan: plan, probe: pauseProbe).run()
+        }
+        print(json ? report.json.text : report.text)
+        guard report.isVerified else {
+            Console.error(
+                "\(report.mismatches) values differ from the written ones: keep the data folders")
+            throw Exit.negative
+        }
+    }
+
+    private func measure(_ kind: AgingLoad.Kind, _ plan: BenchPlan, _ threads: BenchThreads)
+        async throws
+    {
+        let bench = AgingBench(
+            kind: kind, plan: plan, keyPrefix: keyPrefix, history: history,
+            rest: rest?.duration ?? .seconds(90))
+        let report = try await bench.run(threads)
+        print(json ? report.json.text : report.text)
+        guard let violation = report.violation else { return }
+        Console.error("\(violation): keep the data folders")
+        throw Exit.negative
+    }
+}

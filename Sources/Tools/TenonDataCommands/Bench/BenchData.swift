@@ -1,0 +1,120 @@
+import TenonClient
+import TenonCore
+import TenonTerminal
+import TenonWire
+
+/// The work before and after the measurement: storing the keys, and reading the values back.
+struct BenchData: Sendable {
+    let keyspace: Keyspace
+    let keys: BenchKeys
+
+    private static let putsOfBatchMax = 4_096
+    private static let batchesInFlight = 16
+    private static let keysOfReadMax = 512
+    private static let readsInFlight = 8
+    /// The largest total size of the values in a batch of puts, or in a read. Without this bound,
+    /// parallel batches of large values would not fit into memory.
+    private static let batchBytesMax = 4 << 20
+
+    /// The number of values that fit into a batch, at least 1.
+    private var valuesOfBatchMax: Int { max(1, BenchData.batchBytesMax / max(1, keys.valueSize)) }
+    private var putsOfBatch: Int { min(BenchData.putsOfBatchMax, valuesOfBatchMax) }
+    private var keysOfRead: Int { min(BenchData.keysOfReadMax, valuesOfBatchMax) }
+
+    /// Stores all keys if any key of a sample is missing or has a value of another size.
+    func fillIn() async throws {
+        guard try await needsValues() else { return }
+        try await withThrowingTaskGroup(of: Int.self) { group in
+            var filled = 0
+            var running = 0
+            for start in stride(from: 0, to: keys.count, by: putsOfBatch) {
+                if running == BenchData.batchesInFlight, let count = try await group.next() {
+                    running -= 1
+                    filled += count
+                    Console.progress("filling in: \(filled) of \(keys.count) keys")
+                }
+                running += 1
+                let places = start..<min(keys.count, start + UInt64(putsOfBatch))
+                group.addTask { try await put(places) }
+            }
+            try await group.waitForAll()
+        }
+        Console.progressEnded()
+    }
+
+    private func put(_ places: Range<UInt64>) async throws(TenonError) -> Int {
+        try await keyspace.putMany(
+            places.map { (keys.key($0), keys.value($0, sequence: 0)) }, timeout: .seconds(60)
+        ).count
+    }
+
+    private func needsValues() async throws(TenonError) -> Bool {
+        let step = max(1, keys.count / UInt64(keysOfRead))
+        let sample = stride(from: 0, to: keys.count, by: Int(step)).map { $0 } + [keys.count - 1]
+        return try await keyspace.readMany(sample.map(keys.key)).contains {
+            $0.value?.bytes.count != keys.valueSize
+        }
+    }
+
+    /// The result of reading the values back.
+    struct Comparison: Sendable {
+        var compared = 0
+        /// Missing values, values that the benchmark never wrote, and values older than an
+        /// acknowledged write.
+        var mismatches = 0
+    }
+
+    /// Reads back every written key, and checks the value. The value must belong to this key, and
+    /// must not be older than the newest acknowledged write.
+    func compare(_ written: [BenchWorker.Written]) async throws -> Comparison {
+        var newest: [UInt64: Version] = [:]
+        for write in written {
+            newest[write.place] = max(newest[write.place] ?? .zero, write.version)
+        }
+        let places = newest.keys.sorted()
+        return try await withThrowingTaskGroup(of: Comparison.self) { group in
+            var sum = Comparison()
+            var running = 0
+            for start in stride(from: 0, to: places.count, by: keysOfRead) {
+                let part = places[start..<min(places.count, start + keysOfRead)]
+                let expected = part.map { ($0, newest[$0] ?? .zero) }
+                if running == BenchData.readsInFlight, let found = try await group.next() {
+                    running -= 1
+                    sum.add(found)
+                    Console.progress("compared: \(sum.compared) of \(places.count) keys")
+                }
+                running += 1
+                group.addTask { try await compare(part: expected) }
+            }
+            for try await found in group { sum.add(found) }
+            Console.progressEnded()
+            return sum
+        }
+    }
+
+    private func compare(
+        part: [(place: UInt64, version: Version)]
+    ) async throws(TenonError) -> Comparison {
+        let values = try await keyspace.readMany(
+            part.map { keys.key($0.place) }, timeout: .seconds(60)
+        ).map(\.value)
+        var found = Comparison()
+        for (expected, value) in zip(part, values) {
+            found.compared += 1
+            guard let value, value.version >= expected.version,
+                keys.isOurs(value.bytes, at: expected.place)
+            else {
+                found.mismatches += 1
+                continue
+            }
+        }
+        return found
+    }
+}
+
+extension BenchData.Comparison {
+    fileprivate mutating func add(_ other: BenchData.Comparison) {
+        compared += other.compared
+        mismatches += other.mismatches
+    }
+}

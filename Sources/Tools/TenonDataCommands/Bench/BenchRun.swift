@@ -1,0 +1,198 @@
+import Foundation
+import Histogram
+import TenonClient
+import TenonCore
+import TenonDrills
+import TenonTerminal
+import TenonText
+import TenonWire
+import TenonOperations
+
+/// A benchmark with its preparation, its measurement and its check.
+struct BenchRun {
+    let threads: BenchThreads
+    let plan: BenchPlan
+    /// Watches the machine for pauses; nil without `--probe`.
+    let probe: PauseProbe?
+
+    /// Runs the benchmark.
+    ///
+    /// - Throws: an error before or after the measurement. The report counts the errors of measured
+    ///   operations.
+    func run() async throws -> BenchReport {
+        let client = threads.first
+        let keyspace = client.keyspace(plan.keyspace)
+        let data = BenchData(keyspace: keyspace, keys: plan.keys)
+        if plan.workload != .put, plan.workload != .transfer { try await data.fillIn() }
+        let before = try await StatusReport(asking: client)
+        let cpuBefore = BenchRun.cpuSeconds
+        let watch = Stopwatch()
+        let start = DrillClock.now
+        let results = await work()
+        let seconds = watch.seconds
+        let cpu = BenchRun.cpuSeconds - cpuBefore
+        let pauses = probe?.pauses(since: start)
+        let after = try await StatusReport(asking: client)
+        let comparison = try await data.compare(results.flatMap(\.written))
+        var report = BenchReport(
+            plan: plan, seconds: seconds, results: results, comparison: comparison,
+            nodes: BenchReport.nodes(before: before, after: after), clientCPUSeconds: cpu)
+        report.pauses = pauses.map {
+            BenchPauses($0, start: start, results: results, seconds: plan.seconds)
+        }
+        return report
+    }
+
+    private func work() async -> [BenchWorker.Result] {
+        let start = ContinuousClock.now
+        var random = SystemRandomNumberGenerator()
+        return await withTaskGroup(of: BenchWorker.Result.self) { group in
+            for number in 0..<plan.clients {
+                // Seeds that differ by the step of the generator give the same sequence, shifted.
+                // So the seeds are random.
+                let seed: UInt64 = random.next()
+                group.addTask(executorPreference: threads.executor(of: number)) {
+                    await BenchWorker(
+                        plan, threads.keyspace(of: number), number: number, seed: seed
+                    )
+                    .run(from: start)
+                }
+            }
+            var results: [BenchWorker.Result] = []
+            for await result in group { results.append(result) }
+            return results
+        }
+    }
+
+    /// The user and system time of this process, in seconds.
+    private static var cpuSeconds: Double {
+        var usage = rusage()
+        guard unsafe getrusage(__rusage_who_t(RUSAGE_SELF.rawValue), &usage) == 0 else { return 0 }
+        return [usage.ru_utime, usage.ru_stime].reduce(0) {
+            $0 + Double($1.tv_sec) + Double($1.tv_usec) / 1e6
+        }
+    }
+}
+
+/// The results of a benchmark.
+struct BenchReport: Sendable {
+    /// The work of a node during the measurement.
+    struct Node: Sendable {
+        let name: String
+        let syncs: UInt64
+        let bytesWritten: UInt64
+        let scanSteps: UInt64
+        let cpuSeconds: Double
+    }
+
+    let plan: BenchPlan
+    let seconds: Double
+    let operations: Int
+    let errors: Int
+    let problem: String?
+    let comparison: BenchData.Comparison
+    /// The number of wrong values, found during the measurement or when reading back.
+    let mismatches: Int
+    let latency: Histogram<UInt64>
+    /// The figures for equal parts of the run. They show whether the cluster becomes slower.
+    let parts: [BenchPart]
+    let nodes: [Node]
+    let clientCPUSeconds: Double
+    /// The pauses of the machine; nil without `--probe`.
+    var pauses: BenchPauses?
+
+    /// Whether every value that was read is correct.
+    var isVerified: Bool { mismatches == 0 }
+    var operationsPerSecond: Double { Double(operations) / seconds }
+
+    init(
+        plan: BenchPlan, seconds: Double, results: [BenchWorker.Result],
+        comparison: BenchData.Comparison, nodes: [Node], clientCPUSeconds: Double
+    ) {
+        self.plan = plan
+        self.seconds = seconds
+        self.comparison = comparison
+        self.nodes = nodes
+        self.clientCPUSeconds = clientCPUSeconds
+        operations = results.reduce(0) { $0 + $1.latencies.count }
+        errors = results.reduce(0) { $0 + $1.errors }
+        problem = results.lazy.compactMap(\.problem).first
+        mismatches = results.reduce(comparison.mismatches) { $0 + $1.mismatches }
+        parts = BenchPart.cut(results, seconds: plan.seconds)
+        latency = parts.reduce(into: BenchPart.emptyHistogram) { $0.add($1.latency) }
+    }
+
+    /// Returns the work of each node between two status reports. A node without a status in either
+    /// report is left out. If a node restarted meanwhile, only its work after the restart counts.
+    static func nodes(before: StatusReport, after: StatusReport) -> [Node] {
+        after.nodes.compactMap { node in
+            guard let after = node.status,
+                let before = before.nodes.first(where: { $0.node.id == node.node.id })?.status
+            else { return nil }
+            let now = after.counters
+            let then = after.boot == before.boot ? before.counters : NodeStatus.Counters()
+            return Node(
+                name: node.node.name, syncs: now.logSyncs &- then.logSyncs,
+                bytesWritten: now.logBytesWritten &- then.logBytesWritten
+                    &+ now.storeBytesWritten &- then.storeBytesWritten,
+                scanSteps: now.scanSteps &- then.scanSteps,
+                cpuSeconds: Double(now.cpuMicroseconds &- then.cpuMicroseconds) / 1e6)
+        }
+    }
+}
+
+extension BenchReport {
+    /// The report for scripts.
+    var json: JSON {
+        var members: [JSON.Member] = [
+            .init("workload", .string(plan.workload.rawValue)),
+            .init("keyspace", .string(plan.keyspace)), .init("clients", .integer(plan.clients)),
+            .init("clientThreads", .integer(plan.clientThreads)),
+            .init("executor", .string(plan.executor.rawValue)),
+            .init("valueSize", .integer(plan.keys.valueSize)),
+            .init("keys", .integer(plan.keys.count)),
+            .init("seconds", .decimal(seconds, digits: 3)),
+            .init("opsPerSecond", .decimal(operationsPerSecond, digits: 1)),
+            .init("errors", .integer(errors)), .init("verified", .bool(isVerified)),
+            .init("valuesCompared", .integer(comparison.compared)),
+            .init("latencyMicros", latency.json),
+            .init("parts", .array(parts.map(\.json))),
+            .init("nodes", .array(nodes.map(BenchReport.json))),
+            .init("clientCpuSeconds", .decimal(clientCPUSeconds, digits: 3)),
+        ]
+        if let rate = plan.rate { members.append(.init("rate", .decimal(rate, digits: 1))) }
+        return .object(members + (pauses?.members ?? []))
+    }
+
+    private static func json(_ node: Node) -> JSON {
+        [
+            "name": .string(node.name), "syncs": .integer(node.syncs),
+            "bytesWritten": .integer(node.bytesWritten),
+            "cpuSeconds": .decimal(node.cpuSeconds, digits: 3),
+        ]
+    }
+
+    /// The report for a person.
+    var text: String {
+        var lines = [
+            "\(plan.workload.rawValue): \(Int(operationsPerSecond)) operations/s "
+                + "(\(plan.clients) clients, \(plan.keys.valueSize) B, \(plan.keys.count) keys, "
+                + "\(JSON.decimal(seconds, digits: 1).text) s)",
+            "latency: \(latency.text)",
+            "errors: \(errors)" + (problem.map { " (\($0))" } ?? ""),
+            "values compared: \(comparison.compared), wrong: \(mismatches)",
+            "client CPU: \(JSON.decimal(clientCPUSeconds, digits: 2).text) s",
+        ]
+        if let pauses { lines.append(pauses.line) }
+        if parts.count > 1 {
+            let rows = parts.map(\.row)
+            lines += ["", TextTable(header: BenchPart.header, rows: rows).description, ""]
+        }
+        for node in nodes {
+            lines.append(
+                "\(node.name): \(node.syncs) syncs, \(ByteSize.rounded(node.bytesWritten)) "
+                    + "written, \(JSON.decimal(node.cpuSeconds, digits: 2).text) s CPU")
+        }
+        return lines.joined(separator: "\n")
+    }
+}

@@ -1,0 +1,69 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonRequests
+import TenonTerminal
+
+struct Add: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Add to the number of a key, and print the sum.",
+        discussion: """
+            The addition is atomic, and a key without a value counts as 0. The exit code is 1 if \
+            the value is no whole number, or if the sum would leave its bounds. Without an option \
+            for the lifetime, the sum does not expire.
+
+            EXAMPLES
+              tenon add visits 1
+              tenon add alice -30 --min 0
+              tenon add logins/alice 1 --expires-in 1m --keep-lifetime
+            """)
+
+    @OptionGroup var options: KeyspaceOptions
+    @OptionGroup var form: ByteForm
+    @Option(parsing: .unconditional, help: ArgumentHelp("The lowest sum.", valueName: "n"))
+    var min: Int64?
+    @Option(parsing: .unconditional, help: ArgumentHelp("The highest sum.", valueName: "n"))
+    var max: Int64?
+    @Option(
+        help: ArgumentHelp("Delete the sum after this time: 500ms, 30s, 2h.", valueName: "time"))
+    var expiresIn: TimeOption?
+    @Flag(help: "Keep the lifetime of the current value, if it has one.")
+    var keepLifetime = false
+    @Flag(help: "Print JSON.")
+    var json = false
+    @Argument(help: "The key.")
+    var key: String
+    /// A plain argument would take a negative number for an unknown option.
+    @Argument(parsing: .allUnrecognized, help: "One whole number; a negative number subtracts.")
+    var amount: [String] = []
+
+    private func addition() throws -> Addition {
+        let words = amount.filter { $0 != "--" }
+        guard !words.contains("--help"), !words.contains("-h") else {
+            throw CleanExit.helpRequest(self)
+        }
+        guard words.count == 1, let number = Int64(words[0]) else {
+            throw ValidationError(
+                "Give one whole number of 64 bits after the key, not '\(words.joined(separator: " "))'."
+            )
+        }
+        var addition = Addition(
+            key: try form.bytes(of: key, "key"), amount: number, lowest: min ?? .min,
+            highest: max ?? .max)
+        guard addition.lowest <= addition.highest else {
+            throw ValidationError("--min must not exceed --max.")
+        }
+        (addition.lifetime, addition.keepsLifetime) = (expiresIn?.span, keepLifetime)
+        return addition
+    }
+
+    func run() async throws {
+        let addition = try addition()
+        try await options.withKeyspace { keyspace in
+            try await printing(json: json) {
+                let sum = try await keyspace.add(addition)
+                return (AnswerJSON.added(sum), sum.value.text)
+            }
+        }
+    }
+}

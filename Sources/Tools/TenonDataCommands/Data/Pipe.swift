@@ -1,0 +1,133 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonTerminal
+import TenonText
+import TenonRequests
+
+struct Pipe: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Answer JSON requests from standard input, for scripts in any language.",
+        discussion: """
+            Each line holds one request, and each request gets one line with its answer and its \
+            id. Requests run concurrently. A request with "wait":true starts after all earlier \
+            requests. Docs/Reference/JSON.md lists the operations.
+
+            A watch prints further lines with its id, also after the end of the input. It ends at \
+            its "limit", by the operation unwatch, or when the output is closed.
+
+            EXAMPLES
+              echo '{"id":1,"op":"watch","prefix":"order/"}' | tenon pipe
+              printf '%s\\n' '{"id":1,"op":"put","key":"a","value":"1"}' \\
+                '{"id":2,"op":"get","key":"a","wait":true}' | tenon pipe
+            """)
+
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var place: LocalityOption
+    @Option(help: "The largest number of requests in flight.")
+    var inFlight = 1_024
+
+    func validate() throws {
+        guard (1...10_000).contains(inFlight) else {
+            throw ValidationError("--in-flight must be from 1 to 10000.")
+        }
+    }
+
+    func run() async throws {
+        try await connection.withClient(locality: place.text) { client in
+            let output = OutputStream()
+            // No read of the input can be cancelled, so a watch ends the command through `ending`.
+            let (end, ending) = AsyncThrowingStream.makeStream(of: Void.self)
+            let watches = PipeWatches(client, output) { ending.finish(throwing: $0) }
+            Task {
+                do {
+                    try await answerAll(client, output, watches)
+                    await watches.waitForAll()
+                    try await output.flush()
+                    ending.finish()
+                } catch {
+                    ending.finish(throwing: error)
+                }
+            }
+            for try await _ in end {}
+        }
+    }
+
+    private func answerAll(_ client: TenonClient, _ output: OutputStream, _ watches: PipeWatches)
+        async throws
+    {
+        var lines = try InputLines(path: "-")
+        try await withThrowingTaskGroup(of: Void.self) { group in
+            var running = 0
+            while let line = try await lines.next() {
+                guard !line.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) else { continue }
+                let (id, request) = Request.parse(line)
+                // A request with `"wait":true` starts when no other request is running.
+                while running >= (request.isToWait ? 1 : inFlight) {
+                    try await group.next()
+                    running -= 1
+                }
+                running += 1
+                switch request {
+                case .call(let call):
+                    group.addTask { try await output.write(call.answer(client), id: id) }
+                case .watch(let watch, let name):
+                    let start = watches.start(watch, id: name)
+                    group.addTask { _ = await start.value }
+                case .unwatch(let unwatch):
+                    let watch = watches.cancel(unwatch.watch)
+                    group.addTask {
+                        await watch?.value
+                        try await output.write(["ok": true, "found": .bool(watch != nil)], id: id)
+                    }
+                case .invalid(let message):
+                    let answer = AnswerJSON.failure(TenonError(.invalid, .notApplied, message))
+                    group.addTask { try await output.write(answer, id: id) }
+                }
+            }
+            try await group.waitForAll()
+        }
+    }
+
+    /// The content of a line.
+    private enum Request {
+        case call(JSONRequest)
+        case watch(JSONWatch, id: JSON)
+        case unwatch(JSONUnwatch)
+        case invalid(String)
+
+        /// Returns the request in a line, and its `id` if the line is valid JSON.
+        static func parse(_ line: ArraySlice<UInt8>) -> (id: JSON?, Request) {
+            var id: JSON?
+            do {
+                let json = try JSONParser.parse(line)
+                id = json["id"]
+                switch json["op"] {
+                case .string("watch"):
+                    guard let id else { throw InputError("a watch needs an \"id\" for its lines") }
+                    return (id, .watch(try JSONWatch(json), id: id))
+                case .string("unwatch"): return (id, .unwatch(try JSONUnwatch(json)))
+                default: return (id, .call(try JSONRequest(json)))
+                }
+            } catch {
+                return (id, .invalid("\(error)"))
+            }
+        }
+
+        var isToWait: Bool {
+            switch self {
+            case .call(let request): request.isToWait
+            case .watch(let request, _): request.isToWait
+            case .unwatch(let request): request.isToWait
+            case .invalid: false
+            }
+        }
+    }
+}
+
+extension OutputStream {
+    /// Writes a line of `tenon pipe`.
+    func write(_ answer: JSON, id: JSON?) async throws(OutputFailure) {
+        try await write(JSONRequest.echoing(id, in: answer).bytes + [UInt8(ascii: "\n")])
+    }
+}

@@ -1,0 +1,147 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonTerminal
+import TenonText
+import TenonTransfer
+import TenonRequests
+
+struct ScanCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "scan",
+        abstract: "Print a range of keys with their values.",
+        discussion: """
+            Each line has a key, a tab and the value. Tabs, line feeds and backslashes are \
+            printed as \\t, \\n and \\\\.
+
+            EXAMPLES
+              tenon scan --prefix user/
+              tenon scan --prefix user/ --count
+              tenon scan --from a --to m --limit 10 --reverse
+              tenon scan --prefix user/ --stale-within 2s --locality city=shanghai
+            """)
+
+    @OptionGroup var options: KeyspaceOptions
+    @OptionGroup var form: ByteForm
+    @OptionGroup var age: StaleOptions
+    @Option(help: "Print only keys with this prefix.")
+    var prefix: String?
+    @Option(help: "The first key of the range.")
+    var from: String?
+    @Option(help: "The end of the range; this key is not included.")
+    var to: String?
+    @Option(help: "The largest number of keys (default: 1000, or all with --count).")
+    var limit: Int?
+    @Flag(help: "Print only the number of keys.")
+    var count = false
+    @Flag(help: "Print the keys without their values.")
+    var keysOnly = false
+    @Flag(help: "Print the keys in descending order.")
+    var reverse = false
+    @Option(
+        help: ArgumentHelp(
+            "Read the values that were current at this version.", valueName: "version"))
+    var at: UInt64?
+    @Option(
+        help: ArgumentHelp(
+            "Continue after an earlier page: the `page` of its JSON.", valueName: "token"))
+    var page: String?
+    @Flag(help: "Print one page as JSON.")
+    var json = false
+
+    private var keysMax: Int { limit ?? (count ? .max : 1_000) }
+
+    func validate() throws {
+        guard prefix == nil || (from == nil && to == nil) else {
+            throw ValidationError("Use either --prefix, or --from and --to.")
+        }
+        guard keysMax > 0 else { throw ValidationError("--limit must be at least 1.") }
+        guard page == nil || json else { throw ValidationError("--page needs --json.") }
+        guard !count || page == nil && !keysOnly else {
+            throw ValidationError("Use --count without --page and --keys-only.")
+        }
+    }
+
+    func run() async throws {
+        let range = try range()
+        try await options.withKeyspace(locality: age.place.text) { keyspace in
+            if count {
+                try await printing(json: json) {
+                    let number = try await visit(keyspace, range) { _ in }
+                    return (["ok": true, "count": .integer(number)], "\(number)")
+                }
+            } else if json {
+                try await printPage(keyspace, range)
+            } else {
+                try await printLines(keyspace, range)
+            }
+        }
+    }
+
+    private func range() throws -> ScanRange {
+        if let prefix {
+            return ScanRange(prefix: try form.bytes(of: prefix, "prefix"), isReversed: reverse)
+        }
+        return ScanRange(
+            from: try from.map { try form.bytes(of: $0, "--from") } ?? Bytes(),
+            to: try to.map { try form.bytes(of: $0, "--to") }, isReversed: reverse)
+    }
+
+    private func printPage(_ keyspace: Keyspace, _ range: ScanRange) async throws {
+        try await printing(json: true) {
+            let token = try page.map { try AnswerJSON.token($0) }
+            let page = try await keyspace.scanPage(
+                range, limit: min(keysMax, Limits.scanItemsMax), at: at.map { Version($0) },
+                staleness: age.staleness, page: token)
+            let answer = AnswerJSON.page(page)
+            return (keysOnly ? Self.withoutValues(answer) : answer, nil)
+        }
+    }
+
+    private static func withoutValues(_ answer: JSON) -> JSON {
+        switch answer {
+        case .array(let items): return .array(items.map(withoutValues))
+        case .object(let members):
+            let kept = members.filter { $0.name != "value" && $0.name != "value64" }
+            return .object(kept.map { JSON.Member($0.name, withoutValues($0.value)) })
+        default: return answer
+        }
+    }
+
+    private func printLines(_ keyspace: Keyspace, _ range: ScanRange) async throws {
+        let output = OutputStream()
+        _ = try await visit(keyspace, range) { items in
+            var lines: [UInt8] = []
+            for item in items {
+                let key = try form.text(of: item.key, "key \(item.key)")
+                let value =
+                    try keysOnly ? nil : form.text(of: item.value.bytes, "value of \(item.key)")
+                TabSeparated.write(key: Bytes(key), value: value.map { Bytes($0) }, to: &lines)
+            }
+            try await output.write(lines)
+            try await output.flush()
+        }
+    }
+
+    /// Passes the items of each page to `body`, and returns their number.
+    private func visit(
+        _ keyspace: Keyspace, _ range: ScanRange, _ body: (ArraySlice<Item>) async throws -> Void
+    ) async throws -> Int {
+        var visited = 0
+        let pages = keyspace.scan(
+            range, pageLimit: min(keysMax, Keyspace.pageLimit), at: at.map { Version($0) },
+            staleness: age.staleness
+        ).pages
+        var oldest: (age: ReadAge, at: Point)?
+        for try await page in pages {
+            let items = page.items.prefix(keysMax - visited)
+            visited += items.count
+            let worst = ReadAge.oldest([page.age, oldest?.age ?? .newest])
+            if oldest?.age != worst { oldest = (worst, page.at) }
+            try await body(items)
+            if visited == keysMax { break }
+        }
+        if let oldest { StaleOptions.note(oldest.age, at: oldest.at) }
+        return visited
+    }
+}

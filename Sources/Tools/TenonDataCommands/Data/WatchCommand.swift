@@ -1,0 +1,142 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonRequests
+import TenonTerminal
+import TenonText
+import TenonTransfer
+
+struct WatchCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "watch",
+        abstract: "Print the changes of keys as they happen.",
+        discussion: """
+            Each line has a version, the operation, the key and the value. The command prints \
+            every change once, also through failovers and splits. With --json, each line has all \
+            changes of a version, and a position for --after.
+
+            EXAMPLES
+              tenon watch --prefix order/
+              tenon watch --key alice --limit 1
+              tenon watch --in-order --json --after "$position"
+            """)
+
+    @OptionGroup var options: KeyspaceOptions
+    @OptionGroup var form: ByteForm
+    @Option(help: "Watch only keys with this prefix.")
+    var prefix: String?
+    @Option(help: "Watch only this key.")
+    var key: String?
+    @Option(
+        help: ArgumentHelp(
+            "Continue after a version, or after the `position` of a line of JSON.",
+            valueName: "position"))
+    var after: String?
+    @Flag(
+        help: "Print the changes of all tablets in the order of versions, not only of each tablet.")
+    var inOrder = false
+    @Option(help: ArgumentHelp("End after this number of versions.", valueName: "n"))
+    var limit: Int?
+    @Flag(help: "Print JSON.")
+    var json = false
+
+    func validate() throws {
+        guard prefix == nil || key == nil else {
+            throw ValidationError("Use either --prefix or --key.")
+        }
+        guard limit ?? 1 > 0 else { throw ValidationError("--limit must be at least 1.") }
+    }
+
+    func run() async throws {
+        let single = try key.map { try form.bytes(of: $0, "key") }
+        let range =
+            try single.map { ScanRange(from: $0, to: $0.successor) }
+            ?? ScanRange(prefix: form.bytes(of: prefix ?? "", "prefix"))
+        try await options.withKeyspace { keyspace in
+            let watch = try await keyspace.watch(range, after: try position(), inOrder: inOrder)
+            Console.note("watching")
+            let output = OutputStream()
+            do {
+                for try await event in watch.prefix(limit ?? .max) {
+                    try await output.write(try lines(of: event))
+                }
+            } catch {
+                try await output.flush()
+                throw error
+            }
+            try await output.flush()
+        }
+    }
+
+    private func position() throws -> WatchPosition? {
+        guard let after else { return nil }
+        if let version = UInt64(after) { return WatchPosition(after: Version(version)) }
+        return try WatchPosition(bytes: Base64.decode(after) ?? Bytes())
+    }
+
+    private func lines(of event: WatchEvent) throws -> [UInt8] {
+        if json { return Array((AnswerJSON.event(event).text + "\n").utf8) }
+        var lines: [UInt8] = []
+        for change in event.changes {
+            let (name, second): (String, Bytes?) =
+                switch change {
+                case .put(_, let value): ("put", value)
+                case .delete: ("delete", nil)
+                case .deleteRange(_, let to): ("deleteRange", to)
+                }
+            lines += Array("\(event.version)\t\(name)\t".utf8)
+            TabSeparated.write(
+                key: Bytes(try form.text(of: change.key, "key \(change.key)")),
+                value: Bytes(try form.text(of: second ?? "", "value of \(change.key)")), to: &lines)
+        }
+        return lines
+    }
+}
+
+struct HistoryCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "history",
+        abstract: "Print the earlier values of a key.",
+        discussion: """
+            The oldest value comes first. The history reaches back as far as the --retention of \
+            the keyspace. The exit code is 1 if the key has no history.
+
+            EXAMPLE
+              tenon history alice
+            """)
+
+    @OptionGroup var options: KeyspaceOptions
+    @OptionGroup var form: ByteForm
+    @Option(help: "Print only this number of the newest values.")
+    var limit = 1_000
+    @Flag(help: "Print JSON.")
+    var json = false
+    @Argument(help: "The key.")
+    var key: String
+
+    func validate() throws {
+        guard limit > 0 else { throw ValidationError("--limit must be at least 1.") }
+    }
+
+    func run() async throws {
+        let key = try form.bytes(of: key, "key")
+        try await options.withKeyspace { keyspace in
+            var values: [PastValue] = []
+            try await printing(json: json) {
+                values = try await keyspace.history(of: key, limit: limit)
+                let lines = try json ? [] : values.map(line)
+                return (
+                    AnswerJSON.history(values), lines.isEmpty ? nil : lines.joined(separator: "\n")
+                )
+            }
+            guard values.isEmpty else { return }
+            if !json { Console.note("the key has no history") }
+            throw Exit.negative
+        }
+    }
+
+    private func line(_ past: PastValue) throws -> String {
+        let value = try past.bytes.map { "put\t" + (try form.text(of: $0, "value")) }
+        return "\(past.version)\t\(past.version.wallTime.text)\t\(value ?? "delete")"
+    }
+}

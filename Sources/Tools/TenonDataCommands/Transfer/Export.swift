@@ -1,0 +1,119 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonTerminal
+import TenonText
+import TenonTransfer
+
+struct Export: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        abstract: "Write the records of a keyspace to standard output.",
+        discussion: """
+            The export is a snapshot at one version: the newest at the start, or --at. Records are \
+            in the order of their keys. An export may take up to the nodes' --scan-retention, an \
+            hour by default.
+
+            Each format holds all bytes, and the end of each lifetime as expiresAt. CSV is for \
+            spreadsheets: an apostrophe precedes each cell that could run as a formula. \
+            `tenon import` removes it.
+
+            EXAMPLES
+              tenon export > accounts.ndjson
+              tenon export --format csv --prefix account/ > accounts.csv
+              tenon export --pseudonymize name,owner.iban --pseudonym-secret secret.txt
+            """)
+
+    @OptionGroup var options: KeyspaceOptions
+    @Option(help: "The format. ndjson is JSON Lines, and json is an array.")
+    var format = TransferFormat.ndjson
+    @Flag(help: "Omit the lifetimes.")
+    var noLifetimes = false
+    @Option(help: "Export only keys with this prefix.")
+    var prefix: String?
+    @Option(
+        help: ArgumentHelp(
+            "Export the values that were current at this version.", valueName: "version"))
+    var at: UInt64?
+    @OptionGroup var pseudonyms: PseudonymOptions
+
+    func run() async throws {
+        try await options.withKeyspace(defaultTimeout: .seconds(30)) { keyspace in
+            let watch = Stopwatch()
+            let range = prefix.map { ScanRange(prefix: Bytes($0)) } ?? ScanRange()
+            let version: Version
+            if let at {
+                version = Version(at)
+            } else {
+                version = try await keyspace.holdNewestVersion(of: range)
+            }
+            // The export reads the last tablets late, so all tablets must keep their history until
+            // then.
+            let keeper = Task { [isHeld = at == nil] in
+                if isHeld { try? await Task.sleep(for: Keyspace.historyRenewalInterval) }
+                await Export.keepHistory(of: range, at: version, keyspace)
+            }
+            var failure: (any Error)?
+            do {
+                try await write(range, at: version, of: keyspace, since: watch)
+            } catch {
+                failure = error
+            }
+            keeper.cancel()
+            await keeper.value
+            // A hold can prevent merges. If the release fails, the hold ends with its time.
+            try? await keyspace.releaseHistory(of: range, at: version, timeout: .seconds(5))
+            if let failure { throw failure }
+        }
+    }
+
+    private func write(
+        _ range: ScanRange, at version: Version, of keyspace: Keyspace, since watch: Stopwatch
+    ) async throws {
+        let output = OutputStream()
+        let disguise = try await pseudonyms.prepare(for: range, at: version, in: keyspace)
+        var read = 0
+        defer {
+            Console.progressEnded()
+            let seconds = JSON.decimal(watch.seconds, digits: 3).text
+            Console.note("read \(read) written \(read) skipped 0 refused 0 seconds \(seconds)")
+        }
+        var writer = RecordWriter(format)
+        var lifetimes =
+            noLifetimes ? nil : ExportLifetimes(of: range, at: version, in: keyspace)
+        try await output.write(writer.opening)
+        for try await page in keyspace.scan(range, at: version).pages {
+            var lines: [UInt8] = []
+            for item in page.items {
+                var record = TransferRecord(key: item.key, value: item.value.bytes)
+                record.expiresAt = try await lifetimes?.expiry(of: item)
+                try disguise?(&record)
+                writer.write(record, to: &lines)
+            }
+            try await output.write(lines)
+            read += page.items.count
+            Console.progress("\(read) records")
+        }
+        try await output.write(writer.closing)
+        try await output.flush()
+        if let warning = writer.warning { Console.note("warning: \(warning)") }
+    }
+
+    /// Orders the tablets of a range to keep their history at `version` (Rule S4). Repeats the
+    /// order until the task is cancelled.
+    private static func keepHistory(
+        of range: ScanRange, at version: Version, _ keyspace: Keyspace
+    ) async {
+        while !Task.isCancelled {
+            do {
+                try await keyspace.holdHistory(of: range, at: version)
+                try await Task.sleep(for: Keyspace.historyRenewalInterval)
+            } catch {
+                guard !Task.isCancelled else { return }
+                // The next attempt may succeed. If the history is gone, the export itself reports
+                // the error.
+                Console.note("the history is not held: \(error)")
+                try? await Task.sleep(for: .seconds(5))
+            }
+        }
+    }
+}

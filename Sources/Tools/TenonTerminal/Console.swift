@@ -1,0 +1,52 @@
+package import Foundation
+import Glibc
+import TenonClient
+
+/// Messages for the person at the terminal. They go to standard error, because standard output is
+/// for results.
+package enum Console {
+    /// Whether standard error is a terminal. Otherwise, commands show no progress and ask no
+    /// questions.
+    package static var isTerminal: Bool { isatty(STDERR_FILENO) == 1 }
+
+    /// Writes an error message. The message names the failure and the remedy.
+    package static func error(_ message: String) { note("error: \(message)") }
+
+    /// Writes a line to standard error.
+    package static func note(_ line: String) { write(line + "\n") }
+
+    /// Replaces the current line of the terminal. Does nothing if standard error is not a terminal.
+    package static func progress(_ text: String) {
+        guard isTerminal else { return }
+        write("\r\u{1B}[K" + text)
+    }
+
+    /// Clears the line that ``progress(_:)`` has written.
+    package static func progressEnded() { progress("") }
+
+    /// Writes text to standard error. An error is ignored, because the command can still succeed
+    /// and its exit code must be right.
+    package static func write(_ text: String, to file: FileHandle = .standardError) {
+        try? file.write(contentsOf: Data(text.utf8))
+    }
+}
+
+/// A stopwatch on the monotonic clock. The time starts when the value is created.
+package struct Stopwatch: Sendable {
+    private let start = ContinuousClock.now
+
+    package init() {}
+
+    /// The time since the start, in seconds.
+    package var seconds: Double {
+        (ContinuousClock.now - start).inSeconds
+    }
+}
+
+extension Duration {
+    /// The length in seconds, with fractions.
+    package var inSeconds: Double {
+        let (whole, atto) = components
+        return Double(whole) + Double(atto) / 1e18
+    }
+}
