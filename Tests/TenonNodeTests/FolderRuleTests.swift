@@ -95,7 +95,7 @@ struct FolderRuleTests {
         cluster.startAll()
         cluster.run(for: .seconds(pause))
         if pause > 0 {
-            try check(cluster.host(2).node?.peers.inquiries.isEmpty == false, "it waits")
+            try check(cluster.host(2).node?.inquiries.isEmpty == false, "it waits")
         }
         cluster.resume(1)
         cluster.run(for: .milliseconds(300))
@@ -212,8 +212,8 @@ struct FolderRuleTests {
                 return false
             }
             return node.isSpeaker(peer.identity.nonce, of: peer.id)
-                && !node.peers.inquiries.isOpen(about: peer.id)
-                && !node.peers.inquiries.isDoubted(peer.id)
+                && !node.inquiries.isOpen(about: peer.id)
+                && !node.inquiries.isDoubted(peer.id)
         }
         for _ in 0..<2 {
             let areBothHeard = cluster.run(within: .seconds(2)) { hears(1, 3) && hears(2, 4) }

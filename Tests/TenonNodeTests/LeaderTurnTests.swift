@@ -14,6 +14,7 @@ import Testing
     private let client = ClientConnection(
         id: ConnectionID(1), as: .insecure,
         memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
+        admission: RequestAdmission(waitMax: .seconds(1), windowMin: 64),
         meter: RequestMeter(slowBound: .seconds(1)), now: .zero)
 
     private func waiter() -> RequestWaiter { client.began(RequestID(1), bytes: 0, now: .zero) }

@@ -142,7 +142,7 @@ struct MergeLifetimeTests {
         stage.installNewest()
         func delayAdoption(by span: TimeSpan) {
             for replica in stage.replicas(of: MergeStage.receiver) {
-                replica.pending.expiry.reviewNotBefore = stage.cluster.now + span
+                replica.expiry.reviewNotBefore = stage.cluster.now + span
             }
         }
         delayAdoption(by: .seconds(100))

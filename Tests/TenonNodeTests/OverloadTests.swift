@@ -249,7 +249,7 @@ import Testing
 
         let node = try #require(cluster.hosts[0].node)
         let record = try #require(node.cluster.directory.tablets.first { $0.id == first })
-        var (ledger, use) = (node.clients.quotas, QuotaUse())
+        var (ledger, use) = (node.admission.quotas, QuotaUse())
         use.sizes = [.init(tablet: first, generation: record.generation, bytes: 65 << 20)]
         ledger.note(use, of: NodeID(2), now: .zero)
         #expect(!ledger.hasReserve(in: .default))
@@ -261,7 +261,9 @@ import Testing
         func highestUse() -> UInt64 {
             var highest: UInt64 = 0
             _ = cluster.run(within: .seconds(4), every: .milliseconds(20)) {
-                let uses = cluster.hosts.compactMap { $0.node?.clients.quotas.bytes(of: .default) }
+                let uses = cluster.hosts.compactMap {
+                    $0.node?.admission.quotas.bytes(of: .default)
+                }
                 highest = uses.reduce(highest, max)
                 return false
             }

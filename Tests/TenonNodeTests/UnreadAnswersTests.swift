@@ -124,6 +124,7 @@ import Testing
         let client = ClientConnection(
             id: ConnectionID(1), as: .insecure,
             memory: ClientMemory(NodeConfiguration(name: "n1", members: [])),
+            admission: RequestAdmission(waitMax: .seconds(1), windowMin: 64),
             meter: RequestMeter(slowBound: .seconds(1)), now: start)
         _ = client.send(.goodbye) { $0.raw([UInt8](repeating: 7, count: 1 << 20)) }
         let bytes = client.takeOutput().count

@@ -101,7 +101,7 @@ import Testing
         #expect(try !runs(.add(addition)) && read() == nil)
         // The addition arrives before the adoption.
         for host in cluster.hosts {
-            host.node?.tablets.peek(tablet)?.pending.expiry.reviewNotBefore =
+            host.node?.tablets.peek(tablet)?.expiry.reviewNotBefore =
                 cluster.now + .seconds(6)
         }
         #expect(finish(cluster) == "accepted")

@@ -107,8 +107,8 @@ struct SessionTable {
     /// The slot of the last admitted write. The writes of a client mostly come in runs.
     private var lastSlot = 0
     private var freeSlots: [Int] = []
-    private var recordAges = AgeQueue()
-    private var clientAges = AgeQueue()
+    private var recordAges = Heap<SessionAge>()
+    private var clientAges = Heap<SessionAge>()
     private(set) var recordCount = 0
     private(set) var recordBytes = 0
     var clientCount: Int { slots.count }
@@ -280,26 +280,26 @@ struct SessionTable {
         guard newFloor > floor else { return }
         floor = newFloor
         while let oldest = oldestRecord(), oldest.time < floor {
-            recordAges.popFirst()
+            recordAges.removeFirst()
             let place = clients[oldest.slot].place(of: SequenceNumber(oldest.low))
             removeRecord(at: place, client: oldest.slot)
         }
         while let oldest = oldestClient(), oldest.time < floor {
-            clientAges.popFirst()
+            clientAges.removeFirst()
             removeClient(oldest.slot)
         }
     }
 
     /// Returns the record that the table forgets next. Drops dead elements before this record.
-    private mutating func oldestRecord() -> AgeQueue.Element? {
+    private mutating func oldestRecord() -> SessionAge? {
         while let first = recordAges.first {
             if isLiving(record: first) { return first }
-            recordAges.popFirst()
+            recordAges.removeFirst()
         }
         return nil
     }
 
-    private func isLiving(record element: AgeQueue.Element) -> Bool {
+    private func isLiving(record element: SessionAge) -> Bool {
         let client = clients[element.slot]
         guard client.isLiving else { return false }
         let place = client.place(of: SequenceNumber(element.low))
@@ -312,20 +312,20 @@ struct SessionTable {
     /// Returns the client that the table forgets next: its latest write is the oldest. An element
     /// keeps the time of its push. If the client has written since, this function pushes a new
     /// element and continues.
-    private mutating func oldestClient() -> AgeQueue.Element? {
+    private mutating func oldestClient() -> SessionAge? {
         while let first = clientAges.first {
             let client = clients[first.slot]
             let isSame = client.id.high == first.high && client.id.low == first.low
             if client.isLiving && isSame && client.latestIssue == first.time { return first }
-            clientAges.popFirst()
+            clientAges.removeFirst()
             if client.isLiving && isSame { push(client, at: first.slot) }
         }
         return nil
     }
 
     private mutating func push(_ client: Client, at slot: Int) {
-        clientAges.push(
-            AgeQueue.Element(
+        clientAges.insert(
+            SessionAge(
                 time: client.latestIssue, high: client.id.high, low: client.id.low, slot: slot))
     }
 
@@ -388,14 +388,14 @@ struct SessionTable {
         recordCount += 1
         recordBytes += record.bytes
         if !record.isStored { unstoredCount += 1 }
-        recordAges.push(
-            AgeQueue.Element(
+        recordAges.insert(
+            SessionAge(
                 time: record.firstIssue, high: record.version.rawValue,
                 low: record.sequence.rawValue, slot: slot))
         // The heap is rebuilt when most elements are dead, so each push pays a constant share.
         if recordAges.count > 2 * recordCount + 1_024 {
-            var ages = exchange(&recordAges, with: AgeQueue())
-            ages.rebuild { isLiving(record: $0) }
+            var ages = exchange(&recordAges, with: Heap<SessionAge>())
+            ages.removeAll { !isLiving(record: $0) }
             recordAges = ages
         }
     }

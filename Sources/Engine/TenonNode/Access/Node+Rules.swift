@@ -11,7 +11,6 @@ struct NodeAccess {
     var controller = AccessController()
     /// Tablets led here whose rules floor may be too low.
     var floorsDue: Set<TabletID> = []
-    let audit: AuditQueue
     let scans = ScanBudgets()
     /// The warnings of the server for the status.
     var serverWarnings: [String] = []
@@ -55,7 +54,7 @@ extension Node {
         guard access.copy.adopt(rules) else { return }
         effects.hasNewRules = true
         // The release of a hold must wake the search for due values.
-        for tablet in tablets.all where tablet.pending.expiry.isHeld {
+        for tablet in tablets.all where tablet.expiry.isHeld {
             tablets.touch(tablet)
             wantTurn()
         }
@@ -141,7 +140,7 @@ extension Node {
     /// Queues the events of tablet 1 for the audit log. Returns the next change of the records
     /// about access; nil if there is none.
     func nextAccessChange() -> DirectoryChange? {
-        let (state, audit) = (controller.state, access.audit)
+        let state = controller.state
         access.controller.queueEvents(of: state) {
             audit.hasSpace(for: $0) ? audit.append($0) : nil
         }

@@ -3,6 +3,8 @@ import TenonRaft
 
 /// The heartbeats between this node and its peers, the routes to the peers, and the idle groups
 /// that two nodes share.
+///
+/// A method with the parameter `waking` adds the idle groups that the node must check.
 struct NodeHeartbeats {
     /// The heartbeat state of a peer.
     struct Peer {
@@ -18,20 +20,24 @@ struct NodeHeartbeats {
         var relayBudget = RelayBudget()
     }
 
+    private let boot: BootNumber
     private(set) var peers: [Peer]
-    var pace: HeartbeatPace
-    /// Consensus messages of this turn that pass through a third node (Rule C8).
-    var relays = RelayOutbox()
+    private(set) var pace: HeartbeatPace
 
-    init(others: [NodeID], timers: NodeConfiguration.Timers) {
+    init(boot: BootNumber, others: [NodeID], timers: NodeConfiguration.Timers) {
+        self.boot = boot
         pace = HeartbeatPace(timers)
         peers = others.sorted().map { Peer(node: $0) }
     }
 
-    func index(of node: NodeID) -> Int? { peers.indices.first { peers[$0].node == node } }
+    subscript(node: NodeID) -> Peer? { index(of: node).map { peers[$0] } }
+
+    private func index(of node: NodeID) -> Int? { peers.indices.first { peers[$0].node == node } }
 
     /// Whether every peer has answered the last heartbeat.
-    var isAnswered: Bool { peers.indices.allSatisfy { peers[$0].pulse.answeredAt == pace.last } }
+    private var isAnswered: Bool {
+        peers.indices.allSatisfy { peers[$0].pulse.answeredAt == pace.last }
+    }
 
     /// Updates the peers after nodes joined or left the cluster.
     /// - Returns: the tablets whose groups may have to wake.
@@ -46,14 +52,159 @@ struct NodeHeartbeats {
         return affected
     }
 
-    /// Lets `body` change the state of `node`. Returns nil if `node` is not a peer.
-    mutating func with<Result>(_ node: NodeID, _ body: (inout Peer) -> Result) -> Result? {
-        guard let place = index(of: node) else { return nil }
-        return body(&peers[place])
+    // MARK: Heartbeats
+
+    /// Returns the time of the next heartbeat, or an earlier time at which groups with a silent
+    /// leader must wake.
+    func nextDeadline(patience: TimeSpan) -> Instant {
+        var due = pace.next
+        for place in peers.indices {
+            due = min(due, peers[place].following.deadline(after: patience) ?? due)
+        }
+        return due
     }
 
-    mutating func forEach(_ body: (inout Peer) -> Void) {
-        for place in peers.indices { body(&peers[place]) }
+    /// Shortens the current pause to the normal interval, because the node is not idle.
+    mutating func hurry() { pace.hurry() }
+    /// Makes a heartbeat due at once.
+    mutating func sendSoon() { pace.sendSoon() }
+
+    /// Whether the node must send ``round(now:)``. A result of true begins the next pause.
+    mutating func beginRoundIfDue(now: Instant, wallTime: WallTime) -> Bool {
+        let isMissingAnswer = pace.areAnswersDue(now: now) && !isAnswered
+        guard isMissingAnswer || now >= pace.next else { return false }
+        pace.sent(now: now, wallTime: wallTime)
+        if isMissingAnswer { pace.hurry() }
+        return true
+    }
+
+    /// Returns a heartbeat for each peer.
+    func round(now: Instant) -> [(to: NodeID, heartbeat: NodeHeartbeat)] {
+        let reaches = fresh(now: now, bound: pace.relayAfter(now: now))
+        return peers.map { peer in
+            let heartbeat = NodeHeartbeat(
+                boot: boot, peerBoot: peer.pulse.boot, sentAt: now, set: peer.leading.number,
+                reaches: reaches)
+            return (peer.node, heartbeat)
+        }
+    }
+
+    /// Notes a heartbeat, and returns its answer; nil for a stranger or an earlier boot.
+    mutating func answer(
+        _ heartbeat: NodeHeartbeat, from node: NodeID, now: Instant, waking: inout RestChecks
+    ) -> NodeHeartbeatAnswer? {
+        guard let place = meet(heartbeat.boot, of: node, waking: &waking) else { return nil }
+        peers[place].pulse.told(heartbeat.reaches, now: now)
+        peers[place].pulse.isAiling = heartbeat.isAiling
+        peers[place].pulse.isClockDoubtful = heartbeat.isClockDoubtful
+        // After a restart of this node, the peer may still speak for groups that this boot does
+        // not know.
+        if heartbeat.peerBoot == boot { peers[place].following.heard(heartbeat, now: now) }
+        return NodeHeartbeatAnswer(
+            boot: boot, peerBoot: heartbeat.boot, sentAt: heartbeat.sentAt, namedSet: heartbeat.set,
+            heldSet: peers[place].following.number, left: peers[place].following.left)
+    }
+
+    /// Notes the answer to a heartbeat.
+    /// - Returns: the groups that may now become idle here, and the groups that the peer has left;
+    ///   nil if the answer is outdated.
+    mutating func heard(
+        _ answer: NodeHeartbeatAnswer, from node: NodeID, now: Instant, waking: inout RestChecks
+    ) -> (confirmed: [TabletID], left: [TabletID])? {
+        guard answer.peerBoot == boot, let place = meet(answer.boot, of: node, waking: &waking),
+            peers[place].pulse.answered(sentAt: answer.sentAt, now: now)
+        else { return nil }
+        let confirmed = peers[place].leading.answered(held: answer.heldSet, named: answer.namedSet)
+        return (confirmed, answer.left.filter { peers[place].leading.isHeld($0) })
+    }
+
+    /// Notes the boot of a peer. A new boot has forgotten all idle groups.
+    /// - Returns: the peer's place; nil for a stranger or an earlier boot.
+    private mutating func meet(
+        _ boot: BootNumber, of node: NodeID, waking: inout RestChecks
+    ) -> Int? {
+        guard let place = index(of: node), boot >= peers[place].pulse.boot else { return nil }
+        peers[place].pulse.boot = boot
+        waking.append(contentsOf: peers[place].following.meet(boot))
+        waking.append(contentsOf: peers[place].leading.meet(boot))
+        return place
+    }
+
+    /// Whether a peer has found its own wall clock wrong, now or a short time ago.
+    func isClockDoubtful(on node: NodeID) -> Bool { self[node]?.pulse.isClockDoubtful ?? false }
+
+    // MARK: Idle groups
+
+    /// Finds the peers that have fallen silent, or answer again.
+    /// - Parameter led: returns the idle groups that this node leads.
+    mutating func checkSilence(
+        patience: TimeSpan, now: Instant, waking: inout RestChecks, led: () -> [TabletID]
+    ) {
+        for place in peers.indices {
+            if let deadline = peers[place].following.deadline(after: patience), now >= deadline {
+                reached(.quietGroupsWokenBySilence)
+                waking.append(contentsOf: peers[place].following.giveUp())
+            }
+            let isFresh = peers[place].pulse.isFresh(now: now, bound: patience)
+            guard isFresh != peers[place].pulse.wasFresh else { continue }
+            peers[place].pulse.wasFresh = isFresh
+            // Groups that became idle while the peer was unreachable must wake, so that the peer
+            // gets the entries that it lacks.
+            let set = peers[place].leading
+            waking.append(contentsOf: isFresh ? led().filter { !set.contains($0) } : set.tablets)
+        }
+    }
+
+    /// Sends the changes of the sets that this node leads.
+    mutating func sendChanges(epoch: Epoch, over links: inout PeerLinks) {
+        for place in peers.indices where peers[place].leading.hasUnsentChanges {
+            guard links[peers[place].node]?.isUp == true,
+                let change = peers[place].leading.takeChange(boot: boot, epoch: epoch)
+            else { continue }
+            links.send(.quietChange(change), to: peers[place].node)
+        }
+    }
+
+    /// Applies a change of the set that a peer leads.
+    mutating func apply(
+        _ change: QuietChange, from node: NodeID, now: Instant, waking: inout RestChecks
+    ) -> QuietFollowing.Action {
+        guard change.peerBoot == boot, let place = meet(change.boot, of: node, waking: &waking)
+        else { return .none }
+        return peers[place].following.apply(change, now: now)
+    }
+
+    /// Adds a group that is led here to the set for `node`, or renews its position.
+    mutating func announce(_ group: QuietGroup, to node: NodeID) {
+        guard let place = index(of: node) else { return }
+        if let told = peers[place].leading.point(of: group.tablet) {
+            guard told != group.point else { return }
+            peers[place].leading.leave(group.tablet)
+        }
+        peers[place].leading.join(group)
+    }
+
+    /// Removes a group from all sets that this node leads.
+    mutating func withdraw(_ tablet: TabletID) {
+        for place in peers.indices { peers[place].leading.leave(tablet) }
+    }
+
+    /// Notes that a group of `node` is not idle here.
+    mutating func stopFollowing(_ tablet: TabletID, under node: NodeID) {
+        if let place = index(of: node) { peers[place].following.leave(tablet) }
+    }
+
+    /// Removes a group from all sets.
+    mutating func forget(_ tablet: TabletID) {
+        withdraw(tablet)
+        for place in peers.indices { peers[place].following.leave(tablet) }
+    }
+
+    // MARK: Routes
+
+    /// Takes bytes from the budget for the messages of `node`. Returns false if it is too small.
+    mutating func takeRelayBudget(_ bytes: Int, of node: NodeID, now: Instant) -> Bool {
+        index(of: node).map { peers[$0].relayBudget.take(bytes, now: now) } ?? false
     }
 
     /// Whether a round trip to `node` began less than `bound` ago.

@@ -58,14 +58,27 @@ package struct PeerInquiries: Sendable {
     /// Whether `node` needs a new inquiry before this node handles its next message.
     func isDoubted(_ node: NodeID) -> Bool { doubted.contains(node) }
 
-    /// Lets `asker` go on with a rival of the process that speaks for `peer` here. That process
-    /// then needs a new answer of `asker`.
-    mutating func giveWay(to asker: NodeID, about peer: NodeID, until: Instant) {
-        guard isOpen(about: peer) else {
-            doubted.insert(peer)
-            return
+    /// Lets `asker` go on with a rival of the process `own`, which speaks for a peer here. That
+    /// process then needs a new answer of `asker`.
+    ///
+    /// - Returns: false if `own` goes first, because it is under inquiry and has the higher nonce.
+    mutating func giveWay(
+        _ own: PeerIdentity, toRival nonce: UInt64, of asker: NodeID, until: Instant
+    ) -> Bool {
+        guard isOpen(about: own.node) else {
+            doubted.insert(own.node)
+            return true
         }
-        wait(for: asker, about: peer, until: until)
+        guard own.nonce < nonce else { return false }
+        wait(for: asker, about: own.node, until: until)
+        return true
+    }
+
+    /// Keeps the inquiries open that lack the answer of a node which `isAwaited`.
+    mutating func prolong(until: Instant, isAwaited: (NodeID) -> Bool) {
+        for (peer, others) in questions where others.contains(where: isAwaited) {
+            inquiries[peer.node]?.until = until
+        }
     }
 
     /// Keeps the inquiry about `peer` open for another answer of `node`.

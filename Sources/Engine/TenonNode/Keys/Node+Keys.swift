@@ -1,5 +1,6 @@
 package import TenonCore
 import TenonLog
+import TenonRaft
 import TenonStore
 package import TenonWire
 
@@ -13,9 +14,9 @@ extension Node {
     /// Starts the work on keys that is due.
     func runKeyRound(now: Instant) {
         guard let provider = configuration.keyProvider else { return }
-        if let plan = cluster.directory.encryption { disk.vault?.adopt(plan) }
-        if disk.vault?.isReviewDue(now: now) == true { reviewKeys(now: now) }
-        if let generation = disk.vault?.beginWrapping(now: now) {
+        if let plan = cluster.directory.encryption { vault?.adopt(plan) }
+        if vault?.isReviewDue(now: now) == true { reviewKeys(now: now) }
+        if let generation = vault?.beginWrapping(now: now) {
             start(.keys(.wrap), lane: .service) {
                 .rootKey(
                     Result { () throws(MasterKeyError) in
@@ -23,7 +24,7 @@ extension Node {
                     })
             }
         }
-        if let changed = disk.vault?.beginSaving(now: now) {
+        if let changed = vault?.beginSaving(now: now) {
             let (folder, fileSystem) = (dataFolder, opening.fileSystem)
             start(
                 .keys(.save), lane: .urgent,
@@ -48,7 +49,7 @@ extension Node {
             }
         }
         let (listed, isQuiet) = (cluster.directory.keyspaces.map(\.id), !jobs.holdsKeyring)
-        guard disk.vault?.review(use, listed: listed, maySurvey: isQuiet, now: now) == true else {
+        guard vault?.review(use, listed: listed, maySurvey: isQuiet, now: now) == true else {
             return
         }
         let known = Set(tablets.all.map(\.store.directory))
@@ -66,15 +67,15 @@ extension Node {
     func finished(_ job: KeyJob, _ outcome: JobOutcome, now: Instant) {
         let time = clock.eventTime
         switch (job, outcome) {
-        case (.wrap, .rootKey(let result)): disk.vault?.endWrapping(result, now: now)
-        case (.save, .done): disk.vault?.endSaving(hasFailed: false, now: now)
+        case (.wrap, .rootKey(let result)): vault?.endWrapping(result, now: now)
+        case (.save, .done): vault?.endSaving(hasFailed: false, now: now)
         case (.save, .fileFailure(let error)):
-            disk.vault?.endSaving(hasFailed: true, now: now)
+            vault?.endSaving(hasFailed: true, now: now)
             notice(.warning, .fileFailed, "the keys cannot be written: \(error)")
         case (.survey, .surveyed(let survey)):
-            disk.vault?.endSurvey(survey, at: time)
+            vault?.endSurvey(survey, at: time)
             if survey.hasOutdatedCopies { saveCopiesAgain() }
-        case (.survey, .fileFailure): disk.vault?.endSurvey(nil, at: time)
+        case (.survey, .fileFailure): vault?.endSurvey(nil, at: time)
         // After a failure, the next survey finds the old file.
         case (.sealIdentity, _): followLogic()
         default: preconditionFailure("job \(job) gave \(outcome)")
@@ -85,7 +86,7 @@ extension Node {
 
     /// Gives changed keys to the log and to the stores, which then rewrite their files.
     private func handOutKeys() {
-        guard let usable = disk.vault?.usable, usable.ledger != opening.folderKeys?.ledger else {
+        guard let usable = vault?.usable, usable.ledger != opening.folderKeys?.ledger else {
             return
         }
         let before = exchange(&opening.folderKeys, with: usable)
@@ -93,7 +94,7 @@ extension Node {
             log.rekeying.use(usable.logKeyring)
         }
         if usable.ledger.logKeys.last != before?.ledger.logKeys.last { saveCopiesAgain() }
-        disk.backupKeys.saved(usable.ledger.backupKeys)
+        backupKeys.saved(usable.ledger.backupKeys)
         if before != nil, isPlanted(.rotationSkipsTables) { return }
         for tablet in tablets.all {
             let keyspace = tablet.record.keyspace
@@ -116,25 +117,25 @@ extension Node {
     func prepareKey(of keyspace: KeyspaceID) -> Bool {
         guard let usable = opening.folderKeys else { return true }
         let hasKey = !usable.records(of: keyspace).isEmpty
-        if hasKey { disk.vault?.filesChanged() } else { disk.vault?.reviewSoon() }
+        if hasKey { vault?.filesChanged() } else { vault?.reviewSoon() }
         return hasKey
     }
 
     /// Gives a store the keys that have become usable while a job opened the store.
     func updateKeys(of store: Store, in keyspace: KeyspaceID) {
         if let keyring = opening.folderKeys?.keyring(of: keyspace) { store.use(keyring: keyring) }
-        disk.vault?.filesChanged()
+        vault?.filesChanged()
     }
 
     /// Takes the keys of an incoming snapshot. Returns false if this node cannot use them now.
     func borrow(_ foreign: [KeyRecord], for tablet: Tablet) -> Bool {
-        disk.vault?.filesChanged()
+        vault?.filesChanged()
         guard !foreign.isEmpty else { return true }
         let ciphers = configuration.keyProvider?.ciphers ?? []
         guard opening.folderKeys != nil, foreign.allSatisfy({ ciphers.contains($0.cipher) }) else {
             return false
         }
-        return disk.vault?.change { $0.borrow(foreign, of: tablet.record.keyspace) } ?? false
+        return vault?.change { $0.borrow(foreign, of: tablet.record.keyspace) } ?? false
     }
 
     /// Returns the durable receipt of a complete destruction; nil if there is none.
@@ -146,11 +147,11 @@ extension Node {
     }
 
     /// The progress of encryption; nil if the node has no master key.
-    package var encryptionStatus: EncryptionStatus? { disk.vault?.status }
+    package var encryptionStatus: EncryptionStatus? { vault?.status }
 
     /// The problems with keys, for the status.
     var keyWarnings: [String] {
-        var problems = [disk.vault?.serviceProblem]
+        var problems = [vault?.serviceProblem]
         do throws(MasterKeyError) {
             try cluster.directory.encryption?.require(configuration.keyProvider)
         } catch {
@@ -160,11 +161,128 @@ extension Node {
         if opening.folderKeys != nil, cluster.directory.encryption == nil, ledDirectory != nil {
             warnings.append("keys: backups are no longer encrypted: run `tenon key enable`")
         }
-        if disk.backupKeys.hasUnexported {
+        if backupKeys.hasUnexported {
             warnings.append(
                 "keys: a key of backups is not exported, so these backups would be lost with the "
                     + "cluster: run `tenon key export`")
         }
         return warnings
+    }
+}
+
+/// The keys of backups, which the directory's leader creates on demand and all nodes keep.
+extension Node {
+    /// The time after an order to export within which its sender gets the keys.
+    private static let exportWindow = TimeSpan.seconds(60)
+    private static let keysSpread = Refusal(
+        .unavailable, "too few nodes have saved the keys of backups: see `tenon key status`",
+        retryAfterMilliseconds: 50)
+
+    func announceBackupKeys(now: Instant) {
+        guard opening.folderKeys != nil, backupKeys.beginAnnouncement(now: now) else { return }
+        let message = BackupKeyMessage.have(digest: backupKeys.digest)
+        for link in peers.links { tell(.backupKeys(message), to: link.node) }
+    }
+
+    func handle(_ message: BackupKeyMessage, from node: NodeID, now: Instant) {
+        guard let saved = opening.folderKeys?.ledger.backupKeys else { return }
+        switch message {
+        case .have(let digest):
+            backupKeys.note(digest, of: node)
+            if digest != backupKeys.digest { tell(.backupKeys(.keys(saved)), to: node) }
+        case .keys(let records): keep(backupKeys: records, now: now)
+        }
+    }
+
+    private func keep(backupKeys records: [KeyRecord], now: Instant) {
+        guard let plan = vault?.plan, let maker = vault?.maker else { return }
+        vault?.change {
+            $0.merge(backupKeys: records)
+            // A node that was away may still send the key of a destroyed keyspace.
+            $0.follow(plan, for: [], maker)
+        }
+        runKeyRound(now: now)
+    }
+
+    /// Returns the answer of the directory's leader to a request for the keys of backups.
+    func answer(_ request: KeyRequest, of caller: Caller, on tablet: Tablet, now: Instant) -> Answer
+    {
+        do throws(Refusal) {
+            if let refusal = refusalUnlessDirectoryIsLed(tablet) { throw refusal }
+            guard let plan = cluster.directory.encryption else { return document([]) }
+            if request == .export { try requireExportOrder(of: caller, in: plan) }
+            // A certificate of destruction must not miss an agent.
+            guard request != .forBackup || plan.hasAgent(caller.credential.holder) else {
+                throw Refusal(.denied, "the agent is not enrolled: run `tenon backup run` again")
+            }
+            runKeyRound(now: now)
+            var records = try durableBackupKeys(tablet)
+            if request == .list {
+                for place in records.indices { records[place].material = .empty }
+                return document(records)
+            }
+            try createBackupKeys(plan, besides: records, now: now)
+            records = try durableBackupKeys(tablet).filter {
+                $0.hasMaterial && !plan.isDestroyed($0.keyspace)
+            }
+            if request == .export {
+                for place in records.indices { records[place].isExported = true }
+                keep(backupKeys: records, now: now)
+                // A certificate of destruction must not miss an export.
+                _ = try durableBackupKeys(tablet)
+            }
+            return document(records)
+        } catch {
+            return .refusal(error)
+        }
+    }
+
+    private func document(_ records: [KeyRecord]) -> Answer {
+        .document(WireList(records).encoded())
+    }
+
+    private func requireExportOrder(of caller: Caller, in plan: EncryptionPlan) throws(Refusal) {
+        guard let order = plan.exports.last(where: { $0.name == "\(caller.credential.holder)" }),
+            let time = clock.time, time <= order.time.later(by: Node.exportWindow)
+        else {
+            throw Refusal(.denied, "no export of keys is ordered: run `tenon key export` again")
+        }
+    }
+
+    /// Returns the keys, if a majority of the directory's voters has them on disk (Rule K4).
+    private func durableBackupKeys(_ directory: Tablet) throws(Refusal) -> [KeyRecord] {
+        guard let records = vault?.ledger.backupKeys,
+            records == opening.folderKeys?.ledger.backupKeys
+        else { throw Node.keysSpread }
+        let isSpread = directory.raft.membership.hasQuorum { voter in
+            directory.node(of: voter).map { $0 == id || backupKeys.isEqual(on: $0) } ?? false
+        }
+        guard isSpread || isPlanted(.backupKeyOnOneNode) else { throw Node.keysSpread }
+        return records
+    }
+
+    private func createBackupKeys(_ plan: EncryptionPlan, besides known: [KeyRecord], now: Instant)
+        throws(Refusal)
+    {
+        let newest = Dictionary(
+            known.filter(\.hasMaterial).map { ($0.keyspace, $0.generation) }, uniquingKeysWith: max)
+        let subjects =
+            [(KeyspaceID.directory, "")]
+            + cluster.directory.keyspaces.map {
+                ($0.id, $0.name)
+            }
+        let due = subjects.filter { id, _ in
+            newest[id].map { $0 < plan.generation(of: id) } ?? true && !plan.isDestroyed(id)
+        }
+        guard !due.isEmpty, let maker = vault?.maker else { return }
+        guard known.count + due.count <= KeyRecord.listMax else {
+            throw Refusal(
+                .invalid,
+                "the cluster has \(known.count) keys of backups, and takes no more: restore it "
+                    + "into a new cluster")
+        }
+        var new = maker.keys(for: due.map(\.0), plan, besides: known)
+        for place in new.indices { new[place].name = due[place].1 }
+        keep(backupKeys: new, now: now)
     }
 }

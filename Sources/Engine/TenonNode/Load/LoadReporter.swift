@@ -19,15 +19,15 @@ struct LoadReporter {
 
     /// Counts a request that only the tablet's leader can serve.
     mutating func count(_ body: RequestBody, on tablet: Tablet, now: Instant) {
-        guard let isSampleDue = tablet.tally.load?.count() else { return begin(tablet, now: now) }
+        guard let isSampleDue = tablet.load?.count() else { return begin(tablet, now: now) }
         guard isSampleDue else { return }
-        tablet.tally.load?.sample(body, keyBytesMax: tablet.configuration.sampledKeyBytesMax)
+        tablet.load?.sample(body, keyBytesMax: tablet.configuration.sampledKeyBytesMax)
     }
 
     private mutating func begin(_ tablet: Tablet, now: Instant) {
         guard !tablet.record.keyspace.isSystem else { return }
         metered.insert(tablet.id)
-        tablet.tally.load = LoadMeter(
+        tablet.load = LoadMeter(
             generation: tablet.generation, term: tablet.raft.term, now: now)
     }
 
@@ -47,14 +47,14 @@ struct LoadReporter {
     private mutating func measure(_ tablets: TabletTable, now: Instant) -> LoadReport? {
         var rates: [(tablet: Tablet, rate: Int)] = []
         for id in exchange(&metered, with: []).sorted() {
-            guard let tablet = tablets.peek(id), var meter = tablet.tally.load.take(),
+            guard let tablet = tablets.peek(id), var meter = tablet.load.take(),
                 tablet.raft.role == .leader, meter.term == tablet.raft.term,
                 meter.generation == tablet.generation
             else { continue }
             let rate = meter.endWindow(now: now)
             if let rate { rates.append((tablet, rate)) }
             guard rate != 0 else { continue }
-            tablet.tally.load = meter
+            tablet.load = meter
             metered.insert(id)
         }
         guard !rates.isEmpty else { return nil }
@@ -75,12 +75,12 @@ struct LoadReporter {
         guard rank < sampledMax, rate >= 2 * partRateMin, tablet.settings.splitsByLoad,
             !tablet.storeWork.isFailing
         else {
-            tablet.tally.load?.endSampling()
+            tablet.load?.endSampling()
             return load
         }
-        tablet.tally.load?.beginSampling(rate: rate)
+        tablet.load?.beginSampling(rate: rate)
         let bounds = tablet.machine.bounds
-        let cuts = tablet.tally.load?.samples.cuts() ?? []
+        let cuts = tablet.load?.samples.cuts() ?? []
         load.cuts = cuts.filter { $0.key > bounds.lower && bounds.contains($0.key) }
         return load
     }

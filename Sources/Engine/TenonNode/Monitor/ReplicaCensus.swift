@@ -14,8 +14,6 @@ struct TabletTally {
     var isHandingOver = false
     /// The number of elections in which this replica has asked for votes.
     var elections: UInt64 = 0
-    /// The meter of a leader with recent requests, which the ``LoadReporter`` owns.
-    var load: LoadMeter?
     private(set) var requestsPerSecond: UInt32 = 0
     private var requests: UInt64 = 0
     private var windowStart = Instant.zero

@@ -10,6 +10,7 @@ final class ClientConnection {
     let id: ConnectionID
     let caller: Caller
     private let memory: ClientMemory
+    private let admission: RequestAdmission
     let meter: RequestMeter
     /// The frames of this turn for the client.
     private(set) var output = ByteWriter()
@@ -54,13 +55,14 @@ final class ClientConnection {
     private static let progressBytes: UInt64 = 64 << 10
 
     init(
-        id: ConnectionID, as credential: Credential, memory: ClientMemory, meter: RequestMeter,
-        now: Instant
+        id: ConnectionID, as credential: Credential, memory: ClientMemory,
+        admission: RequestAdmission, meter: RequestMeter, now: Instant
     ) {
         self.meter = meter
         caller = Caller(credential)
         self.id = id
         self.memory = memory
+        self.admission = admission
         lastProgress = now
     }
 
@@ -88,7 +90,7 @@ final class ClientConnection {
         waiting -= 1
         if waiter.ticket.isHeld {
             let isServed = if case .refusal = answer { false } else { true }
-            memory.admission.finish(waiter.ticket, isServed: isServed)
+            admission.finish(waiter.ticket, isServed: isServed)
         }
         guard isOpen else { return }
         memory.requestCount -= 1
@@ -226,7 +228,7 @@ final class ClientConnection {
     func hold(_ read: consuming PendingRead, of tablet: Tablet) {
         // A client that reads nothing must not take the turns of its principal's other clients.
         let ticket = exchange(&read.waiter.ticket, with: AdmissionTicket())
-        if ticket.isHeld { memory.admission.finish(ticket, isServed: false) }
+        if ticket.isHeld { admission.finish(ticket, isServed: false) }
         guard isOpen else { return read.waiter.followUp?.abandon() ?? () }
         reached(.readHeldForClient)
         if read.waiter.loadingBytes > 0 { uncountLoading(Int(read.waiter.loadingBytes)) }

@@ -25,8 +25,6 @@ final class ClientMemory {
     }
     /// The number of requests without an answer.
     var requestCount = 0
-    /// The requests that run or wait for their turn.
-    var admission: Admission<QueuedRequest>
     /// Connections with held reads, in the order of their first held reads.
     private var holding: [ClientConnection] = []
 
@@ -36,8 +34,6 @@ final class ClientMemory {
         requestBytesOfConnectionMax = configuration.requestBytesPerConnectionMax
         requestBytesMax = configuration.requestBytesMax
         crowdedAnswerBytesMax = configuration.answerBytesPerConnectionMax / 16
-        admission = Admission(
-            waitMax: configuration.queueWait, windowMin: configuration.admissionWindowMin)
     }
 
     /// Whether a connection with `bytes` of unread answers may get another answer.

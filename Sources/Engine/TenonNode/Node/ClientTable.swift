@@ -6,7 +6,6 @@ struct ClientTable {
     /// Connections with output, in the order of their first output.
     private var touched: [ClientConnection] = []
     let memory: ClientMemory
-    var quotas = QuotaLedger()
 
     init(_ configuration: NodeConfiguration) { memory = ClientMemory(configuration) }
 

@@ -10,8 +10,8 @@ extension Node {
         _ connection: ConnectionID, hello: ClientHello, as credential: Credential, now: Instant
     ) {
         let client = ClientConnection(
-            id: connection, as: credential, memory: clients.memory, meter: monitor.requests,
-            now: now)
+            id: connection, as: credential, memory: clients.memory, admission: admission,
+            meter: monitor.requests, now: now)
         client.version = hello.versions.agreed(with: configuration.clientProtocols) ?? 0
         client.followsMerges = hello.followsMerges
         clients.insert(client)
@@ -211,7 +211,7 @@ extension Node {
         tablet.tally.countRequest(now: now)
         // Stale reads would not follow the leadership to another node.
         if isLeader, !isStale, configuration.balanceAboveRate > 0 {
-            monitor.loads.count(request.body, on: tablet, now: now)
+            loads.count(request.body, on: tablet, now: now)
         }
         let timeout = TimeSpan.milliseconds(Int(request.header.timeoutMilliseconds))
         switch request.body {

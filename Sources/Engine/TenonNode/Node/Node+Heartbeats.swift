@@ -1,4 +1,5 @@
 import TenonCore
+import TenonKV
 import TenonRaft
 import TenonWire
 
@@ -43,16 +44,18 @@ extension Node {
     /// Checks which peers are silent, and wakes the groups that must not stay idle. Sends changes
     /// of the sets of idle groups, and heartbeats if they are due.
     func continueHeartbeats(now: Instant) {
-        let patience = patience
-        heartbeats.forEach { updateFreshness(of: &$0, patience: patience, now: now) }
+        heartbeats.checkSilence(patience: patience, now: now, waking: &rests) {
+            tablets.all.filter { $0.raft.isResting && $0.raft.role == .leader }.map(\.id)
+        }
         checkRests(now: now)
-        sendChanges()
-        let isMissingAnswer = heartbeats.pace.areAnswersDue(now: now) && !heartbeats.isAnswered
-        guard isMissingAnswer || now >= heartbeats.pace.next else { return }
-        heartbeats.pace.sent(now: now, wallTime: clock.ownTime)
-        if isMissingAnswer { heartbeats.pace.hurry() }
+        heartbeats.sendChanges(epoch: identity.epoch, over: &peers)
+        guard heartbeats.beginRoundIfDue(now: now, wallTime: clock.ownTime) else { return }
         schedule.expectHeartbeat(at: heartbeats.pace.next)
-        sendHeartbeats(now: now)
+        for (node, var heartbeat) in heartbeats.round(now: now) {
+            heartbeat.isAiling = isAiling(id)
+            heartbeat.isClockDoubtful = clock.isDoubtful(now: now)
+            peers.send(.nodeHeartbeat(heartbeat), to: node)
+        }
         sendRegularMessages(dueBy: heartbeats.pace.next + configuration.timers.heartbeat, now: now)
     }
 
@@ -61,42 +64,6 @@ extension Node {
         if clock.beginQuestion(ifDueBy: horizon, now: now) { askForClocks(now: now) }
         if let message = access.copy.takeAnnouncement(ifDueBy: horizon, now: now) {
             for link in peers.links { tell(.access(message), to: link.node) }
-        }
-    }
-
-    private func sendHeartbeats(now: Instant) {
-        let reaches = reachedNodes(now: now)
-        for peer in heartbeats.peers {
-            var heartbeat = NodeHeartbeat(
-                boot: identity.boot, peerBoot: peer.pulse.boot, sentAt: now,
-                set: peer.leading.number, reaches: reaches)
-            heartbeat.isAiling = isAiling(id)
-            heartbeat.isClockDoubtful = clock.isDoubtful(now: now)
-            peers.send(.nodeHeartbeat(heartbeat), to: peer.node)
-        }
-    }
-
-    private func updateFreshness(
-        of peer: inout NodeHeartbeats.Peer, patience: TimeSpan, now: Instant
-    ) {
-        if let deadline = peer.following.deadline(after: patience), now >= deadline {
-            reached(.quietGroupsWokenBySilence)
-            rests.append(contentsOf: peer.following.giveUp())
-        }
-        let isFresh = peer.pulse.isFresh(now: now, bound: patience)
-        guard isFresh != peer.pulse.wasFresh else { return }
-        peer.pulse.wasFresh = isFresh
-        if isFresh {
-            // These groups became idle while the node was unreachable. They must wake, so that the
-            // node gets the entries that it lacks.
-            for tablet in tablets.all
-            where tablet.raft.isResting && tablet.raft.role == .leader
-                && !peer.leading.contains(tablet.id)
-            {
-                rests.append(tablet.id)
-            }
-        } else {
-            rests.append(contentsOf: peer.leading.tablets)
         }
     }
 
@@ -116,7 +83,7 @@ extension Node {
 
     private func mayRest(_ tablet: Tablet, now: Instant) -> Bool {
         if tablet.raft.role != .leader {
-            return heartbeats.with(tablet.leaderNode) { $0.following.contains(tablet.id) } ?? false
+            return heartbeats[tablet.leaderNode]?.following.contains(tablet.id) ?? false
         }
         return !allowance.shortage.isShort && !stopping.isUnderWay && !log.isStalled
             && tablet.raft.hasQuorum { holds(tablet, $0, now: now) }
@@ -125,9 +92,7 @@ extension Node {
 
     /// Whether `node` has confirmed that the group is idle, and has answered a recent heartbeat.
     private func holds(_ tablet: Tablet, _ node: NodeID, now: Instant) -> Bool {
-        guard let place = heartbeats.index(of: node) else { return false }
-        let peer = heartbeats.peers[place]
-        return peer.leading.isHeld(tablet.id) && peer.pulse.isFresh(now: now, bound: patience)
+        heartbeats[node]?.leading.isHeld(tablet.id) == true && isHeard(node, now: now)
     }
 
     private func othersThere(of tablet: Tablet, now: Instant) -> [NodeID] {
@@ -135,61 +100,24 @@ extension Node {
             .filter { $0 != id && isThere($0, now: now) }
     }
 
-    private func sendChanges() {
-        let boot = identity.boot
-        let epoch = identity.epoch
-        heartbeats.forEach { peer in
-            guard peer.leading.hasUnsentChanges, peers[peer.node]?.isUp == true else { return }
-            if let change = peer.leading.takeChange(boot: boot, epoch: epoch) {
-                peers.send(.quietChange(change), to: peer.node)
-            }
-        }
-    }
-
-    /// The time of the next heartbeat, or an earlier time at which groups with a silent leader must
-    /// wake.
-    var heartbeatDeadline: Instant {
-        var due = heartbeats.pace.next
-        let (patience, peers) = (patience, heartbeats.peers)
-        for place in peers.indices {
-            due = min(due, peers[place].following.deadline(after: patience) ?? due)
-        }
-        return due
-    }
+    var heartbeatDeadline: Instant { heartbeats.nextDeadline(patience: patience) }
 
     // MARK: Messages
 
     func heard(_ heartbeat: NodeHeartbeat, from node: NodeID, now: Instant) {
-        let answer = heartbeats.with(node) { peer -> NodeHeartbeatAnswer? in
-            guard meet(heartbeat.boot, of: &peer) else { return nil }
-            peer.pulse.told(heartbeat.reaches, now: now)
-            peer.pulse.isAiling = heartbeat.isAiling
-            peer.pulse.isClockDoubtful = heartbeat.isClockDoubtful
-            // After a restart of this node, the peer may still speak for groups that this boot does
-            // not know.
-            if heartbeat.peerBoot == identity.boot { peer.following.heard(heartbeat, now: now) }
-            return NodeHeartbeatAnswer(
-                boot: identity.boot, peerBoot: heartbeat.boot, sentAt: heartbeat.sentAt,
-                namedSet: heartbeat.set, heldSet: peer.following.number,
-                left: peer.following.left)
-        }
-        if let answer, let answer { peers.send(.nodeHeartbeatAnswer(answer), to: node) }
+        let answer = heartbeats.answer(heartbeat, from: node, now: now, waking: &rests)
+        if let answer { peers.send(.nodeHeartbeatAnswer(answer), to: node) }
     }
 
     func heard(_ answer: NodeHeartbeatAnswer, from node: NodeID, now: Instant) {
-        guard answer.peerBoot == identity.boot else { return }
-        let left = heartbeats.with(node) { peer -> [TabletID] in
-            guard meet(answer.boot, of: &peer),
-                peer.pulse.answered(sentAt: answer.sentAt, now: now)
-            else { return [] }
-            observe(roundTrip: peer.pulse.roundTrip, to: node, now: now)
-            // The peer has confirmed these groups, so they may become idle here.
-            for id in peer.leading.answered(held: answer.heldSet, named: answer.namedSet) {
-                if let tablet = tablets.peek(id), !tablet.raft.isResting { tablets.touch(tablet) }
-            }
-            return answer.left.filter { peer.leading.isHeld($0) }
+        guard let news = heartbeats.heard(answer, from: node, now: now, waking: &rests) else {
+            return
         }
-        for id in left ?? [] {
+        observe(roundTrip: now.since(answer.sentAt), to: node, now: now)
+        for id in news.confirmed {
+            if let tablet = tablets.peek(id), !tablet.raft.isResting { tablets.touch(tablet) }
+        }
+        for id in news.left {
             reached(.quietGroupLeftByFollower)
             guard let tablet = tablets.peek(id) else { continue }
             tablet.quiet.decline(until: now + Node.declinedDelay)
@@ -197,24 +125,10 @@ extension Node {
         }
     }
 
-    /// Notes the boot of a peer. A new boot has forgotten all idle groups, so the groups that were
-    /// shared with the peer are checked.
-    /// - Returns: false if the message comes from an earlier boot.
-    private func meet(_ boot: BootNumber, of peer: inout NodeHeartbeats.Peer) -> Bool {
-        guard boot >= peer.pulse.boot else { return false }
-        peer.pulse.boot = boot
-        rests.append(contentsOf: peer.following.meet(boot))
-        rests.append(contentsOf: peer.leading.meet(boot))
-        return true
-    }
-
     func apply(_ change: QuietChange, from node: NodeID, now: Instant) {
-        guard change.peerBoot == identity.boot, change.epoch == identity.epoch else { return }
-        let action = heartbeats.with(node) { peer -> QuietFollowing.Action in
-            guard meet(change.boot, of: &peer) else { return .none }
-            return peer.following.apply(change, now: now)
-        }
-        guard case .take(let rest, let wake)? = action else { return }
+        guard change.epoch == identity.epoch else { return }
+        let action = heartbeats.apply(change, from: node, now: now, waking: &rests)
+        guard case .take(let rest, let wake) = action else { return }
         for id in wake { if let tablet = tablets.peek(id) { self.wake(tablet, now: now) } }
         for group in rest { self.rest(group, under: node, now: now) }
     }
@@ -229,10 +143,10 @@ extension Node {
             } ?? false
         if isResting, let tablet {
             if let other = tablet.quiet.rest(under: node) {
-                _ = heartbeats.with(other) { $0.following.leave(tablet.id) }
+                heartbeats.stopFollowing(tablet.id, under: other)
             }
         } else {
-            _ = heartbeats.with(node) { $0.following.leave(group.tablet) }
+            heartbeats.stopFollowing(group.tablet, under: node)
         }
     }
 
@@ -337,8 +251,7 @@ extension Node {
         tablets.touch(tablet)
         let isLeader = tablet.raft.role == .leader
         tablet.raft.wake(now: now) { node in
-            guard let place = heartbeats.index(of: node) else { return nil }
-            let peer = heartbeats.peers[place]
+            guard let peer = heartbeats[node] else { return nil }
             guard isLeader else { return peer.following.heardAt }
             return peer.leading.isHeld(tablet.id) ? peer.pulse.answeredAt : nil
         }
@@ -359,11 +272,11 @@ extension Node {
     func noteRest(_ tablet: Tablet, now: Instant) {
         defer {
             noteElecting(tablet, now: now)
-            if !tablet.raft.isResting || tablet.tally.hasRequests { heartbeats.pace.hurry() }
+            if !tablet.raft.isResting || tablet.tally.hasRequests { heartbeats.hurry() }
         }
         if let node = tablet.quiet.restsUnder, !tablet.raft.isResting || tablet.leaderNode != node {
             tablet.quiet.endRest()
-            _ = heartbeats.with(node) { $0.following.leave(tablet.id) }
+            heartbeats.stopFollowing(tablet.id, under: node)
         }
         let isLeader = tablet.raft.role == .leader && tablet.problem == nil && !stopping.isUnderWay
         guard isLeader, let idleSince = tablet.raft.idleSince,
@@ -384,13 +297,7 @@ extension Node {
         for member in tablet.raft.membership.members
         where member.node != id && isHeard(member.node, now: now) {
             let group = QuietGroup(tablet: tablet.id, receiver: member.replica, point: point)
-            _ = heartbeats.with(member.node) { peer in
-                if let told = peer.leading.point(of: tablet.id) {
-                    guard told != point else { return }
-                    peer.leading.leave(tablet.id)
-                }
-                peer.leading.join(group)
-            }
+            heartbeats.announce(group, to: member.node)
             tablet.quiet.announce()
         }
     }
@@ -400,16 +307,102 @@ extension Node {
     func forgetIdleState(of tablet: Tablet) {
         rests.countElections(tablet.quiet.setElecting(false))
         tablet.quiet = QuietState()
-        heartbeats.forEach {
-            $0.leading.leave(tablet.id)
-            $0.following.leave(tablet.id)
-        }
+        heartbeats.forget(tablet.id)
     }
 
     /// Removes a group that is led here from all sets of idle groups, and wakes the group.
     private func withdraw(_ tablet: Tablet, now: Instant) {
         guard tablet.quiet.withdraw() else { return }
         if tablet.raft.isResting, tablet.raft.role == .leader { wake(tablet, now: now) }
-        heartbeats.forEach { $0.leading.leave(tablet.id) }
+        heartbeats.withdraw(tablet.id)
+    }
+}
+
+/// The exchange of clock readings between nodes, and the reactions of this node (Rule S2).
+extension Node {
+    /// Returns the agreed time for the turn; nil while unknown.
+    func readClock(now: Instant, wallTime: WallTime) -> WallTime? {
+        clock.observe(wallTime, now: now)
+        noteClockState()
+        if clock.read(now: now) { tellClientsTime(now: now) }
+        return clock.time
+    }
+
+    /// Asks the other nodes for their clocks, and hands over this node's leaderships if its clock
+    /// is wrong. Runs at each upkeep.
+    func updateClock(now: Instant) {
+        clock.tick(members: identity.withoutLost(cluster.directory.nodes).map(\.id), now: now) {
+            tablets.all.contains { $0.leaderNode != NodeID(0) }
+        }
+        noteClockState()
+        if clock.isQuestionDue(now: now) { askForClocks(now: now) }
+        guard clock.isHandOverDue(now: now) else { return }
+        let led = tablets.all.filter { $0.raft.role == .leader }
+        guard !led.isEmpty else { return }
+        // If one node got all tablets, the directory would move some of them a second time.
+        var loads: [NodeID: Int] = [:]
+        for tablet in tablets.all { loads[tablet.leaderNode, default: 0] += 1 }
+        for tablet in led {
+            wake(tablet, now: now)
+            tablet.handOver(now: now, loads: loads) { self.clock.agreed.isRight($0, at: now) }
+            if let successor = tablet.raft.transferTarget.flatMap(tablet.node) {
+                loads[successor, default: 0] += 1
+            }
+        }
+        reached(.clockHandedOver)
+        counters.clockHandOvers += 1
+        clock.handedOver(now: now)
+        wantTurn()
+    }
+
+    /// Shows the clock the last version that a tablet has applied.
+    func noteTime(of tablet: Tablet, now: Instant) {
+        guard logicInForce >= .combining else { return }
+        clock.observe(committed: tablet.machine.lastVersion.wallTime, now: now)
+    }
+
+    func askForClocks(now: Instant) {
+        for link in peers.links { peers.send(.clockQuestion(askedAt: now), to: link.node) }
+    }
+
+    func clockAsked(by node: NodeID, askedAt: Instant, now: Instant) {
+        var answer = clock.agreed.answer(toQuestionAt: askedAt, now: now)
+        if logicInForce < .combining { answer.ahead = nil }
+        peers.send(.clockAnswer(answer), to: node)
+    }
+
+    func clockAnswered(_ answer: ClockAnswer, by node: NodeID, now: Instant) {
+        clock.heard(answer, from: node, now: now)
+        noteClockState()
+    }
+
+    /// Accepts the time that the clocks show now, on behalf of an operator.
+    func acceptClock(now: Instant) -> Answer {
+        guard clock.accept(now: now) else {
+            return clock.agreed.state.isKnown ? .done : .refusal(Node.tooFewClocks)
+        }
+        notice(.warning, .clockRunning, "an operator accepted the clocks' new time")
+        noteClockState()
+        wantTurn()
+        return .done
+    }
+
+    private static let tooFewClocks = Refusal(
+        .unavailable, "this node still waits for the clocks of other nodes: start more nodes",
+        retryAfterMilliseconds: 200)
+
+    /// Tells the tablets and the operator if the state of the clock has changed.
+    private func noteClockState() {
+        guard let before = clock.takeChange() else { return }
+        let state = clock.agreed.state
+        // Writes may have waited for the time.
+        if state.isKnown != before.isKnown { tablets.touchAll() }
+        if state.isOwnClockWrong != before.isOwnClockWrong {
+            applyLeaderPriority()
+            // The successors must know the reason before the directory asks them to hand back.
+            if state.isOwnClockWrong { heartbeats.sendSoon() }
+        }
+        if state.isStopped, !before.isStopped { counters.clockStops += 1 }
+        effects.notices += clock.notices(since: before)
     }
 }

@@ -116,8 +116,8 @@ extension Node {
         let isReset = isReset && !cluster.addresses.isInDoubt(node)
         if stream == .consensus { updateAddress(of: node) { $0.linkDown(node) } }
         peers.down(node, stream, problem: problem, isReset: isReset)
-        if peers[node]?.isGone == true, !peers.inquiries.isEmpty {
-            peers.inquiries.gone(node)
+        if peers[node]?.isGone == true, !inquiries.isEmpty {
+            inquiries.gone(node)
             wantTurn()
         }
         formation.lost(node)
@@ -156,10 +156,10 @@ extension Node {
     package func received(
         _ frame: Frame, from node: NodeID, _ stream: PeerStream, now: Instant
     ) {
-        if peers.inquiries.isDoubted(node), let hello = registry.speaker(of: node) {
+        if inquiries.isDoubted(node), let hello = registry.speaker(of: node) {
             _ = beginInquiryIfNeeded(hello, now: now)
         }
-        if peers.inquiries.isOpen(about: node) { return hold(frame, from: node, stream, now: now) }
+        if inquiries.isOpen(about: node) { return hold(frame, from: node, stream, now: now) }
         do {
             switch (frame.kind, stream) {
             case (.peerMessages, .consensus): try readMessages(frame.body, from: node, now: now)

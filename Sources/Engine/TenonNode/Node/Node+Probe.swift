@@ -98,8 +98,8 @@ extension Node {
 
     /// Returns the idle groups that `node` leads and this node follows, as this node sees them.
     package func probeQuietFollowed(of node: NodeID) -> QuietProbe? {
-        guard let place = heartbeats.index(of: node) else { return nil }
-        let following = heartbeats.peers[place].following
+        guard let peer = heartbeats[node] else { return nil }
+        let following = peer.following
         return QuietProbe(
             leads: following.boot, follows: identity.boot, number: following.number,
             tablets: following.tablets)
@@ -107,8 +107,8 @@ extension Node {
 
     /// Returns the idle groups that this node leads and `node` follows, as this node sees them.
     package func probeQuietLed(to node: NodeID) -> QuietProbe? {
-        guard let place = heartbeats.index(of: node) else { return nil }
-        let leading = heartbeats.peers[place].leading
+        guard let peer = heartbeats[node] else { return nil }
+        let leading = peer.leading
         return QuietProbe(
             leads: identity.boot, follows: leading.peerBoot, number: leading.number,
             tablets: leading.tablets)

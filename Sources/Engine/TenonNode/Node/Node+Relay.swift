@@ -1,6 +1,6 @@
-import TenonCore
+package import TenonCore
 import TenonRaft
-import TenonWire
+package import TenonWire
 
 /// Consensus messages to an unreachable node, through a third node that reaches both (Rule C8). So
 /// a broken link between two nodes does not depose a leader.
@@ -9,14 +9,14 @@ extension Node {
     /// about `node` is open: that node must not make promises before its folder is checked
     /// (Rule I2).
     func send(_ message: RaftMessage, to node: NodeID) {
-        guard !peers.inquiries.isOpen(about: node), !registry.isRefuted(node) else { return }
+        guard !inquiries.isOpen(about: node), !registry.isRefuted(node) else { return }
         guard let via = heartbeats.via(node) else { return peers.send(.raft(message), to: node) }
-        heartbeats.relays.append(message, to: node, via: via)
+        relays.append(message, to: node, via: via)
     }
 
     /// Sends the messages that wait for a relay, and looks for new routes.
     func continueRelays(now: Instant) {
-        for batch in heartbeats.relays.takeAll() {
+        for batch in relays.takeAll() {
             let relayed = RelayedMessages(
                 origin: hello(to: batch.node, stream: .consensus), messages: batch.messages)
             peers.send(.relayed(relayed), to: batch.via)
@@ -62,11 +62,6 @@ extension Node {
             && !hasDirectQuorum(successor) { heartbeats.isLinked(successor, to: $0) }
     }
 
-    /// Returns the nodes that this node reaches directly. Heartbeats carry this list to the peers.
-    func reachedNodes(now: Instant) -> [NodeID] {
-        heartbeats.fresh(now: now, bound: heartbeats.pace.relayAfter(now: now))
-    }
-
     /// Handles relayed messages: passes them on to their receiver, or delivers them here.
     func heard(_ relayed: RelayedMessages, from node: NodeID, now: Instant) {
         guard isFormed else { return }
@@ -84,11 +79,11 @@ extension Node {
     private func pass(_ relayed: RelayedMessages, of node: NodeID, now: Instant) {
         let target = relayed.origin.receiver
         // The sender keeps this route only while it gets recent heartbeats.
-        heartbeats.pace.hurry()
+        heartbeats.hurry()
         let relayAfter = heartbeats.pace.relayAfter(now: now)
         guard heartbeats.isFresh(target, now: now, bound: relayAfter) else { return }
         let bytes = relayed.bytesEstimate
-        guard heartbeats.with(node, { $0.relayBudget.take(bytes, now: now) }) == true else {
+        guard heartbeats.takeRelayBudget(bytes, of: node, now: now) else {
             return reached(.relayBudgetSpent)
         }
         counters.messagesRelayed += UInt64(relayed.messages.count)
@@ -99,6 +94,37 @@ extension Node {
     /// (Rules I1, I2).
     private func isWelcome(_ origin: PeerHello, now: Instant) -> Bool {
         origin.identity.cluster == identity.cluster && heard(origin, now: now) == nil
-            && !peers.inquiries.isOpen(about: origin.identity.node)
+            && !inquiries.isOpen(about: origin.identity.node)
+    }
+}
+
+/// Flow control of entries to followers. ``PeerLinks`` limits the bytes that wait on each link.
+extension Node {
+    /// Notes how many bytes for a peer the server still holds, because the socket has not taken
+    /// them. The server reports this after each frame that it has taken, written or dropped.
+    package func linkHolds(_ node: NodeID, _ stream: PeerStream, unwrittenBytes: Int) {
+        guard stream == .consensus else { return }
+        if peers.holds(unwrittenBytes, for: node) { wantTurn() }
+    }
+
+    /// Resumes tablets that waited for a busy link, if the link takes entries again.
+    func resumeAfterLinks() {
+        for id in peers.takeResumed() {
+            if let tablet = tablets.peek(id) { tablets.touch(tablet) }
+        }
+    }
+
+    /// Tells a leader how many bytes of entries the links to its followers take in this turn.
+    func noteLinkSpace(_ tablet: Tablet) {
+        guard tablet.raft.role == .leader, !tablet.raft.isResting else { return }
+        tablet.raft.noteLinkSpace { peers.freeBytes(to: heartbeats.via($0) ?? $0) }
+    }
+
+    /// Makes a tablet wait for the links that did not take all of its entries.
+    func awaitLinks(_ tablet: Tablet) {
+        for node in tablet.raft.nodesBehindBusyLinks {
+            reached(.entriesAwaitedLink)
+            peers.wait(tablet.id, for: heartbeats.via(node) ?? node)
+        }
     }
 }

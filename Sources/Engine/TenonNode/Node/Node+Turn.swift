@@ -50,7 +50,7 @@ extension Node {
     ///   - time: the agreed time; nil while unknown (Rule S2).
     private func visitTablets(now: Instant, wallTime: WallTime, time: WallTime?) {
         let visited = tablets.takeTouched(now: now)
-        if let workers = schedule.workers, workers.mayHelp(withTablets: visited.count) {
+        if let workers, workers.mayHelp(withTablets: visited.count) {
             for first in stride(from: 0, to: visited.count, by: TabletWorkers.groupMax) {
                 let group = visited[first...].prefix(TabletWorkers.groupMax)
                 // An election counts only from the end of its visit (Rule C9).
@@ -90,8 +90,8 @@ extension Node {
     ) {
         tablet.raft.note(now: now)
         tablet.times.newestAcceptable = clock.newestAcceptable
-        if tablet.pending.expiry.rulesVersion != access.copy.rules.version {
-            tablet.pending.expiry.follow(accessRules, in: tablet.record.keyspace)
+        if tablet.expiry.rulesVersion != access.copy.rules.version {
+            tablet.expiry.follow(accessRules, in: tablet.record.keyspace)
         }
         noteRelays(tablet)
         noteLinkSpace(tablet)
@@ -178,7 +178,7 @@ extension Node {
         var next = schedule.nextDeadline(isFormed: isFormed)
         if isFormed {
             if let due = tablets.nextDeadline { next = min(next, due) }
-            next = min(min(next, heartbeatDeadline), clients.memory.admission.nextDeadline)
+            next = min(min(next, heartbeatDeadline), admission.nextDeadline)
         }
         return min(next, log.nextDeadline)
     }

@@ -31,6 +31,9 @@ package final class Node {
     var log: LogQueue
     var allowance: LogAllowance
     var disk: DiskSpace
+    /// Nil if the node has no master key.
+    var vault: KeyVault?
+    var backupKeys: BackupKeyCopies
     var jobs = JobTable()
     var snapshots = SnapshotTransfers()
     var digests = DigestComparisons()
@@ -39,11 +42,15 @@ package final class Node {
 
     var peers: PeerLinks
     var registry: PeerRegistry
+    /// Inquiries about peers. Until an inquiry ends, this node does not handle the peer's messages.
+    var inquiries = PeerInquiries()
     /// The history of this node's folder, which peers compare with their memories.
     var standing: FolderStanding
     package internal(set) var formation: Formation
     /// Heartbeats with other nodes, the routes to them, and the idle groups (Rule C9).
     var heartbeats: NodeHeartbeats
+    /// Consensus messages of this turn that pass through a third node (Rule C8).
+    var relays = RelayOutbox()
     var rests = RestChecks()
 
     // The cluster.
@@ -55,14 +62,20 @@ package final class Node {
     var members = MemberWork()
     var splits = SplitWork()
     var merges = MergeWork()
+    /// The load of the tablets that are led here, by which the directory balances (Rule D1).
+    var loads = LoadReporter()
     var clock: NodeClock
 
     // Clients, and the turn.
 
     var clients: ClientTable
+    let admission: RequestAdmission
     var access: NodeAccess
+    let audit: AuditQueue
     package internal(set) var effects = Effects()
     var schedule: TurnSchedule
+    /// Nil if the event loop does all work of a turn.
+    let workers: TabletWorkers?
     var stopping = GracefulStop()
     var monitor: NodeMonitor
 
@@ -73,21 +86,23 @@ package final class Node {
         configuration = start.configuration
         identity = start.identity
         generator = start.generator
-        schedule = TurnSchedule(
-            started: now,
-            workers: workers.map {
-                TabletWorkers($0, threshold: start.configuration.workerThreshold)
-            })
+        schedule = TurnSchedule(started: now)
+        self.workers = workers.map {
+            TabletWorkers($0, threshold: start.configuration.workerThreshold)
+        }
         opening = start.opening
         replicas = start.replicas
         log = LogQueue(status: start.logStatus, hasRecords: start.hasEntries)
         log.rekeying = LogRekeying(start.opening.folderKeys?.logKeyring)
         allowance = LogAllowance(memoryBytesMax: start.configuration.writeMemoryBytesMax)
         disk = DiskSpace(start, now: now)
+        vault = configuration.keyProvider.map { KeyVault($0, found: start.opening.folderKeys) }
+        backupKeys = BackupKeyCopies(start.opening.folderKeys?.ledger.backupKeys ?? [])
         clients = ClientTable(start.configuration)
-        access = NodeAccess(
-            copy: RulesCopy(start.rules),
-            audit: AuditQueue(of: start.identity.node, start.configuration))
+        admission = RequestAdmission(
+            waitMax: configuration.queueWait, windowMin: configuration.admissionWindowMin)
+        access = NodeAccess(copy: RulesCopy(start.rules))
+        audit = AuditQueue(of: start.identity.node, start.configuration)
         monitor = NodeMonitor(
             requests: RequestMeter(slowBound: start.configuration.slowBound),
             replicasAtStart: start.tablets.count)
@@ -110,12 +125,18 @@ package final class Node {
                 }.max() ?? WallTime(milliseconds: 0)))
         let others = members.filter { $0 != me }
         peers = PeerLinks(others: others)
-        heartbeats = NodeHeartbeats(others: others, timers: start.configuration.timers)
+        heartbeats = NodeHeartbeats(
+            boot: identity.boot, others: others, timers: configuration.timers)
         let founders = start.founders
         formation = Formation(
             me: me, members: founders?.map(\.id) ?? [me],
             cluster: start.identity.cluster, hasEntries: start.hasEntries || founders == nil,
             wait: start.configuration.foundingWait ?? .zero)
+        resume(from: start, now: now)
+    }
+
+    /// Records the findings of the start, and begins the work of the replicas.
+    private func resume(from start: NodeStart, now: Instant) {
         log.append(
             start.newRecords.map {
                 .metadata(key: ReplicaRecord.metadataKey(of: $0.tablet), value: $0.encoded())
@@ -144,7 +165,7 @@ package final class Node {
 
     /// Whether another turn should follow at once, because work is left.
     package var wantsAnotherTurn: Bool {
-        schedule.wantsTurn || clients.memory.canServeHeldReads || clients.memory.admission.wantsTurn
+        schedule.wantsTurn || clients.memory.canServeHeldReads || admission.wantsTurn
     }
 
     func wantTurn() { schedule.wantsTurn = true }

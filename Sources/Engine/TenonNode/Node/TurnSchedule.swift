@@ -1,6 +1,6 @@
 import TenonCore
 
-/// The times of the node's periodic work, and the workers of its turns.
+/// The times of the node's periodic work.
 struct TurnSchedule {
     /// Time between two rounds of upkeep, of the node and of a tablet with waiting requests.
     static let upkeepInterval = TimeSpan.milliseconds(100)
@@ -10,18 +10,13 @@ struct TurnSchedule {
 
     /// When this process created the node.
     let started: Instant
-    /// Nil if the event loop does all work of a turn.
-    let workers: TabletWorkers?
     /// Whether work is left for another turn.
     var wantsTurn = false
     private var nextUpkeep = Instant.zero
     private var heartbeat = Instant.zero
     private var nextReminder = Instant.zero
 
-    init(started: Instant, workers: TabletWorkers? = nil) {
-        self.started = started
-        self.workers = workers
-    }
+    init(started: Instant) { self.started = started }
 
     func nextDeadline(isFormed: Bool) -> Instant { isFormed ? nextUpkeep : nextReminder }
 

@@ -1,35 +1,16 @@
-import TenonCore
+package import TenonCore
 import TenonKV
 import TenonLog
 import TenonRaft
 import TenonStore
 import TenonWire
 
-/// A request that has passed the access rules, and waits in the ``Admission``.
-struct QueuedRequest {
-    var request: Request
-    var waiter: RequestWaiter
-}
-
-/// Connects the ``Admission``, the ``QuotaLedger`` and the ``SnapshotPace`` with the node.
+/// Carries out the decisions of ``RequestAdmission``.
 extension Node {
     /// Whether a request may run now. Otherwise, the request waits or has been refused.
     func takeTurn(for request: Request, _ waiter: inout RequestWaiter, now: Instant) -> Bool {
-        let keyspace = request.header.keyspace
-        guard !waiter.ticket.isHeld, !keyspace.isSystem, let cost = request.body.admissionCost,
-            !isPlanted(.admissionOff)
-        else { return true }
-        let (client, memory) = (waiter.connection, clients.memory)
-        let flow = memory.admission.flow(
-            of: client.caller.principal.name, on: client.id, in: keyspace,
-            isWrite: waiter.kind.isWrite)
-        if let ticket = memory.admission.start(cost, in: flow, now: now) {
-            waiter.ticket = ticket
-            return true
-        }
-        let excess = memory.admission.enqueue(
-            QueuedRequest(request: request, waiter: waiter), cost: cost, in: flow,
-            timeout: .milliseconds(Int(request.header.timeoutMilliseconds)), now: now)
+        if admission.start(request, for: &waiter, now: now) { return true }
+        let (client, excess) = (waiter.connection, admission.enqueue(request, waiter, now: now))
         if let excess { refuse(waiter, excess) } else { reached(.requestQueued) }
         client.streak.noteExcess(now: now)
         if let excess, let pause = client.streak.beginPause(wait: excess.wait, now: now) {
@@ -38,100 +19,52 @@ extension Node {
         return false
     }
 
-    private func refuse(_ waiter: RequestWaiter, _ excess: Admission<QueuedRequest>.Excess) {
+    private func refuse(_ waiter: RequestWaiter, _ excess: RequestAdmission.Excess) {
         reached(.excessRefused)
         if excess.isOverRate { reached(.quotaRefused) }
         monitor.requests.countExcess(of: waiter, isOverRate: excess.isOverRate)
-        let refusal = Refusal(
-            .overloaded,
-            excess.isOverRate
-                ? "the keyspace is over its --max-rate: send less, or raise the quota"
-                : "the node's queue is full: send less, or add nodes",
-            retryAfterMilliseconds: UInt32(clamping: excess.wait.wholeMilliseconds + 1))
-        answer(waiter, .refusal(refusal))
+        answer(waiter, .refusal(excess.refusal))
     }
 
     /// Passes the waiting requests whose turn has come to their tablets. Each request is routed
     /// again, because its tablet may have changed.
     func startQueuedRequests(now: Instant) {
-        guard clients.memory.admission.hasWaiting else { return }
-        for (var queued, ticket) in clients.memory.admission.takeStartable(now: now) {
-            queued.waiter.ticket = ticket
-            let waited = UInt32(clamping: now.since(queued.waiter.arrivedAt).wholeMilliseconds)
-            guard waited < queued.request.header.timeoutMilliseconds,
-                queued.waiter.connection.isOpen
-            else {
+        guard admission.hasWaiting else { return }
+        for (var queued, ticket) in admission.takeStartable(now: now) {
+            guard queued.begin(with: ticket, now: now) else {
                 refuse(queued.waiter, .init(wait: .zero, isOverRate: false))
                 continue
             }
-            queued.request.header.timeoutMilliseconds -= waited
             dispatch(queued.request, &queued.waiter, now: now)
         }
     }
 
     /// Returns a refusal if a write adds data to a full keyspace; nil otherwise (Rule Q3).
     func quotaRefusal(of command: Bytes, on tablet: Tablet) -> Refusal? {
-        guard clients.quotas.limitsBytes, tablet.raft.role == .leader,
-            let refusal = clients.quotas.refusal(in: tablet.record.keyspace)
-        else { return nil }
-        var reader = ByteReader(command)
-        guard let operation = (try? Command(from: &reader))?.operation else { return nil }
-        return switch QuotaReserve.need(of: operation) {
-        case .nothing: nil
-        case .reserve: clients.quotas.hasReserve(in: tablet.record.keyspace) ? nil : refusal
-        case .quota: refusal
-        }
+        guard admission.quotas.limitsBytes, tablet.raft.role == .leader else { return nil }
+        return admission.quotaRefusal(of: command, in: tablet.record.keyspace)
     }
 
     // MARK: Upkeep
 
-    /// Takes up the quotas of a new copy of the directory.
-    func adoptQuotas() {
-        clients.quotas.adopt(cluster.directory)
-        let keyspaces = cluster.directory.keyspaces.map {
-            (id: $0.id, weight: Int($0.quota.weight), interval: clients.quotas.interval(of: $0.id))
-        }
-        clients.memory.admission.adopt(keyspaces, now: monitor.requests.now)
-    }
-
     /// Refuses late requests, reports this node's use of the quotas, and paces the snapshots.
     func runOverloadRound(now: Instant) {
-        let memory = clients.memory
-        for (queued, excess) in memory.admission.runUpkeep(now: now) {
+        for (queued, excess) in admission.runUpkeep(now: now) {
             refuse(queued.waiter, excess)
         }
-        let use = clients.quotas.report(on: memory.admission, now: now) {
+        let use = admission.reportUse(now: now) {
             tablets.peek($0)?.sizeForQuota
         }
         for piece in use.pieces {
             for link in peers.links { tell(.quotaUse(piece), to: link.node) }
         }
-        for id in clients.quotas.takeTabletsToFlush(now: now) {
+        for id in admission.takeTabletsToFlush(now: now) {
             guard let tablet = tablets.peek(id), tablet.servesAsLeader else { continue }
             tablet.storeWork.wantFlush()
             tablets.touch(tablet)
             wantTurn()
         }
-        let running = memory.admission.runningCost
-        let isFull = memory.admission.hasWaiting && running >= memory.admission.windowSize / 2
-        snapshots.pace.note(
-            isFull ? .full : running >= Node.busyCost ? .busy : nil,
-            logBytes: UInt64(log.status.bytesWritten), now: now)
-    }
-
-    /// The cost of the running requests from which snapshots yield.
-    private static let busyCost = 64
-
-    /// Adds the state of the queues and the quotas to a reading.
-    func addOverload(to metrics: inout NodeMetrics) {
-        metrics.admissionWindow = clients.memory.admission.windowSize
-        metrics.admissionRunning = clients.memory.admission.runningCost
-        metrics.snapshotChunksPaced = snapshots.pace.pacedChunks
-        for place in metrics.keyspaces.indices {
-            guard let id = metrics.keyspaces[place].id else { continue }
-            metrics.keyspaces[place].queued = clients.memory.admission.waitingCount(in: id)
-            metrics.keyspaces[place].quotaBytes = clients.quotas.bytes(of: id)
-        }
+        snapshots.pace.note(admission.pressure, logBytes: UInt64(log.status.bytesWritten), now: now)
     }
 }
 
@@ -146,21 +79,65 @@ extension Tablet {
     }
 }
 
-extension RequestBody {
-    /// The estimated work, in units of a small put; nil for a request that never waits for a turn.
-    var admissionCost: Int? {
-        let extra: Int
-        switch self {
-        case .get, .lifetime: return 1
-        case .write(let command):
-            // The size shows the steps without decoding. An addition has 29 bytes and its key.
-            let hasSteps = command.count >= 256 && RequestKind(self) == .txn
-            extra = command.count / 4_096 + (hasSteps ? min(64, command.count / 24) : 0)
-        // Reads cost as much as in the turn of their tablet (``PendingRead/cost``).
-        case .getMany(let keys, _, _): extra = max(0, keys.count - 1)
-        case .scan(let scan): extra = max(0, scan.limit) / 16
-        default: return nil
+/// Flow control of answers to clients.
+///
+/// The node counts the unread answers of each connection in bytes (``ClientMemory``). Above a
+/// bound, reads wait in their connection until the client has read other answers.
+extension Node {
+    /// Notes that the server still holds `bytes` of answers, because the client's socket takes no
+    /// more. The server reports this after the output of a turn, and again when the client has
+    /// read.
+    package func clientUnread(_ connection: ConnectionID, bytes: Int, now: Instant) {
+        clients[connection]?.unread(bytes, now: now)
+    }
+
+    static let answersUnread = Refusal(
+        .overloaded, "this connection has too many unread answers: read them first",
+        retryAfterMilliseconds: 100)
+
+    private static let deadlinePassed = Refusal(
+        .deadlinePassed, "the client read its other answers only after the deadline")
+
+    private static let tabletChanged = Refusal(
+        .staleDescriptor, "the tablet changed while the client read its other answers")
+
+    /// Returns held reads to their tablets, if their clients have read other answers meanwhile.
+    func requeueHeldReads(now: Instant) {
+        for held in clients.memory.takeHeldReads() {
+            let waiter = held.read.waiter
+            guard let tablet = scheduleTablet(held.tablet.id), tablet === held.tablet,
+                tablet.generation == held.generation, tablet.problem == nil
+            else {
+                answer(waiter, .refusal(Node.tabletChanged))
+                continue
+            }
+            guard held.read.deadline >= now else {
+                answer(waiter, .refusal(Node.deadlinePassed))
+                continue
+            }
+            tablet.reads.enqueue(held.read)
         }
-        return min(AdmissionTicket.costMax, 1 + extra)
+    }
+
+    /// Time without progress after which a client is disconnected, if other clients need the
+    /// memory.
+    private static let stalledClientTimeout = TimeSpan.seconds(5)
+
+    /// Time without progress after which a client is disconnected in any case.
+    private static let deafClientTimeout = TimeSpan.seconds(30)
+
+    /// Disconnects the clients that make no progress. They have less time if the answers of all
+    /// clients have reached their bound.
+    func closeStalledClients(now: Instant) {
+        guard clients.memory.answerBytes > 0 else { return }
+        let isFull = clients.memory.isFull
+        let timeout = isFull ? Node.stalledClientTimeout : Node.deafClientTimeout
+        let stalled = clients.all { $0.unreadBytes > 0 && now.since($0.lastProgress) >= timeout }
+        for client in stalled {
+            reached(.stalledClientClosed)
+            let reason = "it has read next to nothing for \(timeout.wholeMilliseconds / 1_000) s"
+            let shortage = ", and the answers of all clients are at their bound"
+            effects.clientsToClose.append((client.id, isFull ? reason + shortage : reason))
+        }
     }
 }

@@ -36,8 +36,6 @@ struct PeerLinks {
     }
 
     private(set) var links: [Link]
-    /// Inquiries about peers. Until an inquiry ends, this node does not handle the peer's messages.
-    var inquiries = PeerInquiries()
     /// The number of messages that were dropped as too long for a frame, since the last call of
     /// ``takeDroppedAsTooLong()``.
     private var droppedAsTooLong = 0

@@ -82,39 +82,6 @@ package struct DivergenceNote: Hashable, Sendable {
     }
 }
 
-extension Node {
-    /// Records that this node's replica of a tablet differs from other replicas. The replica serves
-    /// no requests until the remedy is complete, also after a restart.
-    func diverged(_ tablet: Tablet, at index: LogIndex, _ remedy: DivergenceNote.Remedy) {
-        guard tablet.problem == nil else { return }
-        let note = DivergenceNote(
-            replica: tablet.replica, epoch: identity.epoch, remedy: remedy, index: index)
-        log.append([
-            .metadata(key: DivergenceNote.key(of: tablet.id), value: note.encoded())
-        ])
-        with(tablet) { tablet.take(note, into: &$0) }
-    }
-
-    /// Deletes the record, because the replica now has the leader's store.
-    func forgetDivergence(of tablet: Tablet) {
-        guard tablet.health.forgetDivergence() else { return }
-        reached(.divergedReplicaRebuilt)
-        log.append([.metadata(key: DivergenceNote.key(of: tablet.id), value: Bytes())])
-    }
-
-    /// Reminds a peer of the tablets whose replicas found no majority. The peer may have missed the
-    /// first message, or lost power before its own record was durable. Such a peer would accept
-    /// writes.
-    func tellUndecided(to node: NodeID) {
-        for tablet in tablets.all {
-            guard let note = tablet.health.divergence, note.remedy == .operatorDecides,
-                tablet.raft.membership.members.contains(where: { $0.node == node })
-            else { continue }
-            peers.send(.undecided(tablet: tablet.id, index: note.index), to: node)
-        }
-    }
-}
-
 extension Tablet {
     func take(_ note: DivergenceNote, into output: inout TabletOutput) {
         health.diverged(note)

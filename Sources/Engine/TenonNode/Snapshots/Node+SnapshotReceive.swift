@@ -154,7 +154,7 @@ extension Node {
             return
         }
         // The keys of the snapshot must be durable first (Rule K1).
-        guard opening.folderKeys == nil || disk.vault?.isSaved == true else { return }
+        guard opening.folderKeys == nil || vault?.isSaved == true else { return }
         guard let job = tablet.store.installSnapshotJob(receiver) else {
             return reserveStore(of: tablet)
         }

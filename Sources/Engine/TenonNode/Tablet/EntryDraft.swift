@@ -102,8 +102,6 @@ struct PendingWrites {
     /// Writes that wait for the blocks of the keys that they read.
     var fetching = FetchingWrites()
     var draft = EntryDraft()
-    /// The search for expired values, which the leader deletes.
-    var expiry = ExpirySearch()
     /// The rules floor that this replica proposed last. All later writes must respect it (Rule P1).
     var proposedFloor = (floor: Timestamp.zero, term: Term.zero)
 

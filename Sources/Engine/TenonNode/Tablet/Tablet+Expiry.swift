@@ -43,7 +43,7 @@ extension Tablet {
         guard machine.nextExpiry != nil || machine.expiries.needsReview, servesAsLeader,
             !applying.isPaused, let time = times.agreed
         else { return nil }
-        let search = pending.expiry
+        let search = expiry
         guard !search.isLoading,
             search.proposed.term != raft.term || search.proposed.index <= machine.appliedIndex
         else { return nil }
@@ -53,40 +53,40 @@ extension Tablet {
     }
 
     private func searchDeadline(at time: WallTime) -> Instant? {
-        guard let next = machine.nextExpiry, !pending.expiry.isHeld else { return nil }
-        guard next > Timestamp(time) else { return pending.expiry.notBefore }
+        guard let next = machine.nextExpiry, !expiry.isHeld else { return nil }
+        guard next > Timestamp(time) else { return expiry.notBefore }
         let left = next.wallTime.milliseconds - time.milliseconds + 1
         let span = min(left, UInt64(ExpirySearch.sleepMax.wholeMilliseconds))
-        return max(pending.expiry.notBefore, times.lastTurn + .milliseconds(Int(span)))
+        return max(expiry.notBefore, times.lastTurn + .milliseconds(Int(span)))
     }
 
     /// Proposes the deletion of the values that are due. If none is due, tidies stray expiries.
     func expireValues(now: Instant, into output: inout TabletOutput) {
-        pending.expiry.mayReview = proposalLogic >= .aging
+        expiry.mayReview = proposalLogic >= .aging
         guard let deadline = expiryDeadline, deadline <= now, let time = times.agreed else {
             return
         }
         let isReview = searchDeadline(at: time).map { $0 > now } ?? true
         do throws(KVError) {
-            let blocks = pending.expiry.blocks ?? PinnedBlocks()
+            let blocks = expiry.blocks ?? PinnedBlocks()
             let found =
                 try isReview
                 ? machine.strayExpiries(blocks: blocks)
                 : machine.dueExpiries(at: Timestamp(time), blocks: blocks)
             switch found {
             case .needs(let read):
-                (pending.expiry.blocks, pending.expiry.isLoading) = (blocks, true)
+                (expiry.blocks, expiry.isLoading) = (blocks, true)
                 output.jobs.append((.expiryBlocks, .read, BackgroundJob.loading(read)))
             case .ready(let expiries):
-                pending.expiry.blocks = nil
+                expiry.blocks = nil
                 let isProposed = !expiries.isEmpty && propose(expiries)
                 if isReview {
                     let isUrgent = machine.expiries.isAdopting && machine.merge.plan == nil
                     let pause =
                         isUrgent ? ExpirySearch.adoptionInterval : ExpirySearch.reviewInterval
-                    pending.expiry.reviewNotBefore = now + pause
+                    expiry.reviewNotBefore = now + pause
                 } else if !expiries.isEmpty, !isProposed || !machine.expiries.isSearchCut {
-                    pending.expiry.notBefore = now + ExpirySearch.interval
+                    expiry.notBefore = now + ExpirySearch.interval
                 }
             }
         } catch {
@@ -96,7 +96,7 @@ extension Tablet {
 
     private func propose(_ expiries: [Expiry]) -> Bool {
         guard let index = proposeExpiry(of: expiries) else { return false }
-        pending.expiry.proposed = LogPosition(index: index, term: raft.term)
+        expiry.proposed = LogPosition(index: index, term: raft.term)
         history.noteWrite(clock.last)
         return true
     }
@@ -106,18 +106,18 @@ extension Tablet {
     /// - Returns: nil if nothing was proposed, also if newer rules may have a hold.
     func proposeExpiry(of expiries: [Expiry]) -> LogIndex? {
         guard
-            accepts(rulesVersion: pending.expiry.rulesVersion)
+            accepts(rulesVersion: expiry.rulesVersion)
                 || isPlanted(.expiryIgnoresRulesFloor)
         else { return nil }
         return proposeUpkeep(
-            [.expire(expiries)], above: .zero, terms: LifeCycleTerms(isHeld: pending.expiry.isHeld))
+            [.expire(expiries)], above: .zero, terms: LifeCycleTerms(isHeld: expiry.isHeld))
     }
 
     /// Returns a refusal if a command could miss an older lifetime, and so make a value permanent.
     func adoptionRefusal(of command: CheckedCommand) -> Refusal? {
         guard command.keepsLifetime, raft.role == .leader else { return nil }
         // An entry that is not applied yet can record an older lifetime, too.
-        let older = pending.expiry.lastOlderEntry
+        let older = expiry.lastOlderEntry
         let isBehind =
             machine.appliedTerm != raft.term
             || older.term == raft.term && older.index > machine.appliedIndex
@@ -129,7 +129,7 @@ extension Tablet {
 
     /// Continues the search after a job has loaded its missing blocks.
     func resumeExpiry(with loaded: LoadedBlocks) {
-        pending.expiry.blocks?.add(loaded)
-        pending.expiry.isLoading = false
+        expiry.blocks?.add(loaded)
+        expiry.isLoading = false
     }
 }

@@ -50,7 +50,7 @@ extension Tablet {
         applying.replaced(applied: restored.appliedIndex)
         if !isPlanted(.watchPassesSnapshot) { restartWatches() }
         reads.retryLocked()
-        pending.expiry = ExpirySearch()
+        expiry = ExpirySearch()
         if isPlanted(.sessionsLostInSnapshot) { machine.loseSessions() }
         output.isSnapshotInstalled = true
     }

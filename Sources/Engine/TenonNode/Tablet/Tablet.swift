@@ -53,6 +53,8 @@ final class Tablet {
     // Upkeep.
 
     var storeWork = StoreWork()
+    /// The search for expired values, which the leader deletes.
+    var expiry = ExpirySearch()
     var trimmer: LogTrimmer
     var scrub: ScrubState
     var history: HistoryFloor
@@ -70,6 +72,8 @@ final class Tablet {
     var settings = TabletSettings()
     var contacts = ReplicaContacts()
     var tally = TabletTally()
+    /// The meter of a leader with recent requests, which the ``LoadReporter`` owns.
+    var load: LoadMeter?
 
     init(
         record: ReplicaRecord, configuration: NodeConfiguration, raft: consuming Raft, store: Store,

@@ -13,17 +13,17 @@ import TenonCore
 struct TabletTimers {
     /// The time of a tablet. The element contains no reference to the tablet, because reference
     /// counting was most of the cost of a move in the heap.
-    private struct Element {
-        var due: Instant
+    private struct Element: HeapElement {
+        let due: Instant
         let id: TabletID
         let slot: Int
 
-        func isBefore(_ other: Element) -> Bool {
+        func precedes(_ other: Element) -> Bool {
             due != other.due ? due < other.due : id < other.id
         }
     }
 
-    private var heap: [Element] = []
+    private var heap = Heap<Element>()
     /// The position of each tablet in the heap, by slot; -1 if the heap does not contain the
     /// tablet.
     private var places: [Int] = []
@@ -39,12 +39,12 @@ struct TabletTimers {
         guard due < .distantFuture else { return }
         let slot = slot(of: tablet)
         let place = places[slot]
+        guard place < 0 || due < heap[place].due else { return }
+        let element = Element(due: due, id: tablet.id, slot: slot)
         if place < 0 {
-            heap.append(Element(due: due, id: tablet.id, slot: slot))
-            moveUp(heap.count - 1)
-        } else if due < heap[place].due {
-            heap[place].due = due
-            moveUp(place)
+            heap.insert(element) { places[$0.slot] = $1 }
+        } else {
+            heap.replace(at: place, with: element) { places[$0.slot] = $1 }
         }
     }
 
@@ -86,39 +86,7 @@ struct TabletTimers {
     }
 
     private mutating func removeElement(at place: Int) {
-        places[heap[place].slot] = -1
-        let last = heap.removeLast()
-        guard place < heap.count else { return }
-        set(last, at: place)
-        moveUp(place)
-        moveDown(places[last.slot])
-    }
-
-    private mutating func set(_ element: Element, at place: Int) {
-        heap[place] = element
-        places[element.slot] = place
-    }
-
-    private mutating func moveUp(_ start: Int) {
-        var place = start
-        let moving = heap[place]
-        while place > 0, moving.isBefore(heap[(place - 1) / 2]) {
-            set(heap[(place - 1) / 2], at: place)
-            place = (place - 1) / 2
-        }
-        set(moving, at: place)
-    }
-
-    private mutating func moveDown(_ start: Int) {
-        var place = start
-        let moving = heap[place]
-        while 2 * place + 1 < heap.count {
-            var child = 2 * place + 1
-            if child + 1 < heap.count, heap[child + 1].isBefore(heap[child]) { child += 1 }
-            guard heap[child].isBefore(moving) else { break }
-            set(heap[child], at: place)
-            place = child
-        }
-        set(moving, at: place)
+        let removed = heap.remove(at: place) { places[$0.slot] = $1 }
+        places[removed.slot] = -1
     }
 }

@@ -6,17 +6,17 @@ internal import TenonCore
 /// The queue is a binary heap of plain numbers, and the actions are in a separate array. Heap moves
 /// therefore change no reference counts. A simulation spends a tenth of its time in this queue.
 struct EventQueue {
-    private struct Event {
+    private struct Event: HeapElement {
         let due: UInt64
         let order: UInt64
         let slot: Int
 
-        func comesBefore(_ other: Event) -> Bool {
+        func precedes(_ other: Event) -> Bool {
             due != other.due ? due < other.due : order < other.order
         }
     }
 
-    private var heap: [Event] = []
+    private var heap = Heap<Event>()
     private var tasks: [Action?] = []
     private var freeSlots: [Int] = []
     private var nextOrder: UInt64 = 0
@@ -47,52 +47,19 @@ struct EventQueue {
             slot = tasks.count
             tasks.append(entry)
         }
-        heap.append(Event(due: due.nanoseconds, order: nextOrder, slot: slot))
+        heap.insert(Event(due: due.nanoseconds, order: nextOrder, slot: slot))
         nextOrder += 1
-        rise(from: heap.count - 1)
     }
 
     /// Removes the next event.
     ///
     /// - Complexity: O(log n).
     mutating func removeFirst() -> Action {
-        precondition(!heap.isEmpty, "no event is left")
-        let first = heap[0]
-        let last = heap.removeLast()
-        if !heap.isEmpty {
-            heap[0] = last
-            sink()
-        }
+        let first = heap.removeFirst()
         guard let task = tasks[first.slot].take() else {
             preconditionFailure("slot \(first.slot) holds no task")
         }
         freeSlots.append(first.slot)
         return task
-    }
-
-    private mutating func rise(from place: Int) {
-        var child = place
-        let event = heap[child]
-        while child > 0 {
-            let parent = (child - 1) / 2
-            guard event.comesBefore(heap[parent]) else { break }
-            heap[child] = heap[parent]
-            child = parent
-        }
-        heap[child] = event
-    }
-
-    private mutating func sink() {
-        var parent = 0
-        let event = heap[0]
-        while true {
-            var child = 2 * parent + 1
-            guard child < heap.count else { break }
-            if child + 1 < heap.count, heap[child + 1].comesBefore(heap[child]) { child += 1 }
-            guard heap[child].comesBefore(event) else { break }
-            heap[parent] = heap[child]
-            parent = child
-        }
-        heap[parent] = event
     }
 }

@@ -18,6 +18,20 @@ final class StateReader {
         var reader: RunReader
     }
 
+    private struct OpenRun: HeapElement {
+        let key: Bytes
+        let run: Run
+
+        func precedes(_ other: OpenRun) -> Bool { key < other.key }
+    }
+
+    private struct Deletion: HeapElement {
+        let version: Timestamp
+        let end: Bytes?
+
+        func precedes(_ other: Deletion) -> Bool { version > other.version }
+    }
+
     /// The memory for the buffers of all runs, in bytes.
     private static let bufferBytes = 256 << 20
 
@@ -27,9 +41,9 @@ final class StateReader {
     /// The runs that begin after the current key. The last one begins first.
     private var waiting: [Run] = []
     /// The runs with a current item, by its key.
-    private var open = Heap<(key: Bytes, run: Run)> { $0.key < $1.key }
+    private var open = Heap<OpenRun>()
     /// The deletions of ranges that begin at or before the current key, the newest first.
-    private var deletions = Heap<(version: Timestamp, end: Bytes?)> { $0.version > $1.version }
+    private var deletions = Heap<Deletion>()
 
     init(_ plan: RestorePlan, in target: any BackupTarget) {
         version = plan.version
@@ -66,7 +80,7 @@ final class StateReader {
 
     private func advance(_ run: Run) async throws {
         try await run.reader.advance()
-        if let item = run.reader.current { open.insert((item.key, run)) }
+        if let item = run.reader.current { open.insert(OpenRun(key: item.key, run: run)) }
     }
 
     /// Takes all items of a key. Returns nil if the key had no value.
@@ -75,13 +89,13 @@ final class StateReader {
         guard let chain = bases.first?.chain else { preconditionFailure("no base has \(key)") }
         var newest: BackupItem?
         var dues: [Timestamp: Timestamp] = [:]
-        while let (next, run) = open.first, next == key, let item = run.reader.current {
-            open.removeFirst()
+        while let next = open.first, next.key == key, let item = next.run.reader.current {
+            let run = open.removeFirst().run
             try await advance(run)
             guard item.version <= version else { continue }
             switch item.content {
             case .expiry(let due): dues[item.version] = due
-            case .deleteRange(let end): deletions.insert((item.version, end))
+            case .deleteRange(let end): deletions.insert(Deletion(version: item.version, end: end))
             case .put, .delete:
                 let counts = run.isBase ? run.id == chain.base : item.version > chain.baseVersion
                 if counts, item.version > newest?.version ?? .zero { newest = item }
