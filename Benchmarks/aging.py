@@ -7,10 +7,8 @@ import itertools
 import json
 import os
 import random
-import shlex
 import shutil
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -18,17 +16,15 @@ from collections.abc import Iterable, Iterator
 from pathlib import Path
 from typing import NamedTuple
 
-TENON = Path(os.environ["TENON_BINARY"]).resolve()
+from cluster import Cluster
+from commands import Failure
+
 NODES = ["n1", "n2", "n3"]
 WAYS = ["keys", "ranges", "expiry"]
 LOADS = ["queue", "sessions", "daily-set", "window"]
 MB = 10**6
 # The seconds after the retention within which deleted data must give its space back.
 PATIENCE = 60
-
-
-class MeasurementError(Exception):
-    """A command has failed, or a value is wrong."""
 
 
 class Figure(NamedTuple):
@@ -39,98 +35,53 @@ class Figure(NamedTuple):
     bound: float
 
 
-class Cluster:
-    """Three local nodes."""
+def pipe(cluster: Cluster, requests: Iterable[dict[str, object]], may_repeat: bool = True) -> None:
+    """A range deletion that meets a crash and a split can end unknown, and is repeated."""
+    ranges = {}
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self.environment = {k: v for k, v in os.environ.items() if not k.startswith("TENON_")}
+    def feed() -> Iterator[str]:
+        for number, request in enumerate(requests):
+            if request["op"] == "deleteRange":
+                ranges[number] = request
+            yield json.dumps({"id": number, "timeoutMs": 120_000, **request}) + "\n"
 
-    def start(self, settings: list[str]) -> None:
-        options = [word for setting in settings for word in ("--serve-option", setting)]
-        for line in self.control("start", "--base-port", 0, *options).splitlines():
-            if line.startswith("export "):
-                self.environment.update(word.partition("=")[::2] for word in shlex.split(line)[1:])
+    for answer in map(json.loads, cluster.lines("pipe", feed=feed())):
+        if may_repeat and answer["id"] in ranges and answer.get("outcome") == "unknown":
+            pipe(cluster, [ranges[answer["id"]]], may_repeat=False)
+        elif not answer["ok"]:
+            raise Failure(f"a request has failed: {answer}")
 
-    def lines(self, *words: object, feed: Iterable[str] = ()) -> Iterator[str]:
-        """Runs a command to its end, and yields the lines of its output."""
-        with tempfile.TemporaryFile("w+") as output, tempfile.TemporaryFile("w+") as errors:
-            process = subprocess.Popen(
-                [TENON, *map(str, words)],
-                env=self.environment,
-                stdin=subprocess.PIPE,
-                stdout=output,
-                stderr=errors,
-                text=True,
-                bufsize=1,
-            )
-            assert process.stdin
-            try:
-                with contextlib.suppress(BrokenPipeError), process.stdin:
-                    process.stdin.writelines(feed)
-                process.wait()
-            finally:
-                process.kill()
-            output.seek(0)
-            errors.seek(0)
-            if process.returncode != 0:
-                raise MeasurementError(f"tenon {words}: {errors.read()}{output.read(2000)}")
-            yield from output
 
-    def tenon(self, *words: object, feed: Iterable[str] = ()) -> str:
-        return "".join(self.lines(*words, feed=feed))
+def crash(cluster: Cluster, *nodes: str) -> None:
+    """Ends the nodes with SIGKILL, and starts them again."""
+    cluster.control("kill", *nodes)
+    print("  killed " + ", ".join(f"{n} at {file_bytes(cluster, n) / MB:.1f} MB" for n in nodes))
+    cluster.control("restart", *nodes)
 
-    def control(self, *words: object) -> str:
-        return self.tenon("cluster", *words, "--dir", self.folder)
 
-    def pipe(self, requests: Iterable[dict[str, object]], may_repeat: bool = True) -> None:
-        """A range deletion that meets a crash and a split can end unknown, and is repeated."""
-        ranges = {}
-
-        def feed() -> Iterator[str]:
-            for number, request in enumerate(requests):
-                if request["op"] == "deleteRange":
-                    ranges[number] = request
-                yield json.dumps({"id": number, "timeoutMs": 120_000, **request}) + "\n"
-
-        for answer in map(json.loads, self.lines("pipe", feed=feed())):
-            if may_repeat and answer["id"] in ranges and answer.get("outcome") == "unknown":
-                self.pipe([ranges[answer["id"]]], may_repeat=False)
-            elif not answer["ok"]:
-                raise MeasurementError(f"a request has failed: {answer}")
-
-    def crash(self, *nodes: str) -> None:
-        """Ends the nodes with SIGKILL, and starts them again."""
-        self.control("kill", *nodes)
-        print("  killed " + ", ".join(f"{n} at {self.file_bytes(n) / MB:.1f} MB" for n in nodes))
-        self.control("restart", *nodes)
-
-    def file_bytes(self, node: str) -> int:
-        """The size of all files of a node's tablets. A file with several links counts once."""
-        sizes = {}
-        for parent, _, names in os.walk(self.folder / node / "data/cell-0/tablets"):
-            for name in names:
-                with contextlib.suppress(FileNotFoundError):
-                    status = Path(parent, name).stat()
-                    sizes[status.st_ino] = status.st_size
-        if not sizes:
-            raise MeasurementError(f"{node} has no files of tablets")
-        return sum(sizes.values())
+def file_bytes(cluster: Cluster, node: str) -> int:
+    """The size of all files of a node's tablets. A file with several links counts once."""
+    sizes = {}
+    for parent, _, names in os.walk(cluster.folder / node / "data/cell-0/tablets"):
+        for name in names:
+            with contextlib.suppress(FileNotFoundError):
+                status = Path(parent, name).stat()
+                sizes[status.st_ino] = status.st_size
+    if not sizes:
+        raise Failure(f"{node} has no files of tablets")
+    return sum(sizes.values())
 
 
 @contextlib.contextmanager
 def running_cluster(parent: Path, *settings: str) -> Iterator[Cluster]:
-    cluster = Cluster(Path(tempfile.mkdtemp(prefix=".tenon-aging-", dir=parent)).resolve())
+    folder = Path(tempfile.mkdtemp(prefix=".tenon-aging-", dir=parent)).resolve()
     try:
-        cluster.start(list(settings))
-        yield cluster
+        with Cluster(settings=settings, folder=folder) as cluster:
+            yield cluster
     except BaseException:
-        print(f"  the data and logs of the nodes stay in {cluster.folder}")
-        with contextlib.suppress(MeasurementError):
-            cluster.control("stop")
+        print(f"  the data and logs of the nodes stay in {folder}")
         raise
-    cluster.control("stop")
-    shutil.rmtree(cluster.folder)
+    shutil.rmtree(folder)
 
 
 class Records:
@@ -165,7 +116,8 @@ class Records:
 def store_and_delete(cluster: Cluster, records: Records, way: str) -> float:
     """Returns the time of the last delete. Each node is killed once between the deletes."""
     lines = map(records.line, records.numbers)
-    cluster.tenon("import", "-", "--format=tsv", "--in-flight=4096", "--timeout=120s", feed=lines)
+    options = "--format=tsv", "--in-flight=4096", "--timeout=120s"
+    list(cluster.lines("import", "-", *options, feed=lines))
     print(f"  stored {records.bytes / MB:.0f} MB")
     key, group = records.key, records.group
     deletes: list[dict[str, object]]
@@ -183,9 +135,9 @@ def store_and_delete(cluster: Cluster, records: Records, way: str) -> float:
         for place, delete in enumerate(deletes):
             yield delete
             if place in victims:
-                cluster.crash(victims[place])
+                crash(cluster, victims[place])
 
-    cluster.pipe(deletes_with_crashes())
+    pipe(cluster, deletes_with_crashes())
     return time.monotonic()
 
 
@@ -202,14 +154,14 @@ def store_and_expire(cluster: Cluster, records: Records) -> float:
 
     # The values should be due soon after the last write. A twentieth of them shows the speed.
     begin = time.monotonic()
-    cluster.pipe(map(put, records.survivors[: len(records.numbers) // 20]))
+    pipe(cluster, map(put, records.survivors[: len(records.numbers) // 20]))
     first_due = time.monotonic() + (time.monotonic() - begin) * 20 * 1.5
-    cluster.pipe(put(number, first_due) for number in records.numbers)
+    pipe(cluster, (put(number, first_due) for number in records.numbers))
     stored = time.monotonic()
     print(f"  stored {records.bytes / MB:.0f} MB, which are due in {first_due - stored:.0f} s")
     for quarter, node in enumerate(NODES, 1):
         time.sleep(max(0, first_due + spread * quarter / 4 - time.monotonic()))
-        cluster.crash(node)
+        crash(cluster, node)
     return max(stored, first_due + spread)
 
 
@@ -217,13 +169,13 @@ def await_purges(cluster: Cluster, total: int, bound: float, deadline: float) ->
     """Returns the last sizes of the nodes. Each node is killed once when its files shrink."""
     spared = list(NODES)
     while True:
-        sizes = {node: cluster.file_bytes(node) for node in NODES}
+        sizes = {node: file_bytes(cluster, node) for node in NODES}
         shrinking = [node for node in spared if sizes[node] < total * 0.8]
         if time.monotonic() > deadline or (not spared and max(sizes.values()) <= bound):
             return sizes
         if shrinking:
             spared.remove(shrinking[0])
-            cluster.crash(shrinking[0])
+            crash(cluster, shrinking[0])
         time.sleep(0.05)
 
 
@@ -231,7 +183,7 @@ def check_values(cluster: Cluster, records: Records) -> None:
     exported = cluster.lines("export", "--format=tsv", "--timeout=60s")
     for found, wanted in itertools.zip_longest(exported, map(records.line, records.survivors)):
         if found != wanted:
-            raise MeasurementError(f"the export has {found!r:.40} instead of {wanted!r:.40}")
+            raise Failure(f"the export has {found!r:.40} instead of {wanted!r:.40}")
     cluster.tenon("verify", "--timeout=60s")
     print(f"  exactly the {len(records.survivors)} survivors exist, and all replicas are equal")
 
@@ -256,7 +208,7 @@ def measure_deletes(way: str, options: argparse.Namespace) -> Iterator[Figure]:
         for node, size in sizes.items():
             yield Figure(f"MB of files on {node}", size / MB, bound / MB)
         # A restart replays the log on the purged tables, which must not bring a value back.
-        cluster.crash(*NODES)
+        crash(cluster, *NODES)
         check_values(cluster, records)
 
 
@@ -282,9 +234,9 @@ def run_load(load: str, scale: int, history: int, options: argparse.Namespace) -
             f"--keys {size * scale // 1000} --history {history} --rest {retention + options.rest}"
         )
         report = json.loads(cluster.tenon(*command.split()))
-        files = max(map(cluster.file_bytes, NODES))
+        files = max(file_bytes(cluster, node) for node in NODES)
         if len(report["nodes"]) != len(NODES):
-            raise MeasurementError(f"a node does not answer: {report}")
+            raise Failure(f"a node does not answer: {report}")
 
     def worst(*names: str) -> float:
         return max(sum(int(node[name]) for name in names) for node in report["nodes"]) / MB
@@ -351,7 +303,7 @@ def main() -> int:
                 print(f"  {verdict:6} {value:8.2f} of at most {bound:7.2f}  {title}")
                 if value > bound:
                     failed.add(part)
-        except MeasurementError as error:
+        except Failure as error:
             print(f"  FAILED {error}")
             failed.add(part)
     print(f"failed: {', '.join(sorted(failed))}" if failed else "all bounds hold")

@@ -4,7 +4,6 @@ import argparse
 import base64
 import json
 import os
-import shlex
 import shutil
 import struct
 import subprocess
@@ -13,6 +12,9 @@ import tempfile
 import time
 from pathlib import Path
 from typing import NamedTuple
+
+from cluster import TENON, Cluster
+from commands import Failure, run
 
 RECORDED = Path(__file__).with_suffix(".tsv")
 NODES = ["n1", "n2", "n3"]
@@ -70,23 +72,16 @@ def read_profile(path: Path, operations: int) -> Counts:
     return Counts(*(count / operations for count in counts))
 
 
-class Cluster:
-    """Three nodes under callgrind."""
+class Callgrind:
+    """Runs the nodes of a filled cluster again, and counts their work."""
 
     def __init__(self, work: Path, folder: Path, is_encrypted: bool) -> None:
         self.work, self.folder, self.is_encrypted = work, folder, is_encrypted
-        self.tenon = str(work / "tenon")
-        self.environment = {k: v for k, v in os.environ.items() if not k.startswith("TENON_")}
+        self.environment: dict[str, str] = {}
         self.nodes: list[subprocess.Popen[bytes]] = []
 
     def run(self, *words: object) -> str:
-        command = [str(word) for word in words]
-        result = subprocess.run(
-            command, env=self.environment, capture_output=True, text=True, timeout=600, check=False
-        )
-        if result.returncode != 0:
-            sys.exit(f"cost: {shlex.join(command)} has failed:\n{result.stderr}")
-        return result.stdout
+        return run(*words, env=self.environment, timeout=600).stdout
 
     def counted(self, name: str) -> list[str]:
         """The prefix of a counted command.
@@ -110,21 +105,13 @@ class Cluster:
             master.touch(mode=0o600)
             master.write_bytes(base64.b64encode(os.urandom(32)))
             settings.append(f"master-key=file:{master}")
-        options = [word for setting in settings for word in ("--serve-option", setting)]
-        folder = ["--dir", self.folder]
-        started = self.run(self.tenon, "cluster", "start", *folder, "--base-port", 0, *options)
-        try:
-            for line in started.splitlines():
-                if line.startswith("export "):
-                    self.environment.update(w.partition("=")[::2] for w in shlex.split(line)[1:])
+        with Cluster(settings=settings, folder=self.folder) as cluster:
+            self.environment = cluster.environment
             if self.is_encrypted:
-                self.run(self.tenon, "key", "enable")
+                self.run(TENON, "key", "enable")
             for keys in WARM_KEYS, STORED_KEYS:
                 self.run(*self.bench(Load("get", 1, keys, 2)), "--rate", 10)
-            pids = [(self.folder / name / "pid").read_text().split()[0] for name in NODES]
-            return [Path(f"/proc/{pid}/cmdline").read_text().split("\0")[:-1] for pid in pids]
-        finally:
-            self.run(self.tenon, "cluster", "stop", *folder)
+            return [(p / "cmdline").read_text().split("\0")[:-1] for p in cluster.processes()]
 
     def start(self) -> None:
         commands = self.fill()
@@ -134,7 +121,7 @@ class Cluster:
             words = [*command, "--memtable-bytes", "32MiB", "--cache-bytes", CACHE]
             with (self.folder / name / "log").open("a") as log:
                 self.nodes.append(subprocess.Popen(self.counted(name) + words, stderr=log))
-        self.run(self.tenon, "put", "ready", "yes", "--timeout", "300s")
+        self.run(TENON, "put", "ready", "yes", "--timeout", "300s")
         self.run(*self.bench(Load("get", 1, WARM_KEYS, 8)), "--rate", 10)
         with control.open("r+b", buffering=0) as file:
             file.seek(16)
@@ -145,7 +132,7 @@ class Cluster:
         options = [word for name, value in load._asdict().items() for word in (f"--{name}", value)]
         # The warm keys lie together, so that they need few blocks.
         prefix = "w" if load.keys == WARM_KEYS else "c"
-        return [self.tenon, "bench", "--json", "--key-prefix", prefix, *options]
+        return [TENON, "bench", "--json", "--key-prefix", prefix, *options]
 
     def measure(self, name: str, profiles: Path | None) -> Table:
         client = ["env", "COST_CLIENT=1", *self.counted("client")]
@@ -208,15 +195,15 @@ def main() -> None:
     print(header.expandtabs(14), end="")
     table: Table = {}
     with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
-        cluster = Cluster(Path(sys.argv[1]), Path(folder) / "cluster", arguments.encrypted)
+        nodes = Callgrind(Path(sys.argv[1]), Path(folder) / "cluster", arguments.encrypted)
         try:
-            cluster.start()
+            nodes.start()
             for name in arguments.loads or LOADS:
-                measured = cluster.measure(name, arguments.profiles)
+                measured = nodes.measure(name, arguments.profiles)
                 print(lines(measured).expandtabs(14), end="")
                 table |= measured
         finally:
-            cluster.stop()
+            nodes.stop()
     if arguments.record:
         RECORDED.write_text(header + lines(read_recorded() | table))
     elif not arguments.encrypted and (grown := growths(table, read_recorded())):
@@ -224,4 +211,7 @@ def main() -> None:
 
 
 if __name__ == "__main__":
-    main()
+    try:
+        main()
+    except Failure as failure:
+        sys.exit(f"cost: {failure}")

@@ -3,10 +3,7 @@
 import argparse
 import contextlib
 import json
-import os
-import shlex
 import signal
-import subprocess
 import sys
 import tempfile
 import time
@@ -14,7 +11,9 @@ from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
-TENON = Path(os.environ["TENON_BINARY"]).resolve()
+from cluster import Cluster
+from commands import Failure
+
 PLANS = {
     "none": ["cores=1"],
     "lanes": ["cores=8", "io-threads=0", "worker-threads=0"],
@@ -37,45 +36,23 @@ COLUMNS = [*dict.fromkeys(KINDS.values()), "other"]
 MARGIN = 0.5
 
 
-class Cluster:
-    """Three local nodes."""
+def split_tablets(cluster: Cluster) -> None:
+    """The keys of `tenon bench` are hexadecimal, so most tablets of --tablets would stay empty."""
+    for digit in "84c26ae13579bdf":
+        cluster.tenon("tablet", "split", "default", "--at", digit)
+    time.sleep(3)  # The leaders spread over the nodes.
 
-    def __init__(self, folder: Path) -> None:
-        self.folder = folder
-        self.environment = {k: v for k, v in os.environ.items() if not k.startswith("TENON_")}
 
-    def run(self, *words: object) -> str:
-        command = [str(word) for word in (TENON, *words)]
-        result = subprocess.run(
-            command, env=self.environment, capture_output=True, text=True, check=False
-        )
-        if result.returncode:
-            # The message goes out at once, because the stop of the cluster may fail as well.
-            print(result.stdout, result.stderr, sep="", end="", file=sys.stderr)
-            sys.exit(f"loop-share: {shlex.join(command)} failed")
-        return result.stdout
-
-    def start(self, settings: list[str]) -> None:
-        options = [word for setting in settings for word in ("--serve-option", setting)]
-        output = self.run("cluster", "start", "--dir", self.folder, "--base-port", 0, *options)
-        for line in output.splitlines():
-            if line.startswith("export "):
-                self.environment.update(word.partition("=")[::2] for word in shlex.split(line)[1:])
-        # The keys of `tenon bench` are hexadecimal, so most tablets of --tablets would stay empty.
-        for digit in "84c26ae13579bdf":
-            self.run("tablet", "split", "default", "--at", digit)
-        time.sleep(3)  # The leaders spread over the nodes.
-
-    def thread_times(self) -> Counter[tuple[str, str]]:
-        """Returns the nanoseconds of processor time, by kind and number of the thread."""
-        times: Counter[tuple[str, str]] = Counter()
-        for file in self.folder.glob("n*/pid"):
-            for task in Path("/proc", file.read_text().split()[0], "task").glob("*"):
-                # A thread may end meanwhile.
-                with contextlib.suppress(FileNotFoundError, ProcessLookupError):
-                    kind = KINDS.get((task / "comm").read_text().strip(), "other")
-                    times[kind, task.name] = int((task / "schedstat").read_text().split()[0])
-        return times
+def thread_times(cluster: Cluster) -> Counter[tuple[str, str]]:
+    """Returns the nanoseconds of processor time, by kind and number of the thread."""
+    times: Counter[tuple[str, str]] = Counter()
+    for process in cluster.processes():
+        for task in process.glob("task/*"):
+            # A thread may end meanwhile.
+            with contextlib.suppress(FileNotFoundError, ProcessLookupError):
+                kind = KINDS.get((task / "comm").read_text().strip(), "other")
+                times[kind, task.name] = int((task / "schedstat").read_text().split()[0])
+    return times
 
 
 def measure(cluster: Cluster, load: str, options: argparse.Namespace) -> list[str]:
@@ -83,9 +60,9 @@ def measure(cluster: Cluster, load: str, options: argparse.Namespace) -> list[st
     sizes = [f"--{name}={getattr(options, name)}" for name in ("seconds", "clients", "keys")]
     samples = []
     with ThreadPoolExecutor() as pool:
-        bench = pool.submit(cluster.run, "bench", "--json", "--workload", load, *sizes)
+        bench = pool.submit(cluster.tenon, "bench", "--json", "--workload", load, *sizes)
         while not bench.done():
-            samples.append((time.monotonic(), cluster.thread_times()))
+            samples.append((time.monotonic(), thread_times(cluster)))
             time.sleep(MARGIN / 2)
     report = json.loads(bench.result())
     if report["errors"]:
@@ -127,16 +104,18 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda *_: sys.exit(143))
     print_row("plan", "load", ["ops/s", "us/op", "on loop", *COLUMNS])
     for plan in options.plans:
-        with tempfile.TemporaryDirectory(prefix=".tenon-loop-", dir=options.dir) as folder:
-            cluster = Cluster(Path(folder).resolve() / "cluster")
-            try:
-                cluster.start(PLANS[plan] + options.setting)
-                for load in ("put", "get", "scan"):
-                    print_row(plan, load, measure(cluster, load, options))
-            finally:
-                if any(cluster.folder.glob("n*/pid")):
-                    cluster.run("cluster", "stop", "--dir", cluster.folder)
+        settings = PLANS[plan] + options.setting
+        with (
+            tempfile.TemporaryDirectory(prefix=".tenon-loop-", dir=options.dir) as folder,
+            Cluster(settings=settings, folder=Path(folder, "cluster")) as cluster,
+        ):
+            split_tablets(cluster)
+            for load in ("put", "get", "scan"):
+                print_row(plan, load, measure(cluster, load, options))
 
 
 if __name__ == "__main__":
-    main()
+    try:
+        main()
+    except Failure as failure:
+        sys.exit(f"loop-share: {failure}")

@@ -9,7 +9,8 @@ from collections.abc import Callable, Iterator
 from typing import NamedTuple
 
 from browser import Browser  # type: ignore[import-not-found]
-from cluster import TENON, Cluster, eventually  # type: ignore[import-not-found]
+from cluster import TENON, HTTPCluster
+from commands import eventually
 
 
 class Figure(NamedTuple):
@@ -26,16 +27,16 @@ def seconds_of(action: Callable[[], object]) -> float:
     return time.monotonic() - begin
 
 
-def console_link(cluster: Cluster, node: str) -> str:
+def console_link(cluster: HTTPCluster, node: str) -> str:
     return f"{cluster.origins[node]}/console#token={cluster.monitor}"
 
 
-def new_client(cluster: Cluster) -> Iterator[Figure]:
+def new_client(cluster: HTTPCluster) -> Iterator[Figure]:
     best = min(seconds_of(lambda: cluster.tenon("put", "a", "1")) for _ in range(3))
     yield Figure("seconds for a new client to connect and write", best, 0.3)
 
 
-def readiness(cluster: Cluster) -> Iterator[Figure]:
+def readiness(cluster: HTTPCluster) -> Iterator[Figure]:
     scrape = f"GET /metrics HTTP/1.1\r\nAuthorization: Bearer {cluster.monitor}\r\n\r\n"
     with contextlib.ExitStack() as stack:
         for number in range(800):
@@ -52,7 +53,7 @@ def readiness(cluster: Cluster) -> Iterator[Figure]:
     cluster.heal()
 
 
-def killed_leader(cluster: Cluster, browser: Browser) -> Iterator[Figure]:
+def killed_leader(cluster: HTTPCluster, browser: Browser) -> Iterator[Figure]:
     def seconds_after_kill(await_effect: Callable[[str], object]) -> float:
         leader = cluster.leader()
         browser.open(console_link(cluster, cluster.other_than(leader)), "3 of 3 nodes up")
@@ -66,7 +67,7 @@ def killed_leader(cluster: Cluster, browser: Browser) -> Iterator[Figure]:
     yield Figure("seconds until an open console shows a killed leader", seconds, 3)
 
 
-def no_quorum(cluster: Cluster) -> Iterator[Figure]:
+def no_quorum(cluster: HTTPCluster) -> Iterator[Figure]:
     def put() -> None:
         command = [TENON, "put", "a", "3", "--timeout", "2s"]
         done = subprocess.run(command, env=cluster.environment, capture_output=True, check=False)
@@ -77,7 +78,7 @@ def no_quorum(cluster: Cluster) -> Iterator[Figure]:
     yield Figure("seconds for a put with --timeout 2s and no quorum", seconds_of(put), 4)
 
 
-def late_node(cluster: Cluster) -> Iterator[Figure]:
+def late_node(cluster: HTTPCluster) -> Iterator[Figure]:
     def elections() -> int:
         return sum(node["counters"]["elections"] for node in cluster.full_status())
 
@@ -97,7 +98,7 @@ def late_node(cluster: Cluster) -> Iterator[Figure]:
     yield Figure("elections of 10,000 tablets after a node's pause of 0.8 s", max(0, count), 400)
 
 
-def large_page(cluster: Cluster, browser: Browser) -> Iterator[Figure]:
+def large_page(cluster: HTTPCluster, browser: Browser) -> Iterator[Figure]:
     link = console_link(cluster, "n1")
     browser.open(link, "All data is served")
     seconds = []
@@ -108,23 +109,14 @@ def large_page(cluster: Cluster, browser: Browser) -> Iterator[Figure]:
     yield Figure("seconds to open the console of 10,000 tablets", min(seconds), 1)
 
 
-@contextlib.contextmanager
-def running(*options: str) -> Iterator[Cluster]:
-    cluster = Cluster(*options)
-    try:
-        yield cluster
-    finally:
-        cluster.stop()
-
-
 def figures() -> Iterator[Figure]:
     with Browser() as browser:
-        with running("--enable-fault-injection") as cluster:
+        with HTTPCluster("--enable-fault-injection") as cluster:
             yield from new_client(cluster)
             yield from readiness(cluster)
             yield from killed_leader(cluster, browser)
             yield from no_quorum(cluster)
-        with running("--tablets", "10000") as cluster:
+        with HTTPCluster("--tablets", "10000") as cluster:
             yield from late_node(cluster)
             yield from large_page(cluster, browser)
 

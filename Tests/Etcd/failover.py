@@ -31,10 +31,10 @@ class Failover(ClusterTest):
         victim.process.send_signal(signal.SIGCONT)
 
     def kill_leader(self, fault="kill", remedy="restart"):
-        leader = self.leader()
-        self.cluster(fault, leader)
+        leader = self.cluster.leader("etcd")
+        self.cluster.control(fault, leader)
         self.progress(self.gateways)
-        self.cluster(remedy, leader)
+        self.cluster.control(remedy, leader)
 
     def pause_leader(self):
         self.kill_leader("pause", "resume")

@@ -37,7 +37,7 @@ class Kubernetes(ClusterTest):
                 run(*kubectl, "create", "configmap", names[-1])
         create_five()
         watch = Process(self, *kubectl, "get", "configmaps", "--watch", "--output", "name")
-        self.cluster("kill", self.leader())
+        self.cluster.control("kill", self.cluster.leader("etcd"))
         create_five()
         active(gateways).kill()
         create_five()
@@ -51,9 +51,9 @@ class Kubernetes(ClusterTest):
         checks, kills = Process(self, os.environ["CHECKS"], Gateway(self).ready().url), 0
         while checks.process.poll() is None:
             time.sleep(10)
-            leader, kills = self.leader(), kills + 1
-            self.cluster("kill", leader)
+            leader, kills = self.cluster.leader("etcd"), kills + 1
+            self.cluster.control("kill", leader)
             time.sleep(5)
-            self.cluster("restart", leader)
+            self.cluster.control("restart", leader)
         print(f"{checks.output()}{kills} leaders were killed")
         self.assertEqual(checks.process.returncode, 0)

@@ -78,7 +78,7 @@ class Patroni(ClusterTest):
         eventually("a replica runs", lambda: fetch(replica.api, "/replica"))
         active(gateways).kill()
         self.assert_roles_outlast_a_lease(primary, replica)
-        self.cluster("kill", self.leader())
+        self.cluster.control("kill", self.cluster.leader("etcd"))
         self.assert_roles_outlast_a_lease(primary, replica)
         count = "select count(*) from payments"
         paid = primary.sql(count)

@@ -1,63 +1,33 @@
-"""Starts nodes, gateways and etcd on loopback, and ends them after the test."""
+"""Starts gateways and etcd beside a cluster, and ends them after the test."""
 
 import base64
 import http.client
 import json
 import os
 import pathlib
-import random
 import shutil
 import signal
-import socket
 import subprocess
 import tempfile
-import time
 import unittest
 
-TENON, GATEWAY = os.environ["TENON_BINARY"], os.environ["TENON_GATEWAY_BINARY"]
-# These ports lie below those of local clusters and of outgoing connections.
-PORTS = iter(random.sample(range(12000, 19000), 7000))
+import commands
+from cluster import Cluster, request
+from commands import free_port, run
+
+GATEWAY = os.environ["TENON_GATEWAY_BINARY"]
 
 
-def free_port():
-    for port in PORTS:
-        with socket.socket() as probe:
-            try:
-                probe.bind(("127.0.0.1", port))
-            except OSError:
-                continue
-            return port
-    raise AssertionError("no port is free")
-
-
-def eventually(what, find, seconds=120):
-    """Returns the first true result. The limit only ends a test that hangs."""
-    end, failure = time.monotonic() + seconds, None
-    while time.monotonic() < end:
-        try:
-            if found := find():
-                return found
-        except (OSError, http.client.HTTPException) as error:
-            failure = error
-        time.sleep(0.1)
-    raise AssertionError(f"waited in vain until {what}: {failure}")
-
-
-def run(*words, status=0, **options):
-    done = subprocess.run(
-        list(map(str, words)), capture_output=True, text=True, timeout=900, check=False, **options)
-    assert status in (None, done.returncode), f"{words}: {done.returncode}\n{done.stdout}{done.stderr}"
-    return done
+def eventually(what, find):
+    """Returns the first true result, although a server may not answer meanwhile."""
+    errors = OSError, http.client.HTTPException
+    return commands.eventually(find, what=what, despite=errors, pause=0.1)
 
 
 def fetch(port, path, body=None):
     connection = http.client.HTTPConnection("127.0.0.1", port, timeout=30)
-    try:
-        connection.request("GET" if body is None else "POST", path, body)
-        answer = connection.getresponse()
-        text = answer.read().decode()
-    finally:
-        connection.close()
+    answer = request(connection, "GET" if body is None else "POST", path, body)
+    text = answer.body.decode()
     if answer.status != 200:
         raise OSError(f"{path}: {answer.status} {text}")
     return text
@@ -103,8 +73,8 @@ class Server(Process):
         eventually("the server is healthy", is_healthy)
         return self
 
-    def call(self, path, **request):
-        return json.loads(fetch(self.port, f"/v3/{path}", json.dumps(request, default=encoded)))
+    def call(self, path, **fields):
+        return json.loads(fetch(self.port, f"/v3/{path}", json.dumps(fields, default=encoded)))
 
     def revision(self):
         return int(self.call("kv/range", key=b"\0")["header"]["revision"])
@@ -159,23 +129,8 @@ class ClusterTest(unittest.TestCase):
         self.folder = pathlib.Path(tempfile.mkdtemp(prefix="tenon-etcd-"))
         if not os.environ.get("TENON_KEEP"):
             self.addCleanup(shutil.rmtree, self.folder)
-        self.environment = dict(os.environ)
-        self.addCleanup(self.cluster, "stop")
-        for line in self.cluster("start", "--base-port", "0").splitlines():
-            if line.startswith("export "):
-                self.environment.update([line.removeprefix("export ").split("=", 1)])
-
-    def tenon(self, *words):
-        return run(TENON, *words, env=self.environment).stdout
-
-    def cluster(self, *words):
-        return self.tenon("cluster", *words, "--dir", self.folder / "cluster")
-
-    def leader(self):
-        def find():
-            tablets = json.loads(self.tenon("tablet", "list", "--json"))
-            return next(tablet["leader"] for tablet in tablets if tablet["keyspace"] == "etcd")
-        return eventually("the keyspace has a leader", find)
+        self.cluster = self.enterContext(Cluster(folder=self.folder / "cluster"))
+        self.environment, self.tenon = self.cluster.environment, self.cluster.tenon
 
     def certificate(self):
         """Returns the files of a certificate for 127.0.0.1 that is its own authority."""

@@ -6,7 +6,7 @@ import shutil
 from axe_core_python.selenium import Axe
 from selenium import webdriver
 
-from cluster import PATIENCE, eventually
+from commands import PATIENCE, eventually
 
 SCREENS = ["overview", "keyspaces", "network", "tablets", "drills", "events"]
 # The colour scheme and the width of each look.

@@ -16,7 +16,8 @@ import subprocess
 import time
 import urllib.parse
 
-from cluster import PATIENCE, ROOT, ClusterTest, eventually, free_port
+from cluster import ROOT, ClusterTest
+from commands import PATIENCE, eventually, free_port
 
 # Above 1 MiB, curl waits for `100 Continue`, and nginx needs `client_max_body_size`.
 VALUE = b"line\r\n\r\n".ljust(1000, b".") * 1100

@@ -5,7 +5,7 @@ import os
 import pathlib
 
 from browser import LOOKS, SCREENS, Browser
-from cluster import ROOT, Cluster
+from cluster import ROOT, HTTPCluster
 
 # With ALL_LOOKS=FOLDER, all screens in all looks go to that folder as well, for a review.
 REVIEW = os.environ.get("ALL_LOOKS")
@@ -52,7 +52,7 @@ def main(cluster, browser):
         assert running.wait() == 0, "the drill has failed"
 
 
-cluster = Cluster("--topology", ROOT / "deploy/topologies/2-2-1.json", "--enable-fault-injection",
+cluster = HTTPCluster("--topology", ROOT / "deploy/topologies/2-2-1.json", "--enable-fault-injection",
                   "--serve-option", "memtable-bytes=4194304")
 try:
     with Browser() as browser:

@@ -8,7 +8,8 @@ import socket
 import ssl
 import subprocess
 
-from cluster import PATIENCE, TENON, Cluster, ClusterTest, eventually, free_port, request, reserve
+from cluster import TENON, HTTPCluster, ClusterTest, request
+from commands import PATIENCE, eventually, free_port, reserve
 
 
 def https(cluster, address, holder=None):
@@ -119,7 +120,7 @@ class Address(ClusterTest):
             self.skipTest("this machine has only loopback addresses")
         for options, with_token in ([], 401), (["--serve-option", "http-token-alone"], 200):
             port = free_port()
-            cluster = Cluster("--nodes", "1", "--serve-option", f"http=0.0.0.0:{port}", *options)
+            cluster = HTTPCluster("--nodes", "1", "--serve-option", f"http=0.0.0.0:{port}", *options)
             self.addCleanup(cluster.stop)
             address, login = (own[0], port), {"Authorization": f"Bearer {cluster.admin}"}
             self.assertEqual([

@@ -7,7 +7,8 @@ import re
 import socket
 import subprocess
 
-from cluster import PATIENCE, ROOT, ClusterTest, eventually, uuid7
+from cluster import ROOT, ClusterTest, uuid7
+from commands import PATIENCE, eventually
 
 KEYS = "/v1/kv/default"
 

@@ -6,7 +6,8 @@ import socket
 import subprocess
 from typing import Any
 
-from cluster import PATIENCE, TENON, ClusterTest, eventually, uuid7
+from cluster import TENON, ClusterTest, uuid7
+from commands import PATIENCE, eventually
 
 LONG = f"leaseMs={PATIENCE * 5000}"
 WAIT = f"{LONG}&waitMs={PATIENCE * 1000}"

@@ -4,7 +4,8 @@ import os
 import pathlib
 import subprocess
 
-from cluster import PATIENCE, ClusterTest, eventually
+from cluster import ClusterTest
+from commands import PATIENCE, eventually
 
 
 class OpenAPI(ClusterTest):

@@ -6,7 +6,8 @@ import subprocess
 import urllib.parse
 import urllib.request
 
-from cluster import ROOT, ClusterTest, eventually, free_port
+from cluster import ROOT, ClusterTest
+from commands import eventually, free_port
 
 FILES = ROOT / "deploy/monitoring"
 ALERTS = (FILES / "alerts.yml").read_text()

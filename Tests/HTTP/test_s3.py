@@ -12,7 +12,8 @@ import time
 
 import boto3
 
-from cluster import TENON, ClusterTest, eventually, free_port
+from cluster import TENON, ClusterTest
+from commands import eventually, free_port
 
 
 class Proxy(http.server.BaseHTTPRequestHandler):

@@ -10,7 +10,8 @@ from collections.abc import Iterator
 from typing import Any
 
 import jsonschema
-from cluster import PATIENCE, ROOT, TENON, ClusterTest, eventually, uuid7
+from cluster import ROOT, TENON, ClusterTest, uuid7
+from commands import PATIENCE, eventually
 
 COMPONENTS = json.loads((ROOT / "Sources/Server/CTenonSite/files/openapi.json").read_text())["components"]
 WATCH = f"/v1/watch/default?timeoutMs={PATIENCE * 1000}&"

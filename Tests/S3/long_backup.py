@@ -1,7 +1,6 @@
 """Makes a backup of many rounds in SeaweedFS, and restores it into a new cluster. See `run`."""
 
 import argparse
-import contextlib
 import hashlib
 import json
 import os
@@ -12,7 +11,7 @@ import sys
 import tempfile
 import time
 
-from cluster import TENON, Cluster
+from cluster import TENON, HTTPCluster
 from store import BUCKET, KEYS, Proxy, seaweedfs
 
 # The page tokens of SeaweedFS are keys, so XML escapes this path in them.
@@ -23,15 +22,6 @@ BEGIN = time.monotonic()
 
 def say(text):
     print(f"{time.monotonic() - BEGIN:4.0f} s  {text}", flush=True)
-
-
-@contextlib.contextmanager
-def new_cluster():
-    cluster = Cluster("--nodes", "1")
-    try:
-        yield cluster
-    finally:
-        cluster.stop()
 
 
 def use_key(key):
@@ -90,14 +80,14 @@ def check(rounds, proxy):
         proxy.expired_key = "first"
 
     use_key("first")
-    with new_cluster() as old:
+    with HTTPCluster("--nodes", 1) as old:
         back_up(old, range(rounds // 10))
         early_version, early_digest = last_round(old), digest(old)
         back_up(old, range(rounds // 10, rounds), halfway=change_key)
         last_round(old)
         assert listed_rounds(old, proxy) > rounds
         say(old.tenon("backup", "verify", "--from", LOCATION))
-        with new_cluster() as new:
+        with HTTPCluster("--nodes", 1) as new:
             restore(new, digest(old))
             restore(new, early_digest, "--at", early_version, into="early")
             last_round(old, "--full-every", "1ms")

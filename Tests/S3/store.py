@@ -10,7 +10,8 @@ import random
 import subprocess
 import threading
 
-from cluster import PATIENCE, eventually, free_port, request
+from cluster import request
+from commands import PATIENCE, eventually, free_port
 
 BUCKET = "bank"
 # The store accepts both keys, until the proxy lets one expire.

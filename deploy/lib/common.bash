@@ -3,6 +3,10 @@
 # Warnings are errors in the builds of these scripts. TENON_STRICT=0 allows them.
 export TENON_STRICT=${TENON_STRICT:-1}
 
+# Tests and benchmarks in Python share the modules of Tests/Support.
+PYTHONPATH=$(realpath -m "${BASH_SOURCE[0]%/*}/../../Tests/Support")${PYTHONPATH:+:$PYTHONPATH}
+export PYTHONPATH PYTHONDONTWRITEBYTECODE=1
+
 # The flags of every optimised build, so that tests and benchmarks run the program of the package.
 # With Swift's runtime inside the program, calls to it take no detour through the dynamic linker.
 release_flags=(--configuration release --static-swift-stdlib --disable-local-rpath
