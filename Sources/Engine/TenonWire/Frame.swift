@@ -12,6 +12,10 @@ package enum FrameKind: UInt8, Sendable, Hashable {
     case answer = 4
     /// Both directions: ``Goodbye``, the reason why the connection ends.
     case goodbye = 5
+    /// Client → node, in place of the hello: ``TunnelRequest``.
+    case tunnelRequest = 6
+    /// Both directions: the next bytes of the connection inside a tunnel.
+    case tunnelData = 7
     /// Peer → peer: ``PeerHello`` of the node that connects.
     case peerHello = 16
     /// Peer → peer: ``PeerHello`` of the node that accepts the connection.
@@ -43,6 +47,9 @@ package struct Frame: Hashable, Sendable {
         self.body = body
     }
 
+    /// The ID of the answer with which a node confirms a part of a long request. No request has
+    /// this ID.
+    package static let receiptID = RequestID(UInt64.max - 1)
     /// The size of the header, in bytes.
     package static let headerBytes = 17
     /// The part of the header that the length field counts, in bytes.

@@ -89,8 +89,8 @@ package struct ClientHello: Hashable, Sendable {
 
 /// A node's answer to the hello of a client.
 ///
-/// Layout: version 2 · cluster id 16 · node 4 · epoch 8 · cluster time 8 · fields of later
-/// versions, which this version ignores.
+/// Layout: version 2 · cluster id 16 · node 4 · epoch 8 · cluster time 8 · a byte 1, only if the
+/// node offers tunnels · fields of later versions, which this version ignores.
 package struct ServerWelcome: Hashable, Sendable {
     /// The highest protocol version that both ends support. Both ends use this version from now on.
     package var version: UInt16
@@ -101,6 +101,8 @@ package struct ServerWelcome: Hashable, Sendable {
     /// (Rule S3). Zero means that the node does not know the time yet. The node then sends a second
     /// welcome later.
     package var clusterTime: Timestamp
+    /// Whether the node accepts a ``TunnelRequest``.
+    package var offersTunnels = false
 
     package init(
         version: UInt16, cluster: ClusterID, node: NodeID, epoch: Epoch, clusterTime: Timestamp
@@ -118,6 +120,7 @@ package struct ServerWelcome: Hashable, Sendable {
         writer.identifier(node)
         writer.identifier(epoch)
         writer.identifier(clusterTime)
+        if offersTunnels { writer.uint8(1) }
     }
 
     package init(from body: Bytes) throws(DecodingError) {
@@ -127,6 +130,7 @@ package struct ServerWelcome: Hashable, Sendable {
         node = try reader.identifier(NodeID.self)
         epoch = try reader.identifier(Epoch.self)
         clusterTime = try reader.identifier(Timestamp.self)
+        if !reader.isAtEnd { offersTunnels = try reader.uint8() == 1 }
     }
 }
 
