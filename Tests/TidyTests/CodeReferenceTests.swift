@@ -16,17 +16,17 @@ struct CodeReferenceTests {
         }
     }
 
-    @Test("The table of modules shows the imports that the tests allow")
+    @Test("The tables of modules show each module in its layer")
     func modules() throws {
         let text = try #require(tree.text(of: "Docs/Concepts/Architecture.md"))
-        var shown: [String: Set<String>] = [:]
-        for row in text.matches(of: /(?m)^\| (`[^|]+) \| [^|]+ \| ([^|]+) \|$/) {
-            let imports = row.2.split(separator: ", ").filter { $0 != "–" }.map {
-                $0.starts(with: /C[A-Z]/) ? String($0) : "Tenon\($0)"
+        var shown: [String: Layer] = [:]
+        for section in text.split(separator: "\n### ") {
+            let layer = Layer(rawValue: String(section.prefix { $0 != "\n" }))
+            for row in section.matches(of: /(?m)^\| (`[^|]+) \|/) {
+                for module in row.1.matches(of: /`([^`]+)`/) { shown[String(module.1)] = layer }
             }
-            for module in row.1.matches(of: /`([^`]+)`/) { shown[String(module.1)] = Set(imports) }
         }
-        #expect(shown == HouseTable.all.mapValues(\.targets))
+        #expect(shown == Layer.ofModule)
     }
 
     @Test("A reference is found, and a name that the file lacks is reported")
@@ -38,8 +38,8 @@ struct CodeReferenceTests {
                 CodeReference(names: ["A.step", "B"], path: "M/F.swift"),
                 CodeReference(names: ["C", "D.run(_:)"], path: "M/Folder"),
             ])
-        let whole = SourceFile(path: "Sources/M/F.swift", text: "struct B { func step() {} }")
-        let part = SourceFile(path: "Sources/M/F.swift", text: "struct B { var steps = 0 }")
+        let whole = SourceFile(path: "Sources/L/M/F.swift", text: "struct B { func step() {} }")
+        let part = SourceFile(path: "Sources/L/M/F.swift", text: "struct B { var steps = 0 }")
         #expect(references[0].isValid(in: [whole]))
         #expect(!references[0].isValid(in: [part]))
         #expect(!references[1].isValid(in: [whole]))
@@ -49,7 +49,7 @@ struct CodeReferenceTests {
 /// Declarations that a document names, and the file or folder that has them.
 private struct CodeReference: Equatable {
     var names: [String]
-    /// The path below Sources.
+    /// The path, from the module's name on.
     var path: String
 
     /// The references of the form `Type.member` (`Module/File.swift`).
@@ -61,9 +61,7 @@ private struct CodeReference: Equatable {
     }
 
     func isValid(in files: [SourceFile]) -> Bool {
-        let candidates = files.filter {
-            $0.path == "Sources/\(path)" || $0.path.hasPrefix("Sources/\(path)/")
-        }
+        let candidates = files.filter { ($0.path + "/").contains("/\(path)/") }
         return names.allSatisfy { name in
             let member = name.prefix { $0 != "(" }.split(separator: ".").last.map(String.init) ?? ""
             let declaration = /\b(?:func|var|let|struct|class|enum|case|actor|init)\s+(\w+)/

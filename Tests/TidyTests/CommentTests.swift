@@ -7,7 +7,7 @@ struct CommentTests {
     @Test("Each module has a page")
     func pages() {
         let headings = ["## Purpose", "## Invariants", "## Where to read first"]
-        for module in SourceTree.current.folders(in: "Sources") where module.hasPrefix("Tenon") {
+        for module in Layer.ofModule.keys where module.hasPrefix("Tenon") {
             let hasPage = SourceTree.sources.contains { file in
                 file.module == module
                     && headings.allSatisfy { heading in

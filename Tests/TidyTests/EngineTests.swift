@@ -4,7 +4,7 @@ import Testing
 @Suite("The deterministic engine")
 struct EngineTests {
     private let files = SourceTree.sources.filter {
-        HouseTable.engineModules.contains($0.module)
+        Layer.deterministic.contains($0.module)
     }
 
     @Test("There is an engine to look at")

@@ -5,37 +5,51 @@ import Testing
 struct ImportTests {
     private let tree = SourceTree.current
 
-    @Test("The package declares no arrow that the table does not have")
+    @Test("The manifest follows the layers, and the libraries compile no server")
     func declaredArrows() throws {
-        let targets = try PackageDescription.ofThisPackage().targets
-        #expect(!targets.isEmpty)
-        for target in targets where target.type != "test" {
-            let row = try #require(
-                HouseTable.all[target.name], "the target \(target.name) is not in the table")
-            let declared = Set(target.dependencyNames)
-            let allowed = row.targets.union(row.products)
-            let extra = declared.subtracting(allowed).sorted()
+        let package = try PackageDescription.ofThisPackage()
+        let targets = package.targets.filter { $0.type != "test" }
+        #expect(Set(targets.map(\.name)) == Set(Layer.ofModule.keys))
+        for target in targets {
+            let extra = target.dependencyNames.filter { !Layer.allows(target.name, toImport: $0) }
             #expect(extra.isEmpty, "\(target.name) declares \(extra)")
         }
+        #expect(
+            package.modules(for: "TenonClient") == [
+                "CTenon", "COpenSSL", "TenonCore", "TenonWire", "TenonDispatch", "TenonText",
+                "TenonSecurity", "TenonClient",
+            ])
+        // The server, the node, the recovery and the backup each need one of these modules.
+        let server: Set = ["TenonRaft", "TenonCompression", "TenonDirectory", "TenonHTTP"]
+        #expect(server.isSubset(of: package.modules(for: "tenon")))
+        #expect(server.isDisjoint(with: package.modules(for: "TenonDrills")))
+        #expect(server.isDisjoint(with: package.modules(for: "tenon-gateway")))
     }
 
-    @Test("No source file imports what the table does not give its module")
+    @Test("No source file imports what its layer forbids")
     func importLines() {
         for file in SourceTree.sources {
-            guard let row = HouseTable.all[file.module] else {
-                Issue.record("\(file.path): the module \(file.module) is not in the table")
-                continue
-            }
-            for (module, line) in file.imports where !row.modules.contains(module) {
+            for (module, line) in file.imports where !Layer.allows(file.module, toImport: module) {
                 Issue.record("\(file.path):\(line): \(file.module) may not import \(module)")
             }
         }
     }
 
-    @Test("Every folder of Sources is a module of the table")
+    @Test(
+        "The layers forbid these imports",
+        arguments: [
+            ("TenonNode", "TenonText"), ("TenonNode", "TenonChecker"), ("TenonRaft", "NIOCore"),
+            ("TenonSimulator", "TenonClient"), ("TenonClient", "TenonAudit"),
+            ("TenonClient", "Foundation"), ("TenonServer", "TenonDrills"), ("tenon", "TenonEtcd"),
+            ("tenon", "COpenSSL"), ("Unknown", "TenonCore"),
+        ])
+    func forbidden(module: String, other: String) {
+        #expect(!Layer.allows(module, toImport: other))
+    }
+
+    @Test("Every folder of Sources is a layer")
     func folders() {
-        let strange = tree.folders(in: "Sources").filter { HouseTable.all[$0] == nil }
-        #expect(strange.isEmpty)
+        #expect(tree.folders(in: "Sources") == Layer.allCases.map(\.rawValue).sorted())
     }
 
     @Test("An import is found behind attributes, access levels and kinds")
@@ -77,6 +91,12 @@ struct PackageDescription: Decodable {
     }
 
     var targets: [Target]
+
+    /// The targets of this package that a user of the target `name` compiles.
+    func modules(for name: String) -> Set<String> {
+        guard let target = targets.first(where: { $0.name == name }) else { return [] }
+        return Set([name] + target.dependencyNames.flatMap(modules))
+    }
 
     /// - Throws: when the toolchain cannot read the manifest.
     static func ofThisPackage() throws -> PackageDescription {
