@@ -11,6 +11,29 @@ export PYTHONPATH PYTHONDONTWRITEBYTECODE=1
 # With Swift's runtime inside the program, calls to it take no detour through the dynamic linker.
 release_flags=(--configuration release --static-swift-stdlib --disable-local-rpath
     -Xlinker -z -Xlinker relro -Xlinker -z -Xlinker now)
+# Debug information changes no instruction. TENON_DEBUG_INFO=1 adds it, as deploy/package does.
+[ "${TENON_DEBUG_INFO:-0}" = 1 ] || release_flags+=(-debug-info-format none)
+
+frontend=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)/frontend
+
+# Sets `frontend_flags`, with which a build uses the script `frontend`. $@ are flags of swiftc.
+use_frontend() {
+    # The driver would look for the toolchain's libraries beside the script.
+    local resources
+    resources=$(swiftc -print-target-info "$@" | awk -F '"' '$2 == "runtimeResourcePath" { print $4 }')
+    frontend_flags=(-Xswiftc -driver-use-frontend-path -Xswiftc "$frontend"
+        -Xswiftc -resource-dir -Xswiftc "$resources")
+}
+
+# Builds the product $1 for a release, and sets `built` to its path. $2… are further flags.
+build_product() {
+    require_swift
+    require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
+    use_frontend -static-stdlib
+    local flags=(--package-path "$root" "${release_flags[@]}" "${frontend_flags[@]}" "${@:2}")
+    build "$1" "${flags[@]}" --product "$1"
+    built=$(swift build "${flags[@]}" --show-bin-path)/$1
+}
 
 # Stops with one line that says what is wrong and what to do.
 fail() {
@@ -116,10 +139,8 @@ build_release() {
         tenon=$TENON_BINARY
         return
     fi
-    require_swift
-    require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
-    build "tenon" --package-path "$root" "${release_flags[@]}" --product tenon
-    tenon=$(swift build --package-path "$root" "${release_flags[@]}" --show-bin-path)/tenon
+    build_product tenon
+    tenon=$built
 }
 
 # Builds tenon-gateway and sets `gateway` to its path. The arguments are further flags of the build.
@@ -131,11 +152,8 @@ build_gateway() {
         [ -x "$gateway" ] || fail "TENON_GATEWAY_BINARY=$gateway is no program"
         return
     fi
-    require_swift
-    require_packages libssl-dev pkg-config
-    local flags=(--package-path "$root" "${release_flags[@]}" "$@")
-    build "tenon-gateway" "${flags[@]}" --product tenon-gateway
-    gateway=$(swift build "${flags[@]}" --show-bin-path)/tenon-gateway
+    build_product tenon-gateway "$@"
+    gateway=$built
 }
 
 # Builds what a drill needs, by its arguments: for --negative-control a program that can break its
@@ -159,13 +177,8 @@ build_planted() {
         tenon=$TENON_PLANTED_BINARY
         return
     fi
-    require_swift
-    require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
-    local flags
-    flags=(--package-path "$root" "${release_flags[@]}" --traits PlantedFaults
-        --scratch-path "$root/.build-planted")
-    build "tenon with planted faults" "${flags[@]}" --product tenon
-    tenon=$(swift build "${flags[@]}" --show-bin-path)/tenon
+    build_product tenon --traits PlantedFaults --scratch-path "$root/.build-planted"
+    tenon=$built
 }
 
 # Prints the commit of the previous release: its tag, or in a clone without tags the first commit

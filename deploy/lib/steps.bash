@@ -52,3 +52,10 @@ stop_lanes() {
 
 # Leaves the calling lane only the processor time that no other lane wants.
 yield_processors() { renice --priority 19 --pid "$BASHPID" > /dev/null; }
+
+# Makes all later steps print their names and commands, and run nothing.
+# shellcheck disable=SC2317,SC2329
+only_print_steps() {
+    step() { echo "$1: ${*:2}"; }
+    side_by_side() { for lane in "$@"; do ("$lane"); done; }
+}

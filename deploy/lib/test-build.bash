@@ -12,13 +12,9 @@ readonly checked=.build-checked
 
 # Runs `swift $1` on the checked build. Different flags would compile everything again.
 swift_checked() {
-    # The driver would look for the toolchain's libraries beside the frontend.
-    local resources
-    resources=$(swiftc -print-target-info | awk -F '"' '$2 == "runtimeResourcePath" { print $4 }')
+    use_frontend
     tuned_swift "$1" "${whole_modules[@]}" --traits PlantedFaults --scratch-path "$checked" \
-        -Xswiftc -driver-use-frontend-path -Xswiftc "$PWD/deploy/lib/optimise-engine" \
-        -Xswiftc -resource-dir -Xswiftc "$resources" \
-        --explicit-target-dependency-import-check error "${@:2}"
+        "${frontend_flags[@]:?}" --explicit-target-dependency-import-check error "${@:2}"
 }
 
 # Runs tests of the build in the folder $1, and fails if no test matches the filters.

@@ -1,0 +1,75 @@
+# shellcheck shell=bash
+# The parts of `deploy/test --long`: all checks that CI omits. Each part builds what it needs.
+# The parts run one after another, because many of them judge real time.
+
+readonly long_parts=(thread address fuzz s3 kubernetes patroni clients packages platforms
+    benchmarks cost hosts network drills verdicts responsiveness aging soak sweep)
+
+# Runs the command $@ with the release program as its last argument.
+with_release() {
+    build_release
+    "$@" "${tenon:?}"
+}
+
+long_thread() { test_sanitized thread; }
+long_address() { test_sanitized address; }
+
+long_fuzz() {
+    build_checked
+    step "fuzz the parsers" Tests/Fuzz/run
+}
+
+long_s3() { step "restore from a real S3 server" Tests/S3/run; }
+long_kubernetes() { step "run Kubernetes on the gateway" Tests/Etcd/run kubernetes; }
+long_patroni() { step "run Patroni on the gateway" Tests/Etcd/run postgres; }
+long_clients() { step "use HTTP from other languages" Tests/HTTP/run clients; }
+
+long_packages() {
+    step "install the package and the image" Tests/Package/run
+    step "build programs from a git URL" Tests/Package/client
+}
+
+long_platforms() { step "check other platforms" with_release Tests/Platforms/run; }
+long_benchmarks() { step "build the benchmarks" tuned_swift build --package-path Benchmarks; }
+long_cost() { step "count the cost of operations" Benchmarks/cost; }
+long_hosts() { step "drill five hosts, with all controls" Tests/Hosts/run; }
+long_network() { step "drill a kernel network" deploy/drills/network; }
+
+long_drills() {
+    step "run all drills and their controls" deploy/drills/all
+    step "drill the gateway" deploy/drills/gateway
+    step "run the control of the gateway" deploy/drills/gateway --negative-control
+    step "drill a migration from etcd" deploy/drills/migrate
+}
+
+long_verdicts() { step "tell slow nodes from a paused machine" Tests/Verdicts/run; }
+long_responsiveness() { step "check the bounds for speed" Benchmarks/responsiveness; }
+long_aging() { step "check that costs follow the live data" Benchmarks/aging; }
+
+long_soak() {
+    step "try as a new user would" deploy/try
+    step "soak three nodes" deploy/soak
+}
+
+long_sweep() {
+    build_checked
+    step "sweep all scenarios" sweep 9999 --minutes 10
+    step "sweep combinations for longer" sweep 9999 --minutes 10 --scenario combined
+}
+
+# Runs the parts $@. After a failed part, the others still run.
+test_long() {
+    local part failed=() status
+    for part in "$@"; do
+        set +e
+        (
+            set -e
+            trap stop_lanes EXIT
+            "long_$part"
+        )
+        status=$?
+        set -e
+        [ $status -eq 0 ] || failed+=("$part")
+    done
+    [ ${#failed[@]} -eq 0 ] || fail "to repeat the failed parts: deploy/test --long ${failed[*]}"
+}
