@@ -144,6 +144,8 @@ package enum Mark: Int, CaseIterable, Sendable {
     case rangeReplacedBySnapshot
     case higherEpochDoubted
     case entriesAwaitedLink
+    case messageSentInPieces
+    case writeAwaitedLine
     case messageTooLongDropped
     case historyHeldForScan
     case storeReadRepeated

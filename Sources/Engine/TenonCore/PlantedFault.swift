@@ -340,6 +340,14 @@ package enum PlantedFault: Sendable {
     case remoteSizesIgnored
     /// A busy node sends snapshots at full speed (Rule Q4).
     case snapshotsUnpaced
+    /// A node sends entries and snapshots whole, whatever the line carries (Rule Q5).
+    case flowControlOff
+    /// A leader takes entries for lost if a heartbeat has passed them (Rule Q5).
+    case passedEntriesRepeated
+    /// Entries leave a full link for a relay as soon as a heartbeat is late (Rule Q5).
+    case relayTakesFullLink
+    /// A leader proposes all writes in their order, although its lines are full (Rule Q5).
+    case writesIgnoreLines
     /// A node encrypts with a new key before the key is durable (Rule K1).
     case keyUsedBeforeSaved
     /// A node deletes an old key that a table still needs (Rule K2).
@@ -413,6 +421,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .admissionOff, .principalsShareQueue, .weightIgnored, .rateUndivided,
                 .remoteSizesIgnored, .snapshotsUnpaced:
                 true
+            case .passedEntriesRepeated, .relayTakesFullLink, .writesIgnoreLines: true
             case .loadIgnoresPolicy: true
             case .loadSplitsUnasked, .loadSplitsStay, .closedKeyspaceServes, .dropLeavesMajority:
                 true

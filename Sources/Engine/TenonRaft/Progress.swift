@@ -199,6 +199,9 @@ struct Progress: Sendable {
         becomeProbe(next: max(match, min(answer.received, next.previous)).next, round: round)
     }
 
+    /// Records that the heartbeat of `round` has passed appends on their way.
+    mutating func passed(by round: UInt64) { sentRound = round }
+
     /// Records that the follower has lost its entries after `index` (Rule L7).
     mutating func lost(after index: LogIndex, round: UInt64) {
         guard index < match else { return }

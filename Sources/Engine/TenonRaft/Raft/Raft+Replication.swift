@@ -91,8 +91,8 @@ extension Raft {
                 reached(.snapshotInsteadOfLongLog)
                 return wantSnapshot(for: position)
             }
-            let entries = log.entries(
-                from: next, through: log.lastIndex, bytesMax: configuration.messageBytesMax)
+            let space = min(configuration.messageBytesMax, leadership.progress[position].linkSpace)
+            let entries = log.entries(from: next, through: log.lastIndex, bytesMax: space)
             leadership.progress[position].sent(
                 count: entries.count, bytes: entries.reduce(0) { $0 + $1.encodedBytes },
                 round: leadership.lastRound)
@@ -161,6 +161,35 @@ extension Raft {
         guard leadership.progress.contains(where: { $0.linkSpace <= 0 }) else { return [] }
         return leadership.progress.filter { $0.waitsForLink(last: log.lastIndex, configuration) }
             .map(\.member.node)
+    }
+
+    /// Tells the leader that its last heartbeat to `follower` may arrive before earlier appends. The
+    /// answer then does not show that these appends are lost.
+    package mutating func noteHeartbeatPassed(to follower: ReplicaID) {
+        guard role == .leader, let position = leadership.position(of: follower) else { return }
+        leadership.progress[position].passed(by: leadership.lastRound)
+    }
+
+    /// Returns the bytes of new entries that could leave now for enough followers to commit. Returns
+    /// nil if too few followers take entries at all, so that links are not the obstacle.
+    ///
+    /// - Parameter space: the bytes that the link to a node takes; nil if the link is down.
+    package func spaceForCommit(_ space: (NodeID) -> Int?) -> Int? {
+        guard role == .leader else { return nil }
+        let bytes = membership.commitValue { voter -> Int in
+            guard let position = leadership.position(of: voter) else { return .max }
+            let progress = leadership.progress[position]
+            guard progress.state != .snapshot, !progress.isLogFull,
+                var left = space(progress.member.node)
+            else { return -1 }
+            var index = log.lastIndex
+            while left > 0, left < .max, index > max(progress.sentThrough, log.base.index) {
+                left -= log[index].encodedBytes
+                index = index.previous
+            }
+            return max(0, left)
+        }
+        return bytes.flatMap { $0 < 0 ? nil : $0 }
     }
 
     // MARK: Answers
