@@ -168,10 +168,10 @@ let tools: [Target] = [
     .executableTarget(
         name: "tenon",
         dependencies: [
-            "TenonDataCommands", "TenonTerminal", "TenonAudit", "TenonAuthority", "TenonSecurity",
-            "TenonOperations", "TenonDrills", "TenonLocalCluster", "TenonServer", "TenonClient",
-            "TenonText", "TenonBackup", "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire",
-            "TenonCore", .argumentParser, .logging, .unixSignals,
+            "TenonDrillSuite", "TenonDataCommands", "TenonTerminal", "TenonAudit", "TenonAuthority",
+            "TenonSecurity", "TenonOperations", "TenonDrills", "TenonLocalCluster", "TenonServer",
+            "TenonClient", "TenonText", "TenonBackup", "TenonPlacement", "TenonNode",
+            "TenonRecovery", "TenonWire", "TenonCore", .argumentParser, .logging, .unixSignals,
         ]),
 ]
 
@@ -188,13 +188,19 @@ let testing: [Target] = [
     .target(
         name: "TenonLocalCluster",
         dependencies: [
-            "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonServer", "TenonClient",
-            "TenonText", "TenonNode", "TenonRecovery", "TenonStore", "TenonCompression",
-            "TenonWire", "TenonCore", "CTenon",
+            "TenonAuthority", "TenonSecurity", "TenonClient", "TenonText", "TenonWire", "TenonCore",
+            "CTenon", .nioCore, .nioPosix,
         ]),
     .target(
         name: "TenonDrills",
         dependencies: [
+            "TenonLocalCluster", "TenonChecker", "TenonClient", "TenonSecurity", "TenonText",
+            "TenonWire", "TenonCore", .nioCore,
+        ]),
+    .target(
+        name: "TenonDrillSuite",
+        dependencies: [
+            "TenonDrills", "TenonServer", "TenonNode", "TenonStore", "TenonCompression",
             "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
             "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
             "TenonRecovery", "TenonWire", "TenonCore", .nioCore,
@@ -283,8 +289,8 @@ let tests: [Target] = [
     .testTarget(
         name: "TenonDrillsTests",
         dependencies: [
-            "TenonDrills", "TenonLocalCluster", "TenonChecker", "TenonClient", "TenonNode",
-            "TenonDirectory", "TenonRecovery", "TenonStore", "TenonWire", "TenonCore",
+            "TenonDrillSuite", "TenonDrills", "TenonLocalCluster", "TenonChecker", "TenonClient",
+            "TenonNode", "TenonDirectory", "TenonRecovery", "TenonStore", "TenonWire", "TenonCore",
         ]),
     .testTarget(
         name: "TenonCommandTests",
@@ -302,8 +308,9 @@ let tests: [Target] = [
     .testTarget(
         name: "EndToEndTests",
         dependencies: [
-            "TenonAuthority", "TenonSecurity", "TenonText", "TenonWire", "TenonDrills",
-            "TenonLocalCluster", "TenonClient", "TenonDispatch", "TenonChecker", "TenonCore",
+            "TenonDrillSuite", "TenonAuthority", "TenonSecurity", "TenonText", "TenonWire",
+            "TenonDrills", "TenonLocalCluster", "TenonClient", "TenonDispatch", "TenonChecker",
+            "TenonCore",
         ]),
 ]
 

@@ -1,4 +1,5 @@
 import Foundation
+import TenonDrillSuite
 import TenonLocalCluster
 import Testing
 

@@ -3,6 +3,7 @@ import TenonCore
 import TenonLocalCluster
 import Testing
 
+@testable import TenonDrillSuite
 @testable import TenonDrills
 @testable import TenonStore
 

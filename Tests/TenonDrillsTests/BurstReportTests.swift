@@ -1,5 +1,6 @@
 import Testing
 
+@testable import TenonDrillSuite
 @testable import TenonDrills
 
 @Suite struct BurstReportTests {

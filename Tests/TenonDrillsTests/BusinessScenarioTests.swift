@@ -2,6 +2,7 @@ import TenonClient
 import TenonCore
 import Testing
 
+@testable import TenonDrillSuite
 @testable import TenonDrills
 @testable import TenonLocalCluster
 

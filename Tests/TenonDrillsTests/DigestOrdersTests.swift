@@ -2,6 +2,7 @@ import TenonCore
 import TenonWire
 import Testing
 
+@testable import TenonDrillSuite
 @testable import TenonDrills
 
 /// The moments at which the drill `bit-flip` orders a content digest.

@@ -5,6 +5,7 @@ import TenonNode
 import TenonWire
 import Testing
 
+@testable import TenonDrillSuite
 @testable import TenonDrills
 @testable import TenonLocalCluster
 

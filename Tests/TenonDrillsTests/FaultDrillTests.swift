@@ -3,6 +3,7 @@ import TenonChecker
 import TenonCore
 import Testing
 
+@testable import TenonDrillSuite
 @testable import TenonDrills
 @testable import TenonLocalCluster
 

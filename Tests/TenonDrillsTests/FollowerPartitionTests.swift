@@ -2,6 +2,7 @@ import TenonCore
 import TenonWire
 import Testing
 
+@testable import TenonDrillSuite
 @testable import TenonDrills
 
 /// The transfers of leadership that the drill `partition` makes while a follower is disconnected.

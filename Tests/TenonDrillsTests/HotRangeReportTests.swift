@@ -1,6 +1,7 @@
 import TenonCore
 import Testing
 
+@testable import TenonDrillSuite
 @testable import TenonDrills
 
 @Suite struct HotRangeReportTests {

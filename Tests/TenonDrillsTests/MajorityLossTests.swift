@@ -6,6 +6,7 @@ import TenonRecovery
 import TenonWire
 import Testing
 
+@testable import TenonDrillSuite
 @testable import TenonDrills
 @testable import TenonLocalCluster
 

@@ -4,6 +4,7 @@ import TenonCore
 import TenonLocalCluster
 import Testing
 
+@testable import TenonDrillSuite
 @testable import TenonDrills
 
 /// The model of the drill `everything` accepts a right history, and names each wrong change of it.

@@ -2,6 +2,7 @@ import TenonChecker
 import TenonCore
 import Testing
 
+@testable import TenonDrillSuite
 @testable import TenonDrills
 
 @Suite("The gaps of a round")

@@ -3,6 +3,7 @@ import TenonChecker
 import TenonCore
 import Testing
 
+@testable import TenonDrillSuite
 @testable import TenonDrills
 
 /// All times are milliseconds. The load lasts for 30 s, and the fault begins after 10 s.

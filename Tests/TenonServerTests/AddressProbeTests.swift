@@ -1,7 +1,7 @@
 import TenonClient
 import Testing
 
-@testable import TenonServer
+@testable import TenonLocalCluster
 
 /// The probe before a recovery.
 @Suite struct AddressProbeTests {

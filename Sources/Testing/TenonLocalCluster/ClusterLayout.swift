@@ -28,7 +28,7 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
     /// The nodes, in the order of the numbers in their names.
     package var nodes: [Node]
     /// The nodes that formed the cluster; nil while they are the same as ``nodes``.
-    var founders: [Node]?
+    package var founders: [Node]?
     /// The `--cluster` list of all nodes after their move; nil if they have not moved.
     var movedList: String?
     /// The number of data tablets; nil for the default of `tenon serve`.
@@ -213,7 +213,7 @@ extension ClusterLayout {
         return layout
     }
 
-    func write(to path: String) throws(ClusterError) {
+    package func write(to path: String) throws(ClusterError) {
         let text: String
         do throws(JSONError) {
             text = try JSONText.encode(self, pretty: true)

@@ -1,6 +1,5 @@
 package import TenonClient
 package import TenonCore
-internal import TenonOperations
 package import TenonWire
 
 /// Reads the state of a local cluster from its nodes.

@@ -1,5 +1,4 @@
 internal import Glibc
-internal import TenonServer
 
 /// Methods that stop, kill, pause and resume nodes.
 extension LocalCluster {
@@ -85,17 +84,6 @@ extension LocalCluster {
         guard await process.ends(withinSeconds: seconds) else { return false }
         try LocalFile.remove(pidPath(of: node))
         return true
-    }
-
-    /// Blocks each look-up of the names of `silent`, and lets all other names resolve. The nodes
-    /// must accept faults.
-    package func silenceNames(of silent: [Node]) throws(ClusterError) {
-        for (peer, number) in zip(layout.nodes, numbers) {
-            for node in layout.nodes {
-                let mark = FaultyNames.mark(of: number, in: dataPath(of: node))
-                try silent.contains(peer) ? LocalFile.write("", to: mark) : LocalFile.remove(mark)
-            }
-        }
     }
 
     private func running(_ node: Node) throws(ClusterError) -> ProcessIdentity {

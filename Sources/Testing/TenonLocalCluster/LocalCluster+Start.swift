@@ -1,6 +1,5 @@
 internal import Glibc
 internal import TenonAuthority
-internal import TenonServer
 
 /// The creation and the start of a cluster.
 extension LocalCluster {
@@ -117,7 +116,8 @@ extension LocalCluster {
             cluster = LocalCluster(
                 directory: root, layout: try ClusterLayout(request), program: request.program)
         }
-        for node in cluster.layout.nodes where try !node.canListen {
+        for node in cluster.layout.nodes
+        where try !LoopbackPorts.isFree(node.port, on: LoopbackHost(ofAddress: node.address)) {
             throw .portInUse(address: node.address)
         }
         if !LocalFile.exists(file) {
@@ -170,9 +170,9 @@ extension LocalCluster {
 
     /// Waits until a started node accepts connections.
     private func awaitListening(_ node: Node) async throws {
-        let address = try NetworkAddress(parsing: node.address, setting: node.name)
+        let (host, port) = (LoopbackHost(ofAddress: node.address).rawValue, try node.port)
         let deadline = ContinuousClock.now + .seconds(LocalCluster.startSecondsMax)
-        while await !AddressProbe.answers(at: address) {
+        while await !AddressProbe.answers(at: host, port: port) {
             try requireRunning(node)
             guard ContinuousClock.now < deadline else {
                 throw ClusterError.notServing(
@@ -218,18 +218,20 @@ extension ClusterLayout.Node {
     /// other nodes have formed the cluster.
     var isToJoin: Bool { witness == true && number == nil }
 
-    /// Whether the port of the node is free on this machine.
-    fileprivate var canListen: Bool {
+    fileprivate var port: Int {
         get throws(ClusterError) {
             guard let port = address.split(separator: ":").last.flatMap({ Int($0) }) else {
                 throw .badSetting("\(name)=\(address) has no port")
             }
-            return try LoopbackPorts.isFree(port, on: LoopbackHost(ofAddress: address))
+            return port
         }
     }
 }
 
 extension ClusterLayout {
+    /// The usual distance of the HTTP port from the port of its node.
+    private static let httpPortDistance = 100
+
     /// Creates the layout of a new cluster on the loopback address.
     fileprivate init(_ request: LocalCluster.Request) throws(ClusterError) {
         let count = request.topology?.nodes.count ?? request.nodes ?? LocalCluster.defaultNodes
@@ -271,7 +273,7 @@ extension ClusterLayout {
     /// `tenon serve` if possible.
     func freeHTTPAddress(beside port: Int, on host: LoopbackHost) throws(ClusterError) -> String {
         let planned = Set(nodes.flatMap { [$0.address, $0.http] } + [host.address(port: port)])
-        let usual = port + HTTPSettings.portDistance
+        let usual = port + Self.httpPortDistance
         if !planned.contains(host.address(port: usual)), try claim(usual, on: host) {
             return host.address(port: usual)
         }

@@ -98,5 +98,5 @@ public struct LocalCluster: Hashable, Sendable {
     package func logPath(of node: Node) -> String { folder(of: node) + "/log" }
     func pidPath(of node: Node) -> String { folder(of: node) + "/pid" }
 
-    static func layoutPath(in directory: String) -> String { directory + "/cluster.json" }
+    package static func layoutPath(in directory: String) -> String { directory + "/cluster.json" }
 }

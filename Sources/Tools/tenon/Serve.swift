@@ -2,7 +2,7 @@ internal import ArgumentParser
 internal import Foundation
 internal import Logging
 internal import TenonCore
-internal import TenonDrills
+import TenonDrillSuite
 import TenonServer
 import TenonTerminal
 import TenonText

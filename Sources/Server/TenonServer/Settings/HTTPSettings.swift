@@ -8,7 +8,7 @@ package struct HTTPSettings: Hashable, Sendable {
     }
 
     /// The distance of the default port from the port of `--listen`.
-    package static let portDistance = 100
+    static let portDistance = 100
 
     private var choice = Choice.standard
     /// The names of proxies, from `--http-host`.

@@ -174,10 +174,10 @@ public struct Drill: Sendable {
 }
 
 /// The error of a drill whose load writes nothing, because such a drill proves nothing.
-struct DrillError: Error, CustomStringConvertible {
-    let description: String
+package struct DrillError: Error, CustomStringConvertible {
+    package let description: String
 
-    init(_ description: String) { self.description = description }
+    package init(_ description: String) { self.description = description }
 }
 
 /// Counts the failed operations of the load, and keeps the last error.

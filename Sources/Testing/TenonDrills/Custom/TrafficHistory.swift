@@ -11,7 +11,7 @@ import TenonWire
 ///
 /// A client repeats a write whose answer is missing. All attempts have the same session, and count
 /// as one write that began with the first attempt (Rule S3).
-final class TrafficHistory: Sendable {
+package final class TrafficHistory: Sendable {
     /// A connection of the client. The numbers of requests are unique only within a connection.
     struct Connection: Sendable {
         fileprivate let history: TrafficHistory

@@ -2,7 +2,7 @@ import TenonSecurity
 import Glibc
 import Synchronization
 import TenonCore
-import TenonLocalCluster
+package import TenonLocalCluster
 import TenonWire
 
 /// A proxy between clients and a node on this machine, which loses answers at random.
@@ -19,7 +19,7 @@ import TenonWire
 ///
 /// The proxy can read the frames because a local cluster has the keys of both ends. Each connection
 /// has two threads, which copy the requests and the answers.
-final class ClientProxy: Sendable {
+package final class ClientProxy: Sendable {
     struct Configuration: Sendable {
         /// The node's `HOST:PORT`, on the loopback address.
         var target: String
@@ -35,7 +35,7 @@ final class ClientProxy: Sendable {
     }
 
     /// A value of ``Configuration/dropsOneIn`` with which practically no answer is lost.
-    static let never = 1 << 62
+    package static let never = 1 << 62
     /// An address without a listener. Directories contain this address for hidden nodes.
     private static let nowhere = "127.0.0.1:1"
 
@@ -57,7 +57,7 @@ final class ClientProxy: Sendable {
 
     /// Starts a proxy for each node. A client that connects to a proxy finds the other proxies
     /// in the directory. The client cannot reach the nodes in `hidden`.
-    static func starting(
+    package static func starting(
         to cluster: LocalCluster, hiding hidden: [String] = [], dropsOneIn: Int = never,
         seed: UInt64 = 1, traffic: TrafficHistory? = nil
     ) throws(ClusterError) -> [ClientProxy] {
@@ -93,10 +93,10 @@ final class ClientProxy: Sendable {
     }
 
     /// The `HOST:PORT` for clients.
-    var address: String { "127.0.0.1:\(port)" }
+    package var address: String { "127.0.0.1:\(port)" }
 
     /// The number of lost answers.
-    var dropped: Int { state.withLock { $0.dropped } }
+    package var dropped: Int { state.withLock { $0.dropped } }
 
     /// Sets the addresses that later directories contain. The caller knows them only when all
     /// proxies listen.
@@ -105,7 +105,7 @@ final class ClientProxy: Sendable {
     }
 
     /// Takes the new addresses of nodes, by their old addresses.
-    func follow(_ moves: [String: String]) {
+    package func follow(_ moves: [String: String]) {
         state.withLock { state in
             let old = state.configuration
             state.configuration.target = moves[old.target] ?? old.target
@@ -121,7 +121,7 @@ final class ClientProxy: Sendable {
     }
 
     /// Ends the listener and all connections. The threads then end by themselves.
-    func stop() {
+    package func stop() {
         let open = state.withLock { state in
             state.isStopped = true
             return state.sockets

@@ -1,4 +1,5 @@
-import TenonClient
+import TenonChecker
+package import TenonClient
 import TenonCore
 
 /// Reads of the stored data after a round, for the comparison with the acknowledged writes.
@@ -8,7 +9,7 @@ extension Keyspace {
     private static let readBackTimeout = Duration.seconds(30)
 
     /// Returns the current value of each key; nil for a key without a value.
-    func contents(of keys: [Bytes]) async throws(TenonError) -> [Bytes: StoredValue?] {
+    package func contents(of keys: [Bytes]) async throws(TenonError) -> [Bytes: StoredValue?] {
         var contents: [Bytes: StoredValue?] = [:]
         for start in stride(from: 0, to: keys.count, by: Keyspace.keysOfReadMax) {
             let part = Array(keys[start..<min(start + Keyspace.keysOfReadMax, keys.count)])

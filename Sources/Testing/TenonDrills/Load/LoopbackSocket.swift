@@ -3,8 +3,8 @@ import Glibc
 import TenonLocalCluster
 
 /// A blocking TCP socket on the loopback address, for ``ClientProxy``.
-struct LoopbackSocket: Hashable, Sendable {
-    let descriptor: Int32
+package struct LoopbackSocket: Hashable, Sendable {
+    package let descriptor: Int32
 
     private static let chunkBytes = 64 << 10
 
@@ -19,7 +19,7 @@ struct LoopbackSocket: Hashable, Sendable {
 
     /// Connects to `HOST:PORT` on the loopback address, and ignores the host. Returns nil if
     /// nothing listens on the port.
-    static func connected(to address: String) -> LoopbackSocket? {
+    package static func connected(to address: String) -> LoopbackSocket? {
         guard let port = address.split(separator: ":").last.flatMap({ UInt16($0) }),
             let socket = try? make()
         else { return nil }
@@ -60,7 +60,7 @@ struct LoopbackSocket: Hashable, Sendable {
     }
 
     /// Waits for bytes. Returns nil at the end of the stream or after an error.
-    func read() -> [UInt8]? {
+    package func read() -> [UInt8]? {
         let bytes = unsafe [UInt8](unsafeUninitializedCapacity: LoopbackSocket.chunkBytes) {
             buffer, count in
             var received = 0
@@ -73,7 +73,7 @@ struct LoopbackSocket: Hashable, Sendable {
     }
 
     /// Sends all bytes. Returns false if the connection is broken.
-    func write(_ bytes: [UInt8]) -> Bool {
+    package func write(_ bytes: [UInt8]) -> Bool {
         var sent = 0
         while sent < bytes.count {
             let count = unsafe bytes.withUnsafeBytes { buffer in
@@ -88,9 +88,9 @@ struct LoopbackSocket: Hashable, Sendable {
 
     /// Ends both directions of the connection. Threads that wait in ``read()`` or ``accept()`` then
     /// return.
-    func shutDown() { _ = Glibc.shutdown(descriptor, Int32(SHUT_RDWR)) }
+    package func shutDown() { _ = Glibc.shutdown(descriptor, Int32(SHUT_RDWR)) }
 
-    func close() { _ = Glibc.close(descriptor) }
+    package func close() { _ = Glibc.close(descriptor) }
 
     private func sendAtOnce() {
         var yes: Int32 = 1
@@ -124,8 +124,8 @@ struct LoopbackSocket: Hashable, Sendable {
 
 /// Runs blocking socket calls on their own threads. In a task, such a call would block a thread
 /// that all tasks share.
-enum BackgroundThread {
-    static func run(_ body: @escaping @Sendable () -> Void) {
+package enum BackgroundThread {
+    package static func run(_ body: @escaping @Sendable () -> Void) {
         let thread = Thread(block: body)
         thread.name = "lossy-proxy"
         thread.start()

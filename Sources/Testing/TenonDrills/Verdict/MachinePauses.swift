@@ -1,4 +1,4 @@
-import TenonChecker
+package import TenonChecker
 package import TenonCore
 
 /// A period in which a part of the machine did not serve the ``PauseProbe``.
@@ -42,7 +42,7 @@ package struct MachinePauses: Sendable {
     private let delays: Periods
 
     /// A machine without pauses, on which all times count as measured.
-    static let none = MachinePauses([])
+    package static let none = MachinePauses([])
 
     /// Creates the value from pauses in any order.
     init(_ pauses: [MachinePause]) {
@@ -52,7 +52,7 @@ package struct MachinePauses: Sendable {
     }
 
     /// The length of the longest pause; zero without pauses.
-    var longest: TimeSpan { all.map(\.length).max() ?? .zero }
+    package var longest: TimeSpan { all.map(\.length).max() ?? .zero }
 
     /// Returns the latency of an operation without the pauses and their backlog.
     package func latency(from start: Instant, to end: Instant) -> TimeSpan {
@@ -60,16 +60,16 @@ package struct MachinePauses: Sendable {
     }
 
     /// Returns `moment` on a clock that stands still while the machine stops the cluster.
-    func unpaused(_ moment: Instant) -> Instant { stops.skipping(moment) }
+    package func unpaused(_ moment: Instant) -> Instant { stops.skipping(moment) }
 
     /// Returns `period` on the same clock.
-    func unpaused(_ period: Range<Instant>) -> Range<Instant> {
+    package func unpaused(_ period: Range<Instant>) -> Range<Instant> {
         unpaused(period.lowerBound)..<unpaused(period.upperBound)
     }
 
     /// Returns the operations on the same clock. Never check their consistency, because operations
     /// within a pause lose their order.
-    func unpaused(_ operations: [HistoryOperation]) -> [HistoryOperation] {
+    package func unpaused(_ operations: [HistoryOperation]) -> [HistoryOperation] {
         guard !all.isEmpty else { return operations }
         return operations.map { operation in
             var operation = operation
@@ -80,7 +80,7 @@ package struct MachinePauses: Sendable {
     }
 
     /// Whether a pause can have caused the election of a leader that appeared at `moment`.
-    func explainsElection(at moment: Instant) -> Bool {
+    package func explainsElection(at moment: Instant) -> Bool {
         all.contains { $0.canCauseElection && $0.withAftermath.contains(moment) }
     }
 }
@@ -118,5 +118,5 @@ private struct Periods {
 
 extension Range<Instant> {
     /// The time from the start to the end.
-    var length: TimeSpan { upperBound.since(lowerBound) }
+    package var length: TimeSpan { upperBound.since(lowerBound) }
 }

@@ -1,5 +1,5 @@
 import ArgumentParser
-import TenonDrills
+import TenonDrillSuite
 import TenonText
 
 /// `tenon drill`: faults under load, with measured reports.

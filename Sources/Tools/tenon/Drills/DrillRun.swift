@@ -1,7 +1,7 @@
 import ArgumentParser
 import Foundation
 import TenonClient
-import TenonDrills
+import TenonDrillSuite
 import TenonLocalCluster
 import TenonTerminal
 import TenonText

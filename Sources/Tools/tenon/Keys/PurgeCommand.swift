@@ -2,6 +2,7 @@ import ArgumentParser
 import TenonAudit
 import TenonClient
 import TenonCore
+import TenonDrillSuite
 import TenonLocalCluster
 import TenonNode
 import TenonOperations

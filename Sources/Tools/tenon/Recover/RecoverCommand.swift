@@ -1,6 +1,7 @@
 import ArgumentParser
 import Foundation
 import TenonCore
+import TenonDrillSuite
 import TenonLocalCluster
 import TenonNode
 import TenonRecovery

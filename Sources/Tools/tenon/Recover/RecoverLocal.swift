@@ -1,4 +1,5 @@
 import ArgumentParser
+import TenonDrillSuite
 import TenonLocalCluster
 import TenonNode
 import TenonRecovery

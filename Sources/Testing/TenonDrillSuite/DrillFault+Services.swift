@@ -1,5 +1,6 @@
 import TenonCore
 import TenonLocalCluster
+import TenonServer
 
 /// Faults of the services around the nodes (Rule S9).
 extension DrillFault {
@@ -53,5 +54,18 @@ extension DrillFault {
         }
         return FaultObservation(
             endedAt: DrillClock.now, found: "each node kept \(orders) lines for its reader")
+    }
+}
+
+extension LocalCluster {
+    /// Blocks each look-up of the names of `silent`, and lets all other names resolve. The nodes
+    /// must accept faults.
+    func silenceNames(of silent: [Node]) throws(ClusterError) {
+        for (peer, number) in zip(layout.nodes, numbers) {
+            for node in layout.nodes {
+                let mark = FaultyNames.mark(of: number, in: dataPath(of: node))
+                try silent.contains(peer) ? LocalFile.write("", to: mark) : LocalFile.remove(mark)
+            }
+        }
     }
 }

@@ -135,12 +135,12 @@ extension RecoveryPlan {
             // A node without a known address cannot be asked.
             guard let address = try? NetworkAddress(parsing: node.address, setting: "address")
             else { continue }
-            if await AddressProbe.isInDoubt(address) {
+            if await AddressProbe.isInDoubt(address.host) {
                 warn(
                     "\(node.name) may still run: the name server does not answer for "
                         + "\(node.address). Make sure that the node is stopped before you start the survivors"
                 )
-            } else if await AddressProbe.answers(at: address) {
+            } else if await AddressProbe.answers(at: address.host, port: address.port) {
                 return node
             }
         }

@@ -1,4 +1,3 @@
-import Synchronization
 import TenonChecker
 import TenonClient
 import TenonCore
@@ -72,15 +71,6 @@ struct ConfinedReader: Sendable {
         // The pause between two operations of a client.
         _ = try? await Task.sleep(for: ConfinedReader.pause)
     }
-}
-
-/// Tells running tasks to end.
-final class StopFlag: Sendable {
-    private let flag = Atomic(false)
-
-    var isSet: Bool { flag.load(ordering: .relaxed) }
-
-    func set() { flag.store(true, ordering: .relaxed) }
 }
 
 extension DrillFault {

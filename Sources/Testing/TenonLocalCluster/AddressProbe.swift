@@ -1,6 +1,6 @@
 internal import NIOCore
 internal import NIOPosix
-import TenonClient
+package import TenonClient
 
 /// Finds out whether a process listens at an address. `tenon recover` asks this before it treats a
 /// node as lost.
@@ -9,12 +9,8 @@ package enum AddressProbe {
     /// The longest wait for a name. A slow name server must not let a running node seem lost.
     private static let lookUpTimeout = TimeAmount.seconds(30)
 
-    /// Whether the name server leaves open where `address` is, so that no probe can reach it.
-    package static func isInDoubt(_ address: NetworkAddress) async -> Bool {
-        await isInDoubt(address.host, among: .system)
-    }
-
-    static func isInDoubt(_ host: String, among names: HostNames) async -> Bool {
+    /// Whether the name server leaves open where `host` is, so that no probe can reach it.
+    package static func isInDoubt(_ host: String, among names: HostNames = .system) async -> Bool {
         do {
             let loop = MultiThreadedEventLoopGroup.singleton.next()
             _ = try await names.addresses(of: host, within: lookUpTimeout, on: loop).get()
@@ -24,16 +20,16 @@ package enum AddressProbe {
         }
     }
 
-    /// Whether a process accepts a connection at `address` within one second. A frozen process
+    /// Whether a process accepts a connection at the address within one second. A frozen process
     /// counts, because the kernel accepts connections for it, and the process may continue.
-    package static func answers(at address: NetworkAddress) async -> Bool {
+    package static func answers(at host: String, port: Int) async -> Bool {
         do {
             let loop = MultiThreadedEventLoopGroup.singleton.next()
             _ = try await HostNames.system.addresses(
-                of: address.host, within: lookUpTimeout, on: loop
+                of: host, within: lookUpTimeout, on: loop
             ).get()
             let channel = try await ClientBootstrap(group: loop)
-                .connect(to: address.host, port: address.port, within: timeout, on: loop).get()
+                .connect(to: host, port: port, within: timeout, on: loop).get()
             channel.close(promise: nil)
             return true
         } catch {
