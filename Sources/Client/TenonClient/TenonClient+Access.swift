@@ -1,9 +1,19 @@
 package import TenonCore
 internal import TenonDispatch
+internal import TenonSecurity
 package import TenonWire
 
 /// Access rules and certificates, for the `tenon` command and other tools of this package.
 extension TenonClient {
+    /// The name in the client's certificate; nil without TLS, or if a token names the principal.
+    package var certifiedName: String? {
+        guard configuration.token == .empty,
+            let credentials = try? configuration.certificateFolder(for: endpoints)?.load(),
+            case .client(let name)? = credentials.chain.first?.holder
+        else { return nil }
+        return name
+    }
+
     /// The time between two questions about the progress of a change.
     private static let progressInterval = Duration.milliseconds(20)
 

@@ -119,6 +119,12 @@ package struct DirectoryChange {
         put(.drills, writer)
     }
 
+    mutating func put(_ verification: VerificationRecord) {
+        var writer = ByteWriter()
+        verification.encode(to: &writer)
+        put(.verification, writer)
+    }
+
     mutating func put(_ backups: [BackupRecord]) {
         var writer = ByteWriter()
         writer.list(backups)

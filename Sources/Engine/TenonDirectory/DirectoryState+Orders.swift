@@ -59,7 +59,10 @@ extension DirectoryState {
             try changeAccess(order, by: holder, at: time, numbers, isAlive: isAlive, &change)
         case .abandonTablet(let tablet):
             try abandon(tablet, losses, at: time, numbers, isAlive: isAlive, &change)
-        case .recordDrill(let record): change.put(try drills(with: record, at: time))
+        case .recordDrill(let record, _): change.put(try drills(with: record, at: time))
+        case .recordVerification(var record):
+            record.ranAt = time
+            change.put(record)
         case .key(let order): try changeKeys(order, by: holder, at: time, &change)
         case .raiseLogic(let version): try require(version, of: programs, &change)
         case .backup(let order): change.put(try backups(after: order, at: time))
@@ -75,7 +78,8 @@ extension DirectoryState {
         guard Limits.isName(result.name), others.count < DrillRecord.keptMax else {
             throw invalid("the directory keeps \(DrillRecord.keptMax) drills with simple names")
         }
-        let earlier = directory.drills.first { $0.name == result.name }
+        // A passed loss of a node must not count as a passed loss of a city.
+        let earlier = directory.drills.first { $0.name == result.name && $0.level >= result.level }
         var record = result
         record.ranAt = time
         record.passedAt = result.hasPassed ? time : earlier?.passedAt ?? WallTime(milliseconds: 0)

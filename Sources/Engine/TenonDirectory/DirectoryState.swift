@@ -57,6 +57,7 @@ package struct DirectoryState {
             case .split: splits.append(try TabletSplit(from: &reader))
             case .access: rules = try AccessRules(from: &reader)
             case .drills: directory.drills = try reader.list("drills", atMost: DrillRecord.keptMax)
+            case .verification: directory.verification = try VerificationRecord(from: &reader)
             case .encryption: directory.encryption = try EncryptionPlan(from: &reader)
             case .logic: directory.logic = try ClusterLogic(from: &reader)
             case .backups:

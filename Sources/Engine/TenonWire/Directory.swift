@@ -22,6 +22,8 @@ package struct Directory: Hashable, Sendable {
     package var tablets: [TabletDescriptor]
     /// The last result of each drill, sorted by name.
     package var drills: [DrillRecord] = []
+    /// The last result of `tenon verify`; nil if none is recorded.
+    package var verification: VerificationRecord?
     package var logic = ClusterLogic(.first)
     /// The plan for encryption at rest; nil while encryption is off.
     package var encryption: EncryptionPlan?
@@ -92,7 +94,7 @@ package struct Directory: Hashable, Sendable {
     ///     cluster 16 · epoch 8 · member list digest 8 · version 8 · node count 4 · nodes ·
     ///     keyspace count 4 · keyspaces · tablet count 4 · tablets · drill count 4 · drills ·
     ///     logic versions 4 · later fields (backup count 4 · backups · drop count 4 · drops ·
-    ///     the options of each keyspace · safeguards)
+    ///     the options of each keyspace · safeguards · encryption · verification)
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(cluster)
         writer.identifier(epoch)
@@ -113,6 +115,9 @@ package struct Directory: Hashable, Sendable {
             safeguards.encode(to: &$0)
             $0.flag(encryption != nil)
             encryption?.encode(to: &$0)
+            guard let verification else { return }
+            $0.flag(true)
+            verification.encode(to: &$0)
         }
     }
 
@@ -147,5 +152,7 @@ package struct Directory: Hashable, Sendable {
         safeguards = try Safeguards(from: &later)
         guard !later.isAtEnd else { return }
         if try later.flag("encryption") { encryption = try EncryptionPlan(from: &later) }
+        guard !later.isAtEnd else { return }
+        if try later.flag("verified") { verification = try VerificationRecord(from: &later) }
     }
 }

@@ -23,6 +23,8 @@ package enum DirectoryKey: Hashable, Sendable {
     case event(UInt64)
     /// The list of ``DrillRecord``; missing before the first drill.
     case drills
+    /// The ``VerificationRecord``; missing before the first `tenon verify`.
+    case verification
     /// The ``EncryptionPlan``; missing while encryption is off.
     case encryption
     /// The ``ClusterLogic``; missing while the cluster has the first logic version.
@@ -35,6 +37,7 @@ package enum DirectoryKey: Hashable, Sendable {
         case .numbers: Bytes("numbers")
         case .access: Bytes("access")
         case .drills: Bytes("drills")
+        case .verification: Bytes("verification")
         case .encryption: Bytes("encryption")
         case .logic: Bytes("logic")
         case .backups: Bytes("backups")
@@ -80,7 +83,7 @@ package enum DirectoryKey: Hashable, Sendable {
 
     /// The keys without a number.
     private static let singles = [
-        DirectoryKey.numbers, .access, .drills, .logic, .backups, .encryption,
+        DirectoryKey.numbers, .access, .drills, .logic, .backups, .encryption, .verification,
     ].map {
         (key: $0, bytes: $0.bytes)
     }

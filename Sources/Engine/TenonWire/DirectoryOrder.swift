@@ -32,8 +32,10 @@ package enum DirectoryOrder: Hashable, Sendable {
     case abandonTablet(TabletID)
     /// Changes the access rules.
     case access(AccessOrder)
-    /// Replaces the last result of a drill.
-    case recordDrill(DrillRecord)
+    /// Replaces the last result of a drill. Only the audit log keeps the digests of its report.
+    case recordDrill(DrillRecord, report: ReportDigests? = nil)
+    /// Replaces the last result of `tenon verify`.
+    case recordVerification(VerificationRecord)
     /// Changes the plan for encryption at rest.
     case key(KeyOrder)
     /// Requires the next logic version of all members. The order cannot be undone (Rule U1).
@@ -90,8 +92,12 @@ package enum DirectoryOrder: Hashable, Sendable {
         case .access(let order):
             writer.uint8(50)
             order.encode(to: &writer)
-        case .recordDrill(let record):
-            writer.uint8(60)
+        case .recordDrill(let record, let report):
+            writer.uint8(report == nil ? 60 : 61)
+            record.encode(to: &writer)
+            report?.encode(to: &writer)
+        case .recordVerification(let record):
+            writer.uint8(62)
             record.encode(to: &writer)
         case .key(let order):
             writer.uint8(95)
@@ -139,6 +145,10 @@ package enum DirectoryOrder: Hashable, Sendable {
         case 42: self = .mergeTablet(try reader.identifier(TabletID.self))
         case 50: self = .access(try AccessOrder(from: &reader))
         case 60: self = .recordDrill(try DrillRecord(from: &reader))
+        case 61:
+            let record = try DrillRecord(from: &reader)
+            self = .recordDrill(record, report: try ReportDigests(from: &reader))
+        case 62: self = .recordVerification(try VerificationRecord(from: &reader))
         case 70: self = .raiseLogic(to: try reader.identifier(LogicVersion.self))
         case 80: self = .backup(try BackupOrder(from: &reader))
         case 95: self = .key(try KeyOrder(from: &reader))

@@ -133,6 +133,7 @@ extension RequestBody {
         case .keys, .direct(.key): .aging
         case .backup, .direct(.backup): .backups
         case .compact, .lifetime: .aging
+        case .direct(.recordDrill(_, .some)), .direct(.recordVerification): .combining
         case .direct(.access(.safeguard)): .aging
         case .direct(.createKeyspace(_, let settings)), .direct(.alterKeyspace(_, let settings)):
             settings.options.logicVersion

@@ -103,8 +103,9 @@ extension DirectoryOrder {
         case .abandonTablet(let tablet): ("tablet abandon", "\(tablet)")
         case .splitTablet(let tablet, _): ("tablet split", "\(tablet)")
         case .access(let order): order.auditText
-        case .recordDrill(let record):
-            ("drill run", "\(record.name) has \(record.hasPassed ? "passed" : "failed")")
+        case .recordDrill(let record, let report):
+            (DrillRecord.auditVerb, record.auditDetail + (report?.auditDetail ?? ""))
+        case .recordVerification(let record): (VerificationRecord.auditVerb, record.auditDetail)
         case .key(.enable(let cipher)): ("key enable", cipher.name)
         case .key(.rotate(let keyspace)): ("key rotate", keyspace ?? "all keys")
         case .key(.rewrap): ("key rewrap", "")

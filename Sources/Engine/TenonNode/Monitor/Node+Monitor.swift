@@ -141,6 +141,7 @@ extension Node {
         if case .security(.digest) = body { return }
         var (verb, detail) = body.auditText
         if case .direct(.access) = body { detail = "" }
+        if case .direct(.recordDrill(let record, _)) = body { detail = record.auditDetail }
         if !detail.isEmpty { verb += " \(detail)" }
         notice(.info, .command, "\(caller.principal.name) orders: \(verb)")
     }

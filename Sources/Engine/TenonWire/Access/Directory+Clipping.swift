@@ -8,7 +8,7 @@ extension Directory {
         var copy = self
         copy.isClipped = true
         copy.keyspaces = []
-        if rights.duties.isEmpty { copy.drills = [] }
+        if rights.duties.isEmpty { (copy.drills, copy.verification) = ([], nil) }
         if rights.duties.isEmpty, !rights.allowsEverywhere(.export) {
             (copy.backups, copy.drops) = ([], [])
             copy.encryption = nil

@@ -25,6 +25,12 @@ package struct DrillRecord: Hashable, Sendable {
         self.gap = gap
         self.lost = lost
     }
+
+    /// The verb of the record's event in the audit log.
+    package static let auditVerb = "drill run"
+
+    /// The detail of the record's event in the audit log.
+    package var auditDetail: String { "\(name) has \(hasPassed ? "passed" : "failed")" }
 }
 
 extension DrillRecord: WireValue {
