@@ -14,10 +14,7 @@ with_release() {
 long_thread() { test_sanitized thread; }
 long_address() { test_sanitized address; }
 
-long_fuzz() {
-    build_checked
-    step "fuzz the parsers" Tests/Fuzz/run
-}
+long_fuzz() { step "fuzz the parsers" Tests/Fuzz/run; }
 
 long_s3() { step "restore from a real S3 server" Tests/S3/run; }
 long_kubernetes() { step "run Kubernetes on the gateway" Tests/Etcd/run kubernetes; }
