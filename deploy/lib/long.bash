@@ -2,6 +2,7 @@
 # The parts of `deploy/test --long`: all checks that CI omits. Each part builds what it needs.
 # The parts run one after another, because many of them judge real time.
 
+# shellcheck disable=SC2034 # deploy/test reads it.
 readonly long_parts=(thread address fuzz s3 kubernetes patroni clients packages platforms
     benchmarks cost hosts network drills verdicts responsiveness aging soak sweep)
 
