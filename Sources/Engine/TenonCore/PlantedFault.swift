@@ -19,6 +19,12 @@ package enum PlantedFault: Sendable {
     case readJoinsSentRound
     /// An old snapshot replaces newer entries in the log.
     case snapshotOverNewerEntries
+    /// A snapshot begins again when its link breaks (Rule C11).
+    case snapshotStartsAgain
+    /// After a cut, a snapshot continues behind chunks that were sent, but lost (Rule C11).
+    case snapshotSkipsLostChunks
+    /// A node is ready without the replicas that the directory assigns to it (Rule C12).
+    case assignedReplicasIgnored
     /// A follower truncates its log at the first entry of every append, even without a conflict.
     case committedSuffixTruncated
     /// A follower acknowledges entries before they are durable.
@@ -431,6 +437,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .copyRemovedEarly, .foundersNotSaved: true
             case .watchWaitsBeyondRetention: true
             case .freeSpaceTrusted: true
+            case .snapshotStartsAgain, .snapshotSkipsLostChunks, .assignedReplicasIgnored: true
             case .newLifeUnasked, .outdatedFolderRuns, .bootsForgotten, .refusalNotSaved,
                 .rivalConcealed, .joinedMemberIgnored, .newestHeaderOverwritten:
                 true

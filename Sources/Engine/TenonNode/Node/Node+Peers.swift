@@ -102,6 +102,7 @@ extension Node {
             tellSnapshotProgress(to: node)
             askAboutPeers()
         }
+        if stream == .bulk { snapshotLinkUp(node) }
         clock.askSoon()
     }
 

@@ -11,13 +11,18 @@ extension Node {
         let key = SnapshotKey(tablet: tablet, peer: node, transfer: transfer)
         switch message {
         case .begin(let manifest, let records): beginReceiving(manifest, records, key, now: now)
-        case .chunk(_, let chunk): take(chunk, key, now: now)
+        case .chunk(let number, let chunk): take(chunk, number: number, key, now: now)
         }
     }
 
     private func beginReceiving(
         _ manifest: SnapshotManifest, _ records: [KeyRecord], _ key: SnapshotKey, now: Instant
     ) {
+        // After a cut, the sender repeats this message to learn where it continues (Rule C11).
+        if let place = snapshots.incomingPlace(key) {
+            snapshots.incoming[place].lastProgress = now
+            return tell(key, .received, chunk: snapshots.incoming[place].written)
+        }
         guard let tablet = scheduleTablet(key.tablet),
             tablet.problem == nil || tablet.health.isRebuilding
         else {
@@ -52,14 +57,20 @@ extension Node {
             .info, .snapshotReceiving, tablet: key.tablet,
             "tablet \(key.tablet): receiving a snapshot of \(manifest.bytes) bytes "
                 + "from node \(key.peer)")
+        tell(key, .received, chunk: 0)
         if tablet.isWitness { installMetadata(key, now: now) }
     }
 
-    private func take(_ chunk: SnapshotChunk, _ key: SnapshotKey, now: Instant) {
+    private func take(_ chunk: SnapshotChunk, number: UInt64, _ key: SnapshotKey, now: Instant) {
         // A peer may send more chunks than the manifest announced.
         guard let place = snapshots.incomingPlace(key),
             case .receiving = snapshots.incoming[place].phase
         else { return }
+        guard number > snapshots.incoming[place].received else {
+            // The chunk arrived before a cut, but its confirmation was too late.
+            return tell(key, .received, chunk: snapshots.incoming[place].written)
+        }
+        snapshots.incoming[place].wasCut = false
         guard snapshots.incoming[place].waiting.count < IncomingSnapshot.chunksMax else {
             return abandon(key, "more chunks at once than agreed")
         }
@@ -75,10 +86,14 @@ extension Node {
         case .receiving:
             // Another leader may have sent the entries instead. The files then only take space.
             var patience = OutgoingSnapshot.patience
+            let leader = tablets.peek(key.tablet)?.leaderNode
+            if transfer.wasCut, leader == key.peer || leader == NodeID(0) {
+                patience = OutgoingSnapshot.patienceAfterCut
+            }
             if let tablet = tablets.peek(key.tablet), !tablet.health.isRebuilding,
                 tablet.machine.appliedIndex >= transfer.manifest.flush.index
             {
-                patience = patience / 4
+                patience = OutgoingSnapshot.patience / 4
             }
             let isLate = now.since(transfer.lastProgress) > patience
             if isLate && !transfer.isWriting { abandon(key, "its sender went silent") }

@@ -99,6 +99,7 @@ extension Node {
         // only when the transfer makes no progress for too long.
         let hasWay = peers[peer]?.isBulkUp ?? false
         if !hasWay { reached(.snapshotWaitsForLink) }
+        if hasWay { yieldCutTransfer() }
         guard hasWay, !snapshots.isPaused(to: peer, now: now), hasRoomForSnapshot(to: peer)
         else { return tablet.raft.snapshotFailed(to: follower) }
         // The number contains the boot number, so a late answer from an earlier boot matches no
@@ -115,6 +116,15 @@ extension Node {
         notice(
             .info, .snapshotWanted, tablet: tablet.id,
             "tablet \(tablet.id): node \(peer) needs a snapshot")
+    }
+
+    /// Gives up a transfer without a link, if no other transfer runs or could begin.
+    private func yieldCutTransfer() {
+        guard snapshots.outgoing.count(where: { $0.line == .cut }) == Node.outgoingSnapshotsMax,
+            let newest = snapshots.outgoing.last,
+            let tablet = tablets.peek(newest.key.tablet)
+        else { return }
+        giveUp(newest.key, tablet)
     }
 
     /// Whether a further transfer may begin.
@@ -184,7 +194,8 @@ extension Node {
             if !transfer.isBusy { remove(transfer) }
             return
         }
-        let isLate = now.since(transfer.lastProgress) > OutgoingSnapshot.patience
+        let isLate =
+            transfer.isLate(now: now) || transfer.line == .cut && peers[key.peer]?.isGone != false
         if tablet.raft.role != .leader || tablet.problem != nil || isLate {
             return giveUp(key, tablet)
         }
@@ -228,10 +239,11 @@ extension Node {
         let reader = SnapshotReader(
             fileSystem: opening.fileSystem, directory: snapshots.outgoing[place].directory,
             manifest: manifest)
-        snapshots.outgoing[place].begin(reader, now: now)
         let keyspace = manifest.files.isEmpty ? nil : tablets.peek(key.tablet)?.record.keyspace
         let records = keyspace.flatMap { opening.folderKeys?.records(of: $0) }
-        sendBulk(.begin(manifest, keys: records ?? []), key)
+        let first = SnapshotMessage.begin(manifest, keys: records ?? [])
+        snapshots.outgoing[place].begin(reader, opening: first, now: now)
+        if snapshots.outgoing[place].line == .open { sendBulk(first, key) }
         loadNext(key, now: now)
     }
 
@@ -261,6 +273,7 @@ extension Node {
         case .snapshotChunk(let chunk, let next):
             let number = snapshots.outgoing[place].didLoad(next: next)
             guard case .sending = snapshots.outgoing[place].phase else { return }
+            guard let number else { return loadNext(key, now: now) }
             sendBulk(.chunk(number: number, chunk), key)
             snapshots.pace.sent(chunk, now: now)
             loadNext(key, now: now)
@@ -298,7 +311,9 @@ extension Node {
         }
         switch progress.state {
         case .received:
-            snapshots.outgoing[place].acknowledge(progress.chunk, now: now)
+            guard snapshots.outgoing[place].acknowledge(progress.chunk, now: now) else {
+                return giveUp(key, tablet)
+            }
             loadNext(key, now: now)
         case .installed:
             let transfer = snapshots.outgoing[place]
@@ -340,11 +355,26 @@ extension Node {
         removeFolder(transfer.directory, of: transfer.key.tablet)
     }
 
-    /// Gives up the transfers to a node whose bulk link broke, because the chunks on this link are
-    /// lost.
+    /// Lets the transfers to a node wait, because its bulk link broke (Rule C11). An older program
+    /// would begin again at a repeated first message, so its transfers end.
     func snapshotLinkDown(_ node: NodeID) {
-        for key in snapshots.outgoing.map(\.key) where key.peer == node {
-            if let tablet = scheduleTablet(key.tablet) { giveUp(key, tablet) }
+        for (place, key) in snapshots.outgoing.map(\.key).enumerated() where key.peer == node {
+            if logicInForce >= .combining, !isPlanted(.snapshotStartsAgain) {
+                snapshots.outgoing[place].linkDown()
+            } else if let tablet = scheduleTablet(key.tablet) {
+                giveUp(key, tablet)
+            }
+        }
+        for (place, key) in snapshots.incoming.map(\.key).enumerated() where key.peer == node {
+            snapshots.incoming[place].wasCut =
+                logicInForce >= .combining && peers[node]?.isGone == false
+        }
+    }
+
+    /// Asks a node where the transfers that have waited for its bulk link continue.
+    func snapshotLinkUp(_ node: NodeID) {
+        for (place, key) in snapshots.outgoing.map(\.key).enumerated() where key.peer == node {
+            if let question = snapshots.outgoing[place].linkUp() { sendBulk(question, key) }
         }
     }
 }

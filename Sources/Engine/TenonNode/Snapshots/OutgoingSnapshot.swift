@@ -8,6 +8,9 @@ import TenonStore
 ///
 /// At most ``window`` chunks are loaded and not yet acknowledged. This bounds the memory of both
 /// nodes.
+///
+/// If the link breaks, the transfer waits. On a new link, it repeats its first message, and
+/// continues after the chunks that the receiver's answer confirms (Rule C11).
 struct OutgoingSnapshot {
     enum Phase {
         /// The transfer waits until the store has made a checkpoint.
@@ -16,11 +19,16 @@ struct OutgoingSnapshot {
         case over
     }
 
+    /// The state of the bulk link, as it concerns this transfer.
+    enum Line { case open, cut, awaitingAnswer }
+
     /// Maximum number of chunks that are loaded and not yet acknowledged. A chunk has at most
     /// ``SnapshotChunk/bytesMax`` bytes.
     static let window: UInt64 = 4
     /// Time without progress after which a node gives up a transfer.
     static let patience = TimeSpan.seconds(20)
+    /// The same time after a link has broken. The leader keeps its log meanwhile, if it has space.
+    static let patienceAfterCut = TimeSpan.seconds(60)
     /// The longest time for which the checkpoint waits for a new flush.
     private static let flushWaitMax = TimeSpan.seconds(2)
 
@@ -36,6 +44,14 @@ struct OutgoingSnapshot {
     private var loaded: UInt64 = 0
     private var acknowledged: UInt64 = 0
     private var isLoading = false
+    private(set) var line = Line.open
+    /// The first message of the transfer; nil before the checkpoint is made.
+    private var opening: SnapshotMessage?
+    /// The positions of the chunks that are loaded and not yet acknowledged.
+    private var unacknowledged: [SnapshotPosition] = []
+    /// Whether the running job loads a chunk for a link that has broken.
+    private var isLoadVoid = false
+    private var wasCutSinceProgress = false
 
     init(
         key: SnapshotKey, follower: ReplicaID, directory: String, applied: LogIndex, now: Instant
@@ -56,7 +72,23 @@ struct OutgoingSnapshot {
         flushed < applied && now.since(lastProgress) < OutgoingSnapshot.flushWaitMax
     }
 
-    mutating func begin(_ reader: SnapshotReader, now: Instant) {
+    /// Whether the transfer has made no progress for too long.
+    func isLate(now: Instant) -> Bool {
+        now.since(lastProgress) > (wasCutSinceProgress ? Self.patienceAfterCut : Self.patience)
+    }
+
+    /// Notes that the link broke, and may have lost any unacknowledged message.
+    mutating func linkDown() { (line, isLoadVoid, wasCutSinceProgress) = (.cut, isLoading, true) }
+
+    /// Notes a new link. Returns the message that asks the receiver for its progress, if needed.
+    mutating func linkUp() -> SnapshotMessage? {
+        guard line == .cut else { return nil }
+        line = phase == .sending ? .awaitingAnswer : .open
+        return phase == .sending ? opening : nil
+    }
+
+    mutating func begin(_ reader: SnapshotReader, opening: SnapshotMessage, now: Instant) {
+        self.opening = opening
         self.reader = reader
         phase = .sending
         // A witness gets no files: the first message contains everything.
@@ -67,7 +99,8 @@ struct OutgoingSnapshot {
     /// Returns the position of the next chunk, which the caller then loads. Returns nil if the
     /// window is full, a chunk is being loaded, or no chunk is left.
     mutating func takeLoad() -> SnapshotPosition? {
-        guard phase == .sending, !isLoading, loaded - acknowledged < OutgoingSnapshot.window,
+        guard phase == .sending, line == .open, !isLoading,
+            loaded - acknowledged < OutgoingSnapshot.window,
             let position = next
         else { return nil }
         isLoading = true
@@ -75,10 +108,12 @@ struct OutgoingSnapshot {
     }
 
     /// Notes that a chunk was loaded, and returns its number. `next` is the position of the
-    /// following chunk.
-    mutating func didLoad(next: SnapshotPosition?) -> UInt64 {
+    /// following chunk. Returns nil if the chunk must not be sent.
+    mutating func didLoad(next: SnapshotPosition?) -> UInt64? {
         precondition(isLoading, "a chunk of transfer \(key.transfer) that nobody loads")
         isLoading = false
+        guard !exchange(&isLoadVoid, with: false), let position = self.next else { return nil }
+        unacknowledged.append(position)
         self.next = next
         loaded += 1
         return loaded
@@ -88,13 +123,24 @@ struct OutgoingSnapshot {
     mutating func didFailToLoad() -> String? {
         precondition(isLoading, "a chunk of transfer \(key.transfer) that nobody loads")
         isLoading = false
+        guard !isLoadVoid else { return nil }
         return next.flatMap { reader?.manifest.files[$0.file].name }
     }
 
-    mutating func acknowledge(_ chunks: UInt64, now: Instant) {
-        guard chunks > acknowledged, chunks <= loaded else { return }
-        acknowledged = chunks
-        lastProgress = now
+    /// Takes the number of chunks that the receiver has written.
+    ///
+    /// - Returns: false if the receiver has lost chunks during a cut, for example by a restart.
+    mutating func acknowledge(_ chunks: UInt64, now: Instant) -> Bool {
+        if chunks > acknowledged, chunks <= loaded {
+            unacknowledged.removeFirst(Int(chunks - acknowledged))
+            (acknowledged, lastProgress, wasCutSinceProgress) = (chunks, now, line != .open)
+        }
+        guard line == .awaitingAnswer else { return true }
+        line = .open
+        if let first = unacknowledged.first, !isPlanted(.snapshotSkipsLostChunks) {
+            (next, loaded, unacknowledged) = (first, acknowledged, [])
+        }
+        return chunks >= acknowledged
     }
 
     mutating func end() { phase = .over }
@@ -133,4 +179,9 @@ struct IncomingSnapshot {
     var isWriting = false
     var isInstallStarted = false
     var lastProgress: Instant
+    /// Whether a link to the sender has broken since the last chunk.
+    var wasCut = false
+
+    /// The number of chunks that have arrived.
+    var received: UInt64 { written + UInt64(waiting.count) + (isWriting ? 1 : 0) }
 }

@@ -1,0 +1,125 @@
+import TenonCore
+import TenonStore
+import TenonWire
+import Testing
+
+@testable import TenonNode
+@testable import TenonSimulator
+
+/// A snapshot continues after a cut (Rule C11).
+struct SnapshotCutTests {
+    /// A cluster in the middle of a snapshot, with chunks on their way.
+    private struct Stage {
+        let cluster: SimulatedCluster
+        let leader: Int
+        let follower: Int
+        let transfer: UInt64
+
+        init(isEncrypted: Bool = false) throws {
+            var options = ClusterOptions.smallTables(seed: 1)
+            (options.retainedLogBytes, options.hasMasterKeys) = (0, isEncrypted)
+            let cluster = SimulatedCluster(options)
+            try #require(cluster.form())
+            cluster.run(for: .seconds(2))
+            if isEncrypted {
+                try #require(cluster.direct(.key(.enable(.aes256GCM))) == nil)
+                cluster.run(for: .seconds(5))
+            }
+            let leader = try #require(cluster.leader())
+            let follower = leader % 3 + 1
+            cluster.crash(follower)
+            var generator = SeededGenerator(seed: 1)
+            for number in 0..<80 {
+                let value = Bytes(
+                    (0..<2_000).map { _ in UInt8(truncatingIfNeeded: generator.next()) })
+                try #require(cluster.put(Bytes("key\(number)"), value) != nil)
+            }
+            cluster.start(follower)
+            var incoming: IncomingSnapshot?
+            let hasBegun = cluster.run(within: .seconds(20), every: .microseconds(100)) {
+                incoming = cluster.host(follower).node?.snapshots.incoming.first {
+                    $0.key.tablet == TabletID(2)
+                }
+                return incoming?.written ?? 0 > 0
+            }
+            try #require(hasBegun && incoming?.phase == .receiving)
+            (self.cluster, self.leader, self.follower) = (cluster, leader, follower)
+            transfer = try #require(incoming).key.transfer
+            cluster.isolate(follower, isBreaking: true)
+        }
+
+        /// Heals the cut, and checks that the first transfer is the one that is installed.
+        func finish() throws {
+            cluster.heal()
+            let isInstalled = cluster.run(within: .seconds(10)) {
+                let reports = cluster.host(follower).node?.snapshots.reports.messages(
+                    to: cluster.host(leader).nodeID)
+                return reports?.contains { $0.transfer == transfer && $0.state == .installed }
+                    == true
+            }
+            guard isInstalled else { throw BrokenPromise(promise: "the snapshot continues") }
+            #expect(cluster.awaitEqualReplicas())
+        }
+    }
+
+    @Test(arguments: [(7, false), (7, true), (40, false)])
+    func `the transfer outlasts a cut`(seconds: Int, isEncrypted: Bool) throws {
+        let stage = try Stage(isEncrypted: isEncrypted)
+        stage.cluster.run(for: .seconds(seconds))
+        try stage.finish()
+    }
+
+    @Test func `chunks that arrive twice are written once`() throws {
+        let stage = try Stage()
+        stage.cluster.heal()
+        stage.cluster.host(stage.follower).diskStallsUntil = stage.cluster.now + .seconds(2)
+        for _ in 0..<4 {
+            stage.cluster.reset(from: stage.leader, to: stage.follower, .bulk)
+            stage.cluster.run(for: .milliseconds(300))
+        }
+        try stage.finish()
+    }
+
+    @Test func `a split during the cut reaches the follower`() throws {
+        let stage = try Stage()
+        stage.cluster.run(for: .seconds(2))
+        try #require(stage.cluster.direct(.splitTablet(TabletID(2), at: "key4")) == nil)
+        stage.cluster.run(for: .seconds(2))
+        let applied = try #require(stage.cluster.status(stage.leader, TabletID(3))?.applied)
+        try stage.finish()
+        #expect(
+            stage.cluster.run(within: .seconds(10)) {
+                stage.cluster.status(stage.follower, TabletID(3))?.applied ?? 0 >= applied
+            })
+    }
+
+    @Test(arguments: [false, true])
+    func `a new transfer begins soon after the restart of either end`(isLeader: Bool) throws {
+        let stage = try Stage()
+        let node = isLeader ? stage.leader : stage.follower
+        stage.cluster.run(for: .seconds(2))
+        stage.cluster.crash(node)
+        stage.cluster.start(node)
+        stage.cluster.heal()
+        #expect(stage.cluster.awaitEqualReplicas(within: .seconds(10)))
+    }
+
+    @Test func `both ends give up after a long cut`() throws {
+        let stage = try Stage()
+        stage.cluster.run(for: OutgoingSnapshot.patienceAfterCut + .seconds(2))
+        #expect(stage.cluster.hosts.allSatisfy { $0.node?.snapshots.isEmpty == true })
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `the scenario finds its planted faults`() async {
+            await #expect(processExitsWith: .success) {
+                for fault in [PlantedFault.snapshotStartsAgain, .snapshotSkipsLostChunks] {
+                    BrokenPromise.find(fault, breaking: "the snapshot continues") {
+                        try SnapshotCutTests().`the transfer outlasts a cut`(
+                            seconds: 7, isEncrypted: false)
+                    }
+                }
+            }
+        }
+    #endif
+}
