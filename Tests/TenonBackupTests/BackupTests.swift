@@ -17,12 +17,14 @@ import Testing
     }
 
     /// Returns an agent with small files. If it is hasty, a full backup takes many rounds.
-    private func agent(of cluster: ModelCluster, isHasty: Bool = false) async throws -> BackupAgent
+    private func agent(of cluster: ModelCluster, isHasty: Bool = false, readsAhead: Bool = false)
+        async throws -> BackupAgent
     {
         var settings = BackupAgent.Settings()
         (settings.fileBytes, settings.chunkBytes, settings.bytesPerSecond) = (1, 2_000, 0)
         (settings.every, settings.fullEvery) = (isHasty ? .zero : .seconds(600), .seconds(90))
         settings.roundsPerIndex = 3
+        if readsAhead { (settings.densePageBytes, settings.chunkBytes) = (0, 8_000) }
         return try await BackupAgent(from: cluster, to: target, settings)
     }
 
@@ -100,6 +102,18 @@ import Testing
         let end = try await complete(&agent)
         #expect(try await compare(with: cluster).last?.upperBound == end)
         #expect(try await Catalog(of: target).verify(in: target) == [])
+    }
+
+    @Test(arguments: 1...4 as ClosedRange<UInt64>)
+    func `pages that are read at the same time miss no change`(seed: UInt64) async throws {
+        let cluster = try await cluster(seed: seed)
+        var agent = try await agent(of: cluster, isHasty: seed % 2 == 0, readsAhead: true)
+        _ = try await complete(&agent)
+        try await cluster.write(200)
+        let end = try await complete(&agent)
+        #expect(try await compare(with: cluster).last?.upperBound == end)
+        #expect(try await Catalog(of: target).verify(in: target) == [])
+        #expect(await cluster.walksFromBorders > 8)
     }
 
     @Test func `a full backup over many rounds leaves no gap after its end`() async throws {

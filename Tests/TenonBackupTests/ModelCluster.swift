@@ -34,6 +34,9 @@ actor ModelCluster: BackupSource {
     private(set) var record: BackupRecord?
     /// A key whose tablet stops answering after a number of further pages.
     private var outage: (key: Bytes, pages: Int)?
+    /// The keys that were named as borders, and the requests for values that began at one of them.
+    private var namedBorders: Set<Bytes> = []
+    private(set) var walksFromBorders = 0
     private var skipsItem = false
     private var encryption: EncryptionPlan?
     private var keys: [KeyRecord] = []
@@ -276,6 +279,10 @@ actor ModelCluster: BackupSource {
                 if page.next == nil, part.keys != request.keys { page.next = tablet.upper }
                 if skipsItem, request.subject == .values { page.items = page.items.dropLast() }
                 page.present = now
+                if request.subject == .borders { namedBorders.formUnion(page.items.map(\.key)) }
+                if request.subject == .values, namedBorders.contains(request.keys.lower) {
+                    walksFromBorders += 1
+                }
                 return try BackupPage(decoding: page.encoded())
             }
         }

@@ -29,6 +29,7 @@ extension StateMachine {
             case .present: .ready(BackupPage())
             case .values, .digest:
                 request.after.map { changes(request, after: $0, blocks) } ?? values(request, blocks)
+            case .borders: .ready(borders(request))
             case .rangeDeletions: .ready(rangeDeletions(request))
             case .expiries: try expiries(request, blocks, bytesMax: expiryBytesMax)
             }
@@ -70,6 +71,16 @@ extension StateMachine {
             page.next = found.rest?.lower.bytes
             return .ready(page)
         }
+    }
+
+    /// The ranges are smaller than a page, so that most of them need a single request.
+    private func borders(_ request: BackupRequest) -> BackupPage {
+        var page = BackupPage()
+        page.items = store.borders(
+            in: range(of: request), after: request.after ?? .zero,
+            every: StateMachine.backupPageBytes * 3 / 4
+        ).map { BackupItem($0, at: request.through, .put(Bytes())) }
+        return page
     }
 
     private func changes(_ request: BackupRequest, after: Timestamp, _ blocks: PinnedBlocks)

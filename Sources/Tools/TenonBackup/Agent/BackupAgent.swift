@@ -28,6 +28,9 @@ package struct BackupAgent {
         /// The size of the values after which a second replica confirms them, in bytes. A round can
         /// end at each of these points.
         var chunkBytes: UInt64 = 16 << 20
+        /// The size of a page from which the agent reads the next pages at the same time, in bytes.
+        /// After a smaller page, changes are rare, and most ranges would be empty.
+        var densePageBytes: UInt64 = 16 << 10
         /// The size at which a file with audit records ends, in bytes.
         var auditFileBytes = 256 << 10
         /// The number of rounds after which the index is replaced.

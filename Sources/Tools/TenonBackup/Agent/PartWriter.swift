@@ -60,8 +60,9 @@ struct PartWriter {
             if isPlanted(.backupSkipsPage), !part.isBase, page.next == nil { continue }
             for item in page.items { digest.add(item) }
             try await values.append(page.items)
-            if let next = page.next, page.position == nil, digest.bytes >= round.settings.chunkBytes
-            {
+            guard digest.bytes >= round.settings.chunkBytes else { continue }
+            pages.windDown()
+            if let next = page.next, page.position == nil, !pages.hasReadAhead {
                 return (KeyInterval(lower: keys.lower, upper: next), digest)
             }
         }
@@ -102,29 +103,5 @@ struct PartWriter {
         let request = BackupRequest(
             subject, of: keys, after: part.after?.wrappedValue, through: part.through)
         return Pages(round: round, keyspace: part.keyspace, request: request)
-    }
-}
-
-/// The pages of a request, at the pace of a round.
-private struct Pages {
-    let round: Round
-    let keyspace: KeyspaceID
-    /// The request for the next page; nil after the last page.
-    var request: BackupRequest?
-
-    mutating func next() async throws -> BackupPage? {
-        guard var asked = request else { return nil }
-        let page = try await round.source.backupPage(asked, of: keyspace)
-        request = page.next.flatMap { key in
-            (asked.keys.lower, asked.position) = (key, page.position)
-            return asked.keys.isEmpty ? nil : asked
-        }
-        // Changes that are late must catch up, even if clients write faster than the rate.
-        if asked.after == nil || .now < round.deadline {
-            // Two replicas read each value, so each read pays for one half.
-            let bytes = page.items.reduce(page.digest.bytes) { $0 &+ UInt64($1.byteCount) }
-            try await round.pace.pay(bytes / 2)
-        }
-        return page
     }
 }
