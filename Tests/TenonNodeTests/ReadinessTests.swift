@@ -132,6 +132,68 @@ import Testing
         #expect(cluster.status(3)?.applied ?? 0 >= missed)
     }
 
+    @Test func `a restarted node waits for a replica that it cannot create`() throws {
+        let cluster = try formed()
+        cluster.crash(3)
+        try #require(cluster.direct(.splitTablet(TabletID(2), at: "m")) == nil)
+        cluster.run(for: .seconds(3))
+        cluster.host(3).disk.inject(DiskFault(.failWrite, on: "/tablets/3-", count: 1_000_000))
+        cluster.start(3)
+        #expect(!cluster.run(within: .seconds(6)) { cluster.unreadiness(of: 3).isEmpty })
+        cluster.host(3).disk.removeFaults()
+        try cluster.awaitReady([3])
+        #expect(cluster.status(3, TabletID(3)) != nil)
+    }
+
+    @Test func `a restarted node waits for a replica that hears no leader`() throws {
+        let cluster = try formed()
+        cluster.crash(3)
+        try #require(cluster.put("a", "1") != nil)
+        // The other nodes answer heartbeats, but their logs let nobody lead.
+        for node in 1...2 { cluster.host(node).diskStallsUntil = cluster.now + .seconds(8) }
+        let leader = try #require(cluster.leader())
+        cluster.crash(leader)
+        cluster.start(3)
+        if cluster.run(within: .seconds(6), until: { cluster.unreadiness(of: 3).isEmpty }) {
+            throw BrokenPromise(promise: "a ready node has caught up")
+        }
+        try cluster.awaitReady([3])
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `the scenario finds a node that ignores its assigned replicas`() async {
+            await #expect(processExitsWith: .success) {
+                BrokenPromise.find(.assignedReplicasIgnored, breaking: "a ready node has caught up")
+                {
+                    try ReadinessTests()
+                        .`a restarted node waits for a replica that hears no leader`()
+                }
+            }
+        }
+    #endif
+
+    @Test func `a learner counts in the newest directory, unless its voters are lost`() {
+        let members = (1...2).map {
+            Member(replica: ReplicaID(UInt64($0)), node: NodeID(UInt32($0)))
+        }
+        var tablet = TabletDescriptor(
+            id: TabletID(2), keyspace: .default, generation: .first, lower: "", upper: nil)
+        (tablet.voters, tablet.learners) = ([members[0]], [members[1]])
+        var assigned = AssignedReplicas()
+        assigned.note(announced: Timestamp(2))
+        func isOver(at version: UInt64, _ tablets: [TabletDescriptor], isReachable: Bool) -> Bool {
+            let directory = Directory(
+                version: Timestamp(version), nodes: [], keyspaces: [], tablets: tablets)
+            assigned.review(
+                of: NodeID(2), in: directory, isReachable: { _ in isReachable },
+                hasCaughtUp: { _, _ in false })
+            return assigned.isOver
+        }
+        #expect(!isOver(at: 1, [], isReachable: true))
+        #expect(!isOver(at: 2, [tablet], isReachable: true))
+        #expect(isOver(at: 2, [tablet], isReachable: false))
+    }
+
     @Test func `all nodes stay ready during a split`() throws {
         let cluster = try formed()
         cluster.client.start(

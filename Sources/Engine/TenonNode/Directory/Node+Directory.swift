@@ -93,6 +93,7 @@ extension Node {
     /// Asks `node` for its copy of the directory, which has this version, if this node's copy is
     /// older.
     func fetchDirectory(_ version: Timestamp, from node: NodeID, now: Instant) {
+        awaitDirectory(version, now: now)
         guard version > cluster.directory.version,
             cluster.assembly.isWanted(version, from: node, now: now)
         else { return }

@@ -4,7 +4,7 @@ import TenonCore
 ///
 /// The ``ReplicaCensus`` counts a replica as behind only while the replica knows a leader. This
 /// list also covers a replica that does not exist yet, or whose tablet is changing its leader.
-/// Each entry expires, so a tablet without a leader does not keep its nodes unready.
+/// Each entry expires. ``AssignedReplicas`` covers the tablets that the directory already lists.
 struct AwaitedReplicas {
     /// The time for which an entry stays. A leader repeats its order to create a replica twice
     /// within this time.

@@ -14,6 +14,7 @@ struct NodeMonitor {
     let replicasAtStart: Int
     var census = ReplicaCensus()
     var awaited = AwaitedReplicas()
+    var assigned = AssignedReplicas()
     var contact = QuorumContact()
     var forecast = FailureForecast()
 }
@@ -62,13 +63,21 @@ extension Node {
         if !monitor.contact.isRecent(now: now) {
             reasons.append("the node has reached no majority for 3 s")
         } else if isCatchingUp(now: now) {
-            reasons.append("the node's replicas are catching up after its start")
+            let example = monitor.assigned.awaited.map {
+                ": tablet \($0) is missing, damaged or behind"
+            }
+            reasons.append("the node's replicas are catching up after its start" + (example ?? ""))
         }
         return reasons
     }
 
     /// Whether this node may still lack writes from before its start.
     private func isCatchingUp(now: Instant) -> Bool {
+        isKnownBehind(now: now) || !monitor.assigned.isOver && !isPlanted(.assignedReplicasIgnored)
+    }
+
+    /// Whether the leaders have shown that a replica is behind, or have had no time to do so.
+    private func isKnownBehind(now: Instant) -> Bool {
         !hasHeardLeaders(now: now) || monitor.census.catchingUpCount > 0 || !monitor.awaited.isEmpty
     }
 
@@ -92,6 +101,11 @@ extension Node {
         else { return }
         monitor.awaited.note(record.tablet, now: now)
         tablets.peek(record.tablet)?.tally.isBehindSinceStart = true
+    }
+
+    /// Makes a starting node wait for the directory that a peer has.
+    func awaitDirectory(_ version: Timestamp, now: Instant) {
+        if !hasHeardLeaders(now: now) { monitor.assigned.note(announced: version) }
     }
 
     /// Notes the end of a tablet's turn.
@@ -163,6 +177,7 @@ extension Node {
         allowance.memory.bytesMax = memoryShares.writeBytes
         monitor.awaited.expire(now: now)
         noteContact(now: now)
+        reviewAssignedReplicas(now: now)
         updateForecast(now: now)
         effects.slowOperations = monitor.requests.takeSlow(at: clock.eventTime, salt: keySalt)
     }
@@ -199,6 +214,24 @@ extension Node {
         monitor.census.count(
             figures, isCatchingUp: isCatchingUp,
             isRestingInGroup: isInGroup && tablet.raft.isResting)
+    }
+
+    private func reviewAssignedReplicas(now: Instant) {
+        guard !monitor.assigned.isOver, monitor.contact.isRecent(now: now), !isKnownBehind(now: now)
+        else { return }
+        let reachable = Set(
+            cluster.directory.nodes.map(\.id).filter {
+                isAnswering($0) || heartbeats.via($0) != nil
+            })
+        // A node that is cut off itself knows nothing about the majorities of its tablets.
+        let isCutOff = reachable.count == 1
+        monitor.assigned.review(
+            of: id, in: cluster.directory, isReachable: { isCutOff || reachable.contains($0) },
+            hasCaughtUp: { id, replica in
+                tablets.peek(id).map {
+                    $0.replica >= replica && $0.problem == nil && $0.hasCaughtUp
+                } ?? false
+            })
     }
 
     private func noteContact(now: Instant) {
