@@ -25,6 +25,7 @@ package struct EtcdConnection: Sendable {
         let loop = MultiThreadedEventLoopGroup.singleton.any()
         let bootstrap = ClientBootstrap(group: loop).channelInitializer { channel in
             channel.eventLoop.makeCompletedFuture {
+                try SilenceBound.client.apply(to: channel)
                 let pipeline = channel.pipeline.syncOperations
                 if let trust {
                     let session = try TLSSession(toWebServer: host, trust)

@@ -120,6 +120,7 @@ final class Switchboard: Sendable {
             .connect(to: target.host, port: target.port, within: Self.connectTimeMax, on: loop)
             .flatMapThrowing { other in
                 do {
+                    try SilenceBound.client.apply(to: other)
                     try assign()
                     try RelayHandler.join(channel, other)
                 } catch {

@@ -99,8 +99,13 @@ package struct GatewayServer: Sendable {
                 .serverChannelOption(.backlog, value: 1_024)
                 .serverChannelOption(.socketOption(.so_reuseaddr), value: 1)
                 .childChannelOption(.tcpOption(.tcp_nodelay), value: 1)
-                .childChannelOption(.socketOption(.so_keepalive), value: 1)
-                .childChannelInitializer(accept).bind(to: address).get().localAddress ?? address
+                .childChannelInitializer { channel in
+                    channel.eventLoop.makeCompletedFuture {
+                        try SilenceBound.client.apply(to: channel)
+                    }
+                    .flatMap { accept(channel) }
+                }
+                .bind(to: address).get().localAddress ?? address
         } catch {
             throw InputError("cannot listen on \(address.text): \(error): choose another address")
         }

@@ -79,7 +79,10 @@ package final class HTTPServer: @unchecked Sendable {
                     minimum: 1_024, initial: 2_048, maximum: RequestReader.pieceBytesMax)
             )
             .childChannelInitializer { channel in
-                channel.eventLoop.makeCompletedFuture { try self.serve(channel) }
+                channel.eventLoop.makeCompletedFuture {
+                    try SilenceBound.client.apply(to: channel)
+                    try self.serve(channel)
+                }
             }
             .bind(host: host, port: port).get()
         listener.withLock { $0 = channel }
