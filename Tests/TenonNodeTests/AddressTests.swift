@@ -40,6 +40,35 @@ struct AddressTests {
         }
     }
 
+    @Test func `all nodes learn and forget the further addresses of a node`() throws {
+        for others in [["10.1.0.4:7501", "[fd00::4]:7501"], []] {
+            cluster.crash(4)
+            cluster.host(4).adjust = { $0.otherAddresses = others }
+            try start([4])
+            cluster.run(for: .seconds(5))
+            cluster.crash(1)
+            try start([1])
+            for node in 1...3 {
+                let book = try #require(cluster.host(node).node).cluster.addresses
+                #expect(book.address(of: NodeID(4)) == "10.0.0.4:7501")
+                #expect(book.otherAddresses(of: NodeID(4)) == others)
+            }
+        }
+    }
+
+    @Test func `further addresses leave the nodes of a copy as released clients read them`() throws
+    {
+        var directory = try #require(cluster.host(1).node).describe()
+        var (records, copy) = (ByteWriter(), ByteWriter())
+        for node in directory.nodes { node.encode(to: &records) }
+        directory.nodes[0].otherAddresses = ["10.1.0.1:7501"]
+        directory.encode(to: &copy)
+        let (released, bytes, headBytes) = (records.take(), copy.take(), 44)
+        #expect(bytes.dropFirst(headBytes).starts(with: released))
+        var reader = ByteReader(Bytes(bytes))
+        #expect(try Directory(from: &reader).nodes == directory.nodes)
+    }
+
     /// Moves nodes, and restarts the others with the same list.
     private func moveAndTell(_ nodes: [Int]) throws {
         move(nodes)

@@ -40,6 +40,30 @@ struct SettingsTests {
         #expect(await problem(flags)?.setting == "cluster")
     }
 
+    @Test(arguments: [
+        ("listen", "127.0.0.1:7501,[::1]:7501"), ("advertise", "[::1]:7501,127.0.0.1:7501"),
+        ("cluster", "n1=127.0.0.1:7501+[::1]:7501,n2=[::1]:7502"),
+    ])
+    func `a node has several addresses`(key: String, value: String) async throws {
+        let flags = complete.merging([key: value]) { $1 }
+        let node = try await ServeSettings.load(flags: flags, file: nil, fileKeys: [])
+            .nodeConfiguration
+        #expect(node.address == "127.0.0.1:7501" && node.otherAddresses == ["[::1]:7501"])
+    }
+
+    @Test(arguments: [
+        ("listen", "127.0.0.1:7501,", "listen"), ("listen", "a:1,a:1", "listen"),
+        ("listen", "a:1,a:2,a:3,a:4,a:5", "listen"),
+        ("listen", "127.0.0.1:7501,0.0.0.0:7509", "advertise"),
+        ("listen", "127.0.0.1:7501,192.0.2.1:7501", "insecure"),
+        ("cluster", "n1=127.0.0.1:7501+[::1]:7502,n2=[::1]:7502", "cluster"),
+    ])
+    func `each address of a list is checked`(key: String, value: String, blamed: String) async {
+        #expect(
+            await problem(complete.merging([key: value, "insecure": "true"]) { $1 })?.setting
+                == blamed)
+    }
+
     @Test(arguments: ["name", "data", "listen", "cluster"])
     func `a missing setting is named`(_ key: String) async {
         let error = await problem(complete.filter { $0.key != key })

@@ -56,6 +56,8 @@ public enum Limits {
 
     /// The longest address of a node, `HOST:PORT`, in bytes.
     package static let addressBytesMax = 1_024
+    /// The largest number of addresses of a node.
+    package static let addressesMax = 4
     /// The longest locality of a node, in bytes.
     package static let localityBytesMax = 1_024
 }

@@ -77,6 +77,9 @@ extension DirectoryController {
             var node = recorded
             node.locality = newLocality(of: node) ?? node.locality
             node.address = addresses[node.id] ?? node.address
+            if !node.address.isEmpty, let others = otherAddresses[node.id] {
+                node.otherAddresses = others
+            }
             if node != recorded { change.put(node) }
         }
         return change

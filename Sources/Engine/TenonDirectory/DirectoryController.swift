@@ -62,6 +62,8 @@ package struct DirectoryController {
     private var localities: [NodeID: String] = [:]
     /// The addresses with which the answering nodes were started.
     private(set) var addresses: [NodeID: String] = [:]
+    /// The further addresses that nodes reported.
+    private(set) var otherAddresses: [NodeID: [String]] = [:]
     /// The logic versions that nodes reported as saved in their data folders (Rule U1).
     private(set) var folders: [NodeID: LogicVersion] = [:]
     /// Replicas that their nodes reported as removed.
@@ -88,6 +90,7 @@ package struct DirectoryController {
         reportedKnowing = [:]
         localities = [:]
         addresses = [:]
+        otherAddresses = [:]
         folders = [:]
         removed = []
         proposedIndex = .zero
@@ -152,6 +155,11 @@ package struct DirectoryController {
         guard addresses[node] != address else { return }
         addresses[node] = address
         hasNews = true
+    }
+
+    /// Takes the addresses after the first that a node was started with.
+    package mutating func take(otherAddresses list: [String], of node: NodeID) {
+        if otherAddresses.updateValue(list, forKey: node) != list { hasNews = true }
     }
 
     /// Notes that the data folder of a node names a logic version.

@@ -122,7 +122,9 @@ extension DirectoryState {
             }
             try requireReplaceable(node, isAlive)
         }
-        if let node = directory.nodes.first(where: { $0.address == address && $0 != namesake }) {
+        if let node = directory.nodes.first(where: {
+            $0.addresses.contains(address) && $0 != namesake
+        }) {
             throw invalid("\(address) is the address of \(node.name): give another --listen")
         }
         guard directory.nodes.count < Directory.nodesMax else {
@@ -165,7 +167,7 @@ extension DirectoryState {
         try requirePolicies(without: old, adding: [successor])
         var node = old
         node.name = "replaced-\(old.id)"
-        node.address = ""
+        (node.address, node.otherAddresses) = ("", [])
         node.state = .leaving
         node.replacement = successor.id
         return node

@@ -10,6 +10,8 @@ package struct ClusterMember: Hashable, Sendable {
     package var name: String
     /// `HOST:PORT`, with an IPv6 host in brackets.
     package var address: String
+    /// The member's addresses in further networks. They are not part of the list's digest.
+    package var otherAddresses: [String] = []
 
     package init(id: NodeID, name: String, address: String) {
         self.id = id
@@ -54,6 +56,8 @@ package struct NodeConfiguration: Sendable {
     package var foundingWait: TimeSpan? = TimeSpan.zero
     /// The address at which other nodes reach a joining node: `HOST:PORT`.
     package var address = ""
+    /// The addresses of this node in further networks, which it reports to the directory.
+    package var otherAddresses: [String] = []
     /// The place of the node: `key=value,…`, with the largest area first. Empty if unknown.
     package var locality = ""
     /// The largest ``tabletCount``. The first borders are two-byte keys, and only about 19,000 such

@@ -119,7 +119,8 @@ private struct SurvivorSurvey {
         }
         directory = newest
         var known = newest.nodes.map {
-            RecoveryPlan.Node(id: $0.id, name: $0.name, address: $0.address)
+            RecoveryPlan.Node(
+                id: $0.id, name: $0.name, address: $0.addresses.joined(separator: "+"))
         }
         for report in reports where !known.contains(where: { $0.id == report.node }) {
             let own = report.directory.node(report.node)

@@ -67,8 +67,8 @@ package struct RecoveryPlan: Hashable, Sendable {
     package struct Node: Hashable, Sendable {
         package var id: NodeID
         package var name: String
-        /// `HOST:PORT`. If a process answers at the address of a lost node, `tenon recover` refuses
-        /// the plan.
+        /// `HOST:PORT`, or several with `+` between them. If a process answers at an address of a
+        /// lost node, `tenon recover` refuses the plan.
         package var address: String
 
         package init(id: NodeID, name: String, address: String) {

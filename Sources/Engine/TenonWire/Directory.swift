@@ -94,14 +94,19 @@ package struct Directory: Hashable, Sendable {
     ///     cluster 16 · epoch 8 · member list digest 8 · version 8 · node count 4 · nodes ·
     ///     keyspace count 4 · keyspaces · tablet count 4 · tablets · drill count 4 · drills ·
     ///     logic versions 4 · later fields (backup count 4 · backups · drop count 4 · drops ·
-    ///     the options of each keyspace · safeguards · encryption · verification)
+    ///     the options of each keyspace · safeguards · encryption · verification ·
+    ///     the other addresses of each node)
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(cluster)
         writer.identifier(epoch)
         writer.uint64(memberListDigest)
         writer.identifier(version)
         writer.uint32(UInt32(nodes.count))
-        for node in nodes { node.encode(to: &writer) }
+        for var node in nodes {
+            // Released clients read only one address here, and skip the later fields.
+            node.otherAddresses = []
+            node.encode(to: &writer)
+        }
         writer.uint32(UInt32(keyspaces.count))
         for keyspace in keyspaces { keyspace.encode(to: &writer, withOptions: false) }
         writer.uint32(UInt32(tablets.count))
@@ -115,9 +120,11 @@ package struct Directory: Hashable, Sendable {
             safeguards.encode(to: &$0)
             $0.flag(encryption != nil)
             encryption?.encode(to: &$0)
-            guard let verification else { return }
-            $0.flag(true)
-            verification.encode(to: &$0)
+            let hasAddresses = nodes.contains { !$0.otherAddresses.isEmpty }
+            guard verification != nil || hasAddresses else { return }
+            $0.flag(verification != nil)
+            verification?.encode(to: &$0)
+            for node in nodes where hasAddresses { $0.list(node.otherAddresses) }
         }
     }
 
@@ -154,5 +161,10 @@ package struct Directory: Hashable, Sendable {
         if try later.flag("encryption") { encryption = try EncryptionPlan(from: &later) }
         guard !later.isAtEnd else { return }
         if try later.flag("verified") { verification = try VerificationRecord(from: &later) }
+        guard !later.isAtEnd else { return }
+        for place in nodes.indices {
+            nodes[place].otherAddresses = try later.list(
+                "addresses", atMost: Limits.addressesMax - 1)
+        }
     }
 }

@@ -29,6 +29,8 @@ extension Directory {
         package var name: String
         /// `HOST:PORT`, with an IPv6 host in brackets.
         package var address: String
+        /// The node's addresses in further networks. Needs ``LogicVersion/combining``.
+        package var otherAddresses: [String] = []
         /// The text of the node's ``Locality``; empty if the operator gave none.
         package var locality: String
         package var state: NodeState
@@ -56,28 +58,36 @@ extension Directory {
             self.isWitness = isWitness
         }
 
+        /// All addresses, beginning with ``address``; empty for a node that was replaced.
+        package var addresses: [String] { address.isEmpty ? [] : [address] + otherAddresses }
+
+        /// The bit of the encoded state that announces ``otherAddresses``.
+        private static let addressesBit: UInt8 = 1 << 6
         /// The bit of the encoded state that marks a witness.
         private static let witnessBit: UInt8 = 1 << 7
 
         /// Layout:
         ///
-        ///     id 4 · state 1 (bit 7 witness) · folder 16 · replacement 4 ·
-        ///     name · address · locality
+        ///     id 4 · state 1 (bit 7 witness, bit 6 addresses) · folder 16 · replacement 4 ·
+        ///     name · address · locality · (other addresses)
         package func encode(to writer: inout ByteWriter) {
             writer.identifier(id)
-            writer.uint8(state.rawValue | (isWitness ? Node.witnessBit : 0))
+            let addressesBit = otherAddresses.isEmpty ? 0 : Node.addressesBit
+            writer.uint8(state.rawValue | (isWitness ? Node.witnessBit : 0) | addressesBit)
             writer.identifier(folder)
             writer.identifier(replacement)
             writer.lengthPrefixed(name)
             writer.lengthPrefixed(address)
             writer.lengthPrefixed(locality)
+            if !otherAddresses.isEmpty { writer.list(otherAddresses) }
         }
 
         package init(from reader: inout ByteReader) throws(DecodingError) {
             id = try reader.identifier(NodeID.self)
             let byte = try reader.uint8()
             isWitness = byte & Node.witnessBit != 0
-            guard let state = NodeState(rawValue: byte & ~Node.witnessBit) else {
+            guard let state = NodeState(rawValue: byte & ~(Node.witnessBit | Node.addressesBit))
+            else {
                 throw .unknownKind(field: "state of a node", value: UInt64(byte))
             }
             self.state = state
@@ -86,6 +96,8 @@ extension Directory {
             name = try reader.lengthPrefixedText("name", atMost: Limits.nameBytesMax)
             address = try reader.lengthPrefixedText("address", atMost: Limits.addressBytesMax)
             locality = try reader.lengthPrefixedText("locality", atMost: Limits.localityBytesMax)
+            guard byte & Node.addressesBit != 0 else { return }
+            otherAddresses = try reader.list("addresses", atMost: Limits.addressesMax - 1)
         }
     }
 

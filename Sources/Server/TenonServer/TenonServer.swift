@@ -132,7 +132,12 @@ package struct TenonServer: Sendable {
         let loop = MultiThreadedEventLoopGroup(numberOfThreads: 1).next()
         loop.execute { ThreadName.loop.adopt() }
         let driver = try await start(on: loop)
-        let listener = try await listen(driver)
+        let listener = try await listen(driver, at: settings.listen)
+        for address in settings.otherListens {
+            let other = try await listen(driver, at: address)
+            listener.closeFuture.whenComplete { _ in other.close(promise: nil) }
+            logger.info("node \(settings.name) also listens on \(address)")
+        }
         logger.info("node \(settings.name) listens on \(settings.listen)")
         logger.info("threads: \(settings.threads)")
         try await connectPeers(driver, loop)
@@ -253,17 +258,19 @@ package struct TenonServer: Sendable {
         }
     }
 
-    private func listen(_ driver: NodeDriver) async throws -> any Channel {
+    private func listen(_ driver: NodeDriver, at address: NetworkAddress) async throws
+        -> any Channel
+    {
         do {
-            return try await Listener(driver: driver).bind(to: settings.listen)
+            return try await Listener(driver: driver).bind(to: address)
         } catch let error as IOError where error.errnoCode == EADDRINUSE {
             driver.stop()
             throw ServerError(
-                "\(settings.listen) is in use by another process: stop it, or give another --listen"
+                "\(address) is in use by another process: stop it, or give another --listen"
             )
         } catch {
             driver.stop()
-            throw ServerError("cannot listen on \(settings.listen): \(error)")
+            throw ServerError("cannot listen on \(address): \(error)")
         }
     }
 

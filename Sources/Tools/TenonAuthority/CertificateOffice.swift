@@ -52,8 +52,10 @@ package struct CertificateOffice: Sendable {
     {
         _ = try authority.trusted()
         let node = try await reserveNumber(for: name, isReplacing: isReplacing)
+        let nodes = try await client.describe().nodes.filter { !$0.address.isEmpty }
+        let endpoints = nodes.map(\.address) + nodes.flatMap(\.otherAddresses)
         return JoinToken(
-            endpoints: try await client.describe().nodes.map(\.address).filter { !$0.isEmpty },
+            endpoints: Array(endpoints.prefix(Directory.nodesMax)),
             credentials: try authority.newCredentials(for: .node(node), hosts: hosts))
     }
 

@@ -21,6 +21,10 @@ struct Serve: AsyncParsableCommand {
             Join an existing cluster, with a token from `tenon node invite`:
               tenon serve --name n4 --data ./n4 --listen 127.0.0.1:7504 --join-token n4.token
 
+            Use two networks. In --cluster, write n4=10.0.0.4:7501+10.1.0.4:7501:
+              tenon serve --name n4 --data ./n4 --listen 0.0.0.0:7501 --join-token n4.token \\
+                --advertise 10.0.0.4:7501,10.1.0.4:7501
+
             Join as a witness, which votes but stores no data:
               tenon serve --name n5 --data ./n5 --listen 127.0.0.1:7505 --join-token n5.token \\
                 --witness --locality city=third,dc=t1
@@ -32,7 +36,7 @@ struct Serve: AsyncParsableCommand {
 
     @Option(help: "The name of the node, unique in the cluster.") var name: String?
     @Option(help: "The data folder; the node creates it.") var data: String?
-    @Option(help: "The address for clients and other nodes: HOST:PORT or [IPV6]:PORT.")
+    @Option(help: "Up to 4 addresses for clients and other nodes: HOST:PORT,[IPV6]:PORT,…")
     var listen: String?
     @Option(help: "All founders: NAME=HOST:PORT,… Equal at first; later, addresses may change.")
     var cluster: String?
@@ -55,7 +59,7 @@ struct Serve: AsyncParsableCommand {
     @Flag(help: "Join as a witness: its replicas vote and keep the log, but store no data.")
     var witness = false
     @Option(
-        help: "The address under which other nodes and clients reach this node (default: --listen)."
+        help: "The addresses at which other nodes and clients reach this node (default: --listen)."
     )
     var advertise: String?
     @Option(help: "The place of the node: city=shanghai,dc=sh1") var locality: String?

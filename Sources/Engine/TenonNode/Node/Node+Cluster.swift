@@ -76,6 +76,12 @@ extension Node {
         case .locality(let text):
             guard prepareController() else { return }
             controller.take(locality: text, of: node)
+        case .otherAddresses(let list):
+            // A copy of a folder at an unknown address must not draw its peers there (Rule I2).
+            guard logicInForce >= .combining, node == id || isFresh(node, now: now),
+                prepareController()
+            else { return }
+            controller.take(otherAddresses: list, of: node)
         case .logicSaved(let version):
             guard configuration.logicVersions.contains(version), prepareController() else { return }
             controller.note(saved: version, on: node)
@@ -244,17 +250,20 @@ extension Node {
         reportFloors(beside: reports)
     }
 
-    /// Tells the directory this node's locality, if the directory has another value.
+    /// Tells the directory this node's locality and further addresses, if it has other values.
     ///
     /// The first directory lacks the localities of founders, and a node can restart at another
     /// place. A node without a configured locality leaves the directory's value unchanged.
     private func tellLocality(now: Instant) {
-        guard !configuration.locality.isEmpty, now >= members.nextLocality,
-            let own = cluster.directory.node(id), cluster.directory.version > .zero,
-            own.locality != configuration.locality
+        guard now >= members.nextLocality, let own = cluster.directory.node(id),
+            cluster.directory.version > .zero
         else { return }
-        members.nextLocality = now + MemberWork.localityInterval
-        tell(.locality(configuration.locality), to: cluster.leader)
+        let hasMoved = !configuration.locality.isEmpty && own.locality != configuration.locality
+        let others = configuration.otherAddresses
+        let hasOthers = own.otherAddresses != others && logicInForce >= .combining
+        if hasMoved || hasOthers { members.nextLocality = now + MemberWork.localityInterval }
+        if hasMoved { tell(.locality(configuration.locality), to: cluster.leader) }
+        if hasOthers { tell(.otherAddresses(others), to: cluster.leader) }
     }
 
     func tellDirectoryVersion(to node: NodeID) {

@@ -7,6 +7,9 @@ import TenonWire
 /// cannot change before they have met. So a peer can have a second address, the *hint*, from
 /// this node's own `--cluster` list. The node tries both addresses in turns.
 ///
+/// The record and the hint can each come with addresses in further networks. The server tries
+/// those in turns with the current address.
+///
 /// A hello never adds an address. Otherwise, a copy of a running peer's folder could draw this node
 /// into a second majority. ``PeerRegistry`` checks every process that answers (Rules I1, I2).
 package struct AddressBook: Sendable {
@@ -25,6 +28,9 @@ package struct AddressBook: Sendable {
         var isLinked = false
         /// The address in the hello of the process at the other end of the link.
         var claimed = ""
+        /// The addresses in further networks that belong to ``recorded`` and to ``hint``.
+        var besideRecorded: [String] = []
+        var besideHint: [String] = []
 
         /// The address to try after ``current``.
         var other: String? { [hint, recorded].first { !$0.isEmpty && $0 != current } }
@@ -72,6 +78,14 @@ package struct AddressBook: Sendable {
         entries[node].flatMap { $0.current.isEmpty ? nil : $0.current }
     }
 
+    /// Returns the peer's addresses in further networks, which belong to ``address(of:)``.
+    package func otherAddresses(of node: NodeID) -> [String] {
+        guard let entry = entries[node] else { return [] }
+        let recorded = entry.current == entry.recorded ? entry.besideRecorded : []
+        let hinted = entry.current == entry.hint ? entry.besideHint : []
+        return recorded + hinted.filter { !recorded.contains($0) }
+    }
+
     /// Returns the address that the directory should record; nil unless the peer is accepted, and
     /// has named this address on a working link.
     func confirmedAddress(of node: NodeID) -> String? {
@@ -84,7 +98,8 @@ package struct AddressBook: Sendable {
 
     /// Whether the peer may run at another address than the current one.
     func isInDoubt(_ node: NodeID) -> Bool {
-        entries[node].map { !$0.isLinked && $0.other != nil } ?? false
+        entries[node].map { !$0.isLinked && ($0.other != nil || !otherAddresses(of: node).isEmpty) }
+            ?? false
     }
 
     /// Takes the nodes of a new directory.
@@ -99,15 +114,18 @@ package struct AddressBook: Sendable {
                 entry.recorded = node.address
                 entry.prefer(node.address)
             }
+            entry.besideRecorded = node.otherAddresses
             entries[node.id] = entry
         }
     }
 
     private func newEntry(for node: Directory.Node) -> Entry {
-        let hint = listed.first { $0.name == node.name }?.address
+        let member = listed.first { $0.name == node.name }
+        let hint = member?.address
         return Entry(
             recorded: node.address, hint: hint ?? "",
-            current: hasMoved ? hint ?? node.address : node.address)
+            current: hasMoved ? hint ?? node.address : node.address,
+            besideHint: member?.otherAddresses ?? [])
     }
 
     /// Notes a hello, also before the end of its inquiry. The last hello before ``linkUp(_:)``

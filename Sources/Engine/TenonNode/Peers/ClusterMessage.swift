@@ -48,6 +48,9 @@ package enum ClusterMessage: Sendable {
     /// To the directory's leader: the sender's ``Locality``, which differs from the directory's
     /// record.
     case locality(String)
+    /// To the directory's leader: the sender's addresses after the first, which differ from the
+    /// directory's record. Needs ``LogicVersion/combining``.
+    case otherAddresses([String])
     /// To all nodes. Only keyspaces with a quota appear, so no older node gets this message.
     case quotaUse(QuotaUse)
     /// To the directory's leader: the load of the sender's tablets. Needs ``LogicVersion/aging``.
@@ -118,6 +121,7 @@ extension ClusterMessage {
             writer.identifier(newest)
         case .load(let report): encode(70, report.encode(to:), to: &writer)
         case .quotaUse(let use): encode(90, use.encode(to:), to: &writer)
+        case .otherAddresses(let list): encode(71, { $0.list(list) }, to: &writer)
         case .locality(let text):
             writer.uint8(12)
             writer.lengthPrefixed(text)
@@ -202,6 +206,7 @@ extension ClusterMessage {
                 ? .removeReplica(tablet, replica, provedBy: configuration)
                 : .askMembership(tablet, replica, newest: configuration)
         case 70: self = .load(try LoadReport(from: &reader))
+        case 71: self = .otherAddresses(try reader.list("list", atMost: Limits.addressesMax - 1))
         case 90: self = .quotaUse(try QuotaUse(from: &reader))
         case 12:
             self = .locality(

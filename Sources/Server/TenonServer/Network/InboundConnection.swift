@@ -59,7 +59,7 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
         // Clients often disconnect with a reset, and the status reports broken links to peers.
         case .failed(let error): close("ended: \(error)", .debug)
         case .closed: ended(socket)
-        case .secured: break
+        case .secured, .stalled: break
         }
     }
 

@@ -5,11 +5,15 @@ internal import NIOCore
 internal import NIOPosix
 import TenonClient
 import TenonCore
+import TenonNode
 import TenonWire
 
 /// One link from this node to a peer. The dialer connects, introduces this node, checks the
 /// identity of the peer, and sends frames. When a link breaks, the dialer connects again, with
-/// growing pauses.
+/// growing pauses. It tries all addresses of the peer in turns.
+///
+/// If a connection stalls, the dialer opens a second one. The second replaces the first only if it
+/// gets through while the first is still silent, as after a firewall has lost its table.
 ///
 /// `@unchecked Sendable`: only the driver's event loop uses the variables.
 final class PeerDialer: SocketOwner, @unchecked Sendable {
@@ -23,7 +27,15 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
     private static let unsentBytesMax = 64 << 20
 
     let key: PeerLinkKey
+    /// The peer's first address.
     let address: NetworkAddress
+    /// The address of the last attempt.
+    private var dialled: NetworkAddress
+    /// The attempts since the dialer last began with the first address.
+    private var attempts = 0
+    private var isConnecting = false
+    /// Whether the peer's host confirms no packets of `socket`.
+    private var isStalled = false
     private let driver: NodeDriver
     private var socket: Socket?
     /// Whether the peer has welcomed this node.
@@ -54,6 +66,7 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
     init(key: PeerLinkKey, address: NetworkAddress, driver: NodeDriver) {
         self.key = key
         self.address = address
+        dialled = address
         self.driver = driver
         delivery = LoopTimer(on: driver.loop, delayMin: .microseconds(100))
     }
@@ -69,14 +82,22 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
     /// Ends the pause and connects, for example because the peer has just connected to this node.
     /// Does nothing outside of a pause.
     func connectNow() {
-        guard let nextAttempt else { return }
-        nextAttempt.cancel()
-        connect()
+        if nextAttempt != nil { connect() }
+    }
+
+    private var addresses: [NetworkAddress] {
+        [address]
+            + driver.node.cluster.addresses.otherAddresses(of: key.node).compactMap {
+                try? NetworkAddress(parsing: $0, setting: "address")
+            }
     }
 
     func connect() {
-        nextAttempt = nil
-        guard !isStopped else { return }
+        nextAttempt.take()?.cancel()
+        guard !isStopped, !isConnecting, socket == nil || isStalled else { return }
+        isConnecting = true
+        dialled = addresses[attempts % addresses.count]
+        attempts += 1
         guard shaper?.isCut != true else {
             // A cut link answers nothing, so this attempt ends like a timeout.
             driver.loop.scheduleTask(in: PeerDialer.connectTimeout) {
@@ -88,8 +109,8 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         let loop = driver.sockets.loop(for: key)
         bootstrap(on: loop)
             .connect(
-                to: faulty?.name(of: key.node, at: address.host) ?? address.host,
-                port: address.port, within: PeerDialer.connectTimeout, on: loop.eventLoop,
+                to: faulty?.name(of: key.node, at: dialled.host) ?? dialled.host,
+                port: dialled.port, within: PeerDialer.connectTimeout, on: loop.eventLoop,
                 names: faulty?.resolver ?? .system
             )
             .hop(to: driver.loop).whenFailure { self.failed($0) }
@@ -148,6 +169,13 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
     }
 
     func handle(_ event: Socket.Event, of socket: Socket) {
+        if case .opened = event {
+            isConnecting = false
+            if isStalled {
+                (lastProblem, isCutOff) = ("the connection went silent", true)
+                self.socket?.close()
+            }
+        }
         // A name with several addresses can open a second connection, which has lost the race.
         guard self.socket == nil || self.socket === socket else { return socket.close() }
         switch event {
@@ -160,6 +188,9 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         case .malformed(let error): refuse(socket, because: "\(error)")
         case .sent: driver.linkHolds(key, unwrittenBytes: unsentBytes)
         case .failed(let error): noteFailure(error)
+        case .stalled(let isStalled):
+            self.isStalled = isStalled
+            if isStalled { connect() }
         case .closed: disconnected()
         case .preface, .readEnded: break
         }
@@ -179,7 +210,7 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         self.socket = socket
         welcomeTimer = driver.loop.scheduleTask(in: PeerDialer.welcomeTimeout) { [self] in
             guard self.socket === socket, !isUp else { return }
-            lastProblem = "\(address) accepts connections, but does not answer"
+            lastProblem = "\(dialled) accepts connections, but does not answer"
             socket.close()
         }
         if driver.security == nil { sayHello() }
@@ -203,7 +234,7 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
             guard hello.identity.node == key.node else {
                 throw SettingError(
                     setting: "cluster",
-                    problem: "at \(address) answers node \(hello.identity.node), not \(key.node)")
+                    problem: "at \(dialled) answers node \(hello.identity.node), not \(key.node)")
             }
             if let refusal = driver.peerHeard(hello, isAnswer: true) {
                 throw SettingError(setting: "node \(key.node)", problem: refusal)
@@ -211,6 +242,9 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
             isUp = true
             pause = PeerDialer.pauseMin
             lastProblem = ""
+            if dialled != address, key.stream == .consensus {
+                driver.logger.info("the link to node \(key.node) uses its address \(dialled)")
+            }
             driver.linkUp(key)
         case .goodbye:
             let goodbye = try Goodbye(from: frame.body)
@@ -240,7 +274,7 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         guard key.stream == .consensus, driver.noteRefusal("link: " + problem, of: key.node) else {
             return
         }
-        driver.logger.warning("no link to node \(key.node) at \(address): \(problem)")
+        driver.logger.warning("no link to node \(key.node) at \(dialled): \(problem)")
     }
 
     /// Handles a closed connection: the peer's process ended, or one end refused the other.
@@ -250,7 +284,8 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         // (Rule C1).
         let isReset = isUp && !isRenewing && !isCutOff
         let isUrgent = isRenewing
-        socket = nil
+        if isUp, !isCutOff, !isRefused { attempts = 0 }
+        (socket, isStalled) = (nil, false)
         welcomeTimer.take()?.cancel()
         (isUp, isRenewing, isCutOff, owesHello) = (false, false, false, false)
         shaper?.reset()
@@ -263,13 +298,15 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
     }
 
     private func failed(_ error: any Error) {
-        guard !isStopped else { return }
+        isConnecting = false
+        // The failure of a second connection says nothing about the first.
+        guard !isStopped, socket == nil else { return again() }
         // Only a refused connection proves that the peer's process is gone. A peer that does not
         // answer may still run (Rule C1).
         let isRefused = PeerDialer.isRefusal(error)
         let reason =
             isRefused ? "connection refused, so the node probably does not run" : "\(error)"
-        driver.linkDown(key, problem: "\(address): \(reason)", isReset: isRefused)
+        driver.linkDown(key, problem: "\(dialled): \(reason)", isReset: isRefused)
         again()
     }
 
@@ -289,7 +326,12 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         isRefused = false
         // A task that is already due still runs after its cancellation. It must not open a second
         // connection, because the peer would close each connection in favor of the other for ever.
-        nextAttempt = driver.loop.scheduleTask(in: pause) { self.connectNow() }
+        let hasTriedAll = attempts % addresses.count == 0
+        nextAttempt?.cancel()
+        nextAttempt = driver.loop.scheduleTask(in: hasTriedAll ? pause : PeerDialer.pauseMin) {
+            self.connectNow()
+        }
+        guard hasTriedAll else { return }
         let doubled = TimeAmount.nanoseconds(pause.nanoseconds * 2)
         pause = min(doubled, PeerDialer.pauseMax)
     }

@@ -30,6 +30,8 @@ final class Socket: @unchecked Sendable {
         case malformed(FrameError)
         /// So many bytes have left since the start, which may have changed ``backlogBytes``.
         case sent(totalBytes: Int)
+        /// The other host of an outgoing link has stopped confirming packets, or has resumed.
+        case stalled(Bool)
         case failed(any Error)
         case closed
     }

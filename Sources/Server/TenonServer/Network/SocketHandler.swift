@@ -47,6 +47,8 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     private var portion = ReadPortion()
     private var isPaused = false
 
+    /// Nil for an incoming connection, and after the end.
+    private var stalls: StallWatch?
     private var writtenBytes = 0
     private var reportedBytes = 0
     /// The next report; nil unless the socket is full.
@@ -82,12 +84,15 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
         outlet = outlet ?? context
         socket = Socket(self, owner: owner, remoteAddress: context.remoteAddress)
         post(.opened)
+        if direction == .outgoing {
+            stalls = StallWatch(context.channel) { self.post(.stalled($0)) }
+        }
         // The last read of the handshake may have contained data.
         if direction == .incoming, session != nil { receive(ByteBuffer()) }
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        (outlet, dropsInput) = (nil, true)
+        (outlet, stalls, dropsInput) = (nil, nil, true)
         reportTimer.take()?.cancel()
         post(.closed)
         socket = nil
@@ -185,6 +190,7 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
                 let output = try loop.buffers.output(for: bytes, session)
                 outlet.writeAndFlush(wrapOutboundOut(output), promise: failureReport())
                 writtenBytes += bytes.count
+                stalls?.watch()
                 reportProgress()
             case .pause(let span): pause(for: span)
             case .becomePeerLink:

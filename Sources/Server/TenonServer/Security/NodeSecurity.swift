@@ -194,8 +194,8 @@ final class NodeSecurity: @unchecked Sendable {
     private func preferMembers() {
         let members = node.cluster.directory.nodes
         nodeAddresses = nodeAddresses.filter { id, _ in members.contains { $0.id == id } }
-        let listed = members.compactMap {
-            try? NetworkAddress(parsing: $0.address, setting: "address").host
+        let listed = members.flatMap(\.addresses).compactMap {
+            try? NetworkAddress(parsing: $0, setting: "address").host
         }
         let addresses = Set(listed).union(nodeAddresses.values)
         if addresses != preferredAddresses { entrance.prefer(addresses) }

@@ -38,6 +38,28 @@ package struct NetworkAddress: Hashable, Sendable, CustomStringConvertible {
         self.init(host: host, port: port)
     }
 
+    /// Parses the addresses of one node, with `,` or `+` between them. The result is not empty.
+    static func list(parsing text: String, setting: String) throws(SettingError) -> [Self] {
+        var list: [Self] = []
+        for item in text.split(
+            omittingEmptySubsequences: false, whereSeparator: { ",+".contains($0) })
+        {
+            list.append(try Self(parsing: String(item), setting: setting))
+        }
+        guard Set(list).count == list.count, list.count <= Limits.addressesMax,
+            text.utf8.count <= Limits.addressBytesMax
+        else {
+            throw SettingError(
+                setting: setting,
+                problem: "\"\(text)\": give a node at most \(Limits.addressesMax) different "
+                    + "addresses, in at most \(Limits.addressBytesMax) bytes")
+        }
+        return list
+    }
+
+    /// Whether the host stands for all addresses of this machine.
+    var isWildcard: Bool { host == "0.0.0.0" || host == "::" }
+
     package var description: String {
         host.contains(":") ? "[\(host)]:\(port)" : "\(host):\(port)"
     }

@@ -11,11 +11,18 @@ import TenonWire
 /// The settings of `tenon serve`. Flags have precedence over environment variables (`TENON_…`),
 /// which have precedence over the JSON file of `--config`.
 package struct ServeSettings: Sendable {
+    /// A node of `--cluster`, with its first address and those in further networks.
+    package typealias Member = (name: String, address: NetworkAddress, others: [NetworkAddress])
+
     package var name: String
     package var data: String
     package var listen: NetworkAddress
+    /// The addresses of `--listen` after the first.
+    var otherListens: [NetworkAddress] = []
+    /// The addresses of `--advertise` after the first.
+    private var otherAdvertised: [NetworkAddress] = []
     /// The nodes that form a new cluster. For a member or a joining node, only their addresses count.
-    package var members: [(name: String, address: NetworkAddress)]
+    package var members: [Member]
     /// Addresses of nodes in the cluster to join, `HOST:PORT,…`; nil for a node that forms a
     /// cluster.
     package var join: String?
@@ -114,18 +121,19 @@ package struct ServeSettings: Sendable {
             )
         }
         let reader = try await SettingReader(flags: flags, file: file, kinds: kinds)
-        var settings = ServeSettings(
-            name: try await reader.required("name"), data: try await reader.required("data"),
-            listen: try NetworkAddress(
-                parsing: await reader.required("listen"), setting: "listen"),
-            members: [])
+        let (name, data) = (try await reader.required("name"), try await reader.required("data"))
+        let listens = try NetworkAddress.list(
+            parsing: await reader.required("listen"), setting: "listen")
+        var settings = ServeSettings(name: name, data: data, listen: listens[0], members: [])
+        settings.otherListens = Array(listens.dropFirst())
         settings.join = try await reader.text("join")
         settings.joinToken = try await reader.text("join-token").map { Secret(Bytes($0)) }
         settings.certificates = try await reader.text("node-certs")
         try await settings.takeUp(\.allowsCoreDumps, reader.flag("allow-core-dumps"))
         try await settings.takeUp(\.isWitness, reader.flag("witness"))
         if let text = try await reader.text("advertise") {
-            settings.advertised = try NetworkAddress(parsing: text, setting: "advertise")
+            let list = try NetworkAddress.list(parsing: text, setting: "advertise")
+            (settings.advertised, settings.otherAdvertised) = (list[0], Array(list.dropFirst()))
         }
         try await settings.takeMembers(reader)
         settings.locality = try locality(await reader.text("locality") ?? "")
@@ -234,22 +242,20 @@ package struct ServeSettings: Sendable {
         if let value { self[keyPath: field] = value }
     }
 
-    /// Parses `n1=HOST:PORT,n2=HOST:PORT,…`.
+    /// Parses `n1=HOST:PORT,n2=HOST:PORT+HOST:PORT,…`.
     package static func memberList(
         _ text: String
-    ) throws(SettingError) -> [(name: String, address: NetworkAddress)] {
-        var members: [(name: String, address: NetworkAddress)] = []
+    ) throws(SettingError) -> [Member] {
+        var members: [Member] = []
         for item in text.split(separator: ",", omittingEmptySubsequences: false) {
             guard let equals = item.firstIndex(of: "="), equals > item.startIndex else {
                 throw SettingError(
-                    setting: "cluster", problem: "\"\(item)\" is not of the form NAME=HOST:PORT")
+                    setting: "cluster",
+                    problem: "\"\(item)\" is not of the form NAME=HOST:PORT[+HOST:PORT]")
             }
             let address = String(item[item.index(after: equals)...])
-            members.append(
-                (
-                    String(item[..<equals]),
-                    try NetworkAddress(parsing: address, setting: "cluster")
-                ))
+            let list = try NetworkAddress.list(parsing: address, setting: "cluster")
+            members.append((String(item[..<equals]), list[0], Array(list.dropFirst())))
         }
         return members
     }
@@ -293,10 +299,29 @@ package struct ServeSettings: Sendable {
         return span.wholeMilliseconds
     }
 
-    private func check() throws(SettingError) {
-        let addresses =
-            [listen, advertised ?? listen, http.address(beside: listen) ?? listen]
-            + members.map(\.address)
+    /// The addresses of this node for others: those of `--cluster`, `--advertise` or `--listen`.
+    private var ownAddresses: [NetworkAddress] {
+        let given = advertised.map { [$0] + otherAdvertised } ?? [listen] + otherListens
+        guard let listed = members.first(where: { $0.name == name }) else { return given }
+        // Behind NAT, the list names another address, and the local ones are of no use to others.
+        let isUsable = listed.others.isEmpty && given.contains(listed.address)
+        return [listed.address] + (isUsable ? given.filter { $0 != listed.address } : listed.others)
+    }
+
+    private func checkAddresses() throws(SettingError) {
+        if ownAddresses.count > 1, let wildcard = ownAddresses.first(where: \.isWildcard) {
+            throw SettingError(
+                setting: "advertise",
+                problem: "others cannot connect to \(wildcard): name each address of this node")
+        }
+        let listed = members.flatMap { [$0.address] + $0.others }
+        for other in members.flatMap(\.others) where listed.count(where: { $0 == other }) > 1 {
+            throw SettingError(
+                setting: "cluster", problem: "two nodes have the address \(other): correct the list"
+            )
+        }
+        var addresses = [listen, advertised ?? listen, http.address(beside: listen) ?? listen]
+        addresses += otherListens + otherAdvertised + listed
         if isInsecure, let open = addresses.first(where: { !$0.isLoopback }) {
             throw SettingError(
                 setting: "insecure",
@@ -304,6 +329,10 @@ package struct ServeSettings: Sendable {
                     "\(open) can be reached from other machines, which needs TLS: use 127.0.0.1 "
                     + "or [::1], or create certificates with `tenon cert`")
         }
+    }
+
+    private func check() throws(SettingError) {
+        try checkAddresses()
         guard !isWitness || isJoining else {
             throw SettingError(
                 setting: "witness",
@@ -369,8 +398,12 @@ package struct ServeSettings: Sendable {
         if !isInsecure {
             configuration.auditSecret = Secret(.random(count: AccessRules.digestBytes))
         }
-        let listed = members.first { $0.name == name }?.address
-        configuration.address = "\(listed ?? advertised ?? listen)"
+        configuration.address = "\(ownAddresses[0])"
+        configuration.otherAddresses = ownAddresses.dropFirst().map(\.description)
+        for (place, member) in configuration.members.enumerated() {
+            let others = members.first { $0.name == member.name }?.others ?? []
+            configuration.members[place].otherAddresses = others.map(\.description)
+        }
         configuration.locality = locality
         configuration.slowBound = .milliseconds(slowMilliseconds)
         configuration.queueWait = queueWait ?? configuration.queueWait

@@ -131,14 +131,15 @@ extension RecoveryPlan {
     ///
     /// - Parameter warn: receives a warning for each node that the name server hides.
     package func lostNodeThatAnswers(warn: (String) -> Void = { _ in }) async -> Node? {
-        for node in lost {
+        let places = lost.flatMap { node in node.address.split(separator: "+").map { (node, $0) } }
+        for (node, text) in places {
             // A node without a known address cannot be asked.
-            guard let address = try? NetworkAddress(parsing: node.address, setting: "address")
+            guard let address = try? NetworkAddress(parsing: String(text), setting: "address")
             else { continue }
             if await AddressProbe.isInDoubt(address.host) {
                 warn(
                     "\(node.name) may still run: the name server does not answer for "
-                        + "\(node.address). Make sure that the node is stopped before you start the survivors"
+                        + "\(address). Make sure that the node is stopped before you start the survivors"
                 )
             } else if await AddressProbe.answers(at: address.host, port: address.port) {
                 return node

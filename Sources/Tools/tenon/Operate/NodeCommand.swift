@@ -101,7 +101,8 @@ extension NodeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Wait until a node is ready, for example after its restart.",
             discussion: """
-                A ready node reaches a majority, and its replicas are whole and have caught up. \
+                A ready node reaches a majority, and has every replica that is assigned to it. \
+                Each is whole, and has all writes from before this command. \
                 A drained node is never ready.
 
                 EXAMPLE
@@ -119,12 +120,13 @@ extension NodeCommand {
 
         func run() async throws {
             try await connection.withClient { client in
+                var check = CatchUpCheck()
                 try await wait.wait("\(node) is not ready", success: "\(node) is ready", client) {
                     guard let id = $0.node(named: node)?.id else {
                         throw InputError("there is no node \(node): see `tenon node list`")
                     }
                     do throws(TenonError) {
-                        return try await client.status(of: id).obstacles.first
+                        return try await check.obstacle(of: id, in: $0, asking: client)
                     } catch {
                         guard error.kind == .unavailable else { throw error }
                         return "the node does not answer"
@@ -216,7 +218,8 @@ private struct NodeRow {
 
     var cells: [String] {
         [
-            "\(node.id)", node.name, node.address, node.locality.isEmpty ? "-" : node.locality,
+            "\(node.id)", node.name, node.addresses.joined(separator: "+"),
+            node.locality.isEmpty ? "-" : node.locality,
             node.isWitness ? "\(node.state.name), witness" : node.state.name, "\(replicas)",
             "\(leads)",
         ]
@@ -225,7 +228,8 @@ private struct NodeRow {
     var json: JSON {
         [
             "id": .integer(node.id.rawValue), "name": .string(node.name),
-            "address": .string(node.address), "locality": .string(node.locality),
+            "address": .string(node.address), "addresses": .array(node.addresses.map(JSON.string)),
+            "locality": .string(node.locality),
             "state": .string(node.state.name), "witness": .bool(node.isWitness),
             "replicas": .integer(replicas),
             "leads": .integer(leads),

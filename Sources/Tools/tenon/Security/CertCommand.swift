@@ -69,23 +69,23 @@ extension CertCommand {
 
         func run() async throws {
             try await reportingErrors(isOrder: true) {
-                for (holder, path, host) in try targets() {
+                for (holder, path, listed) in try targets() {
                     print(
                         try authority.existing.issueFolder(
-                            for: holder, in: path, hosts: host.map { [$0] + hosts } ?? hosts,
+                            for: holder, in: path, hosts: listed + hosts,
                             lifetime: lifetime?.span
                         ).line(in: path))
                 }
             }
         }
 
-        /// Returns the certificates to issue. A founder also gets the host of its address, for HTTPS.
-        private func targets() throws -> [(holder: Holder, path: String, host: String?)] {
+        /// Returns the certificates to issue. A founder also gets its listed hosts, for HTTPS.
+        private func targets() throws -> [(holder: Holder, path: String, hosts: [String])] {
             if let data {
                 return [
                     (
                         try CertificateFolder(data + "/certs", of: .node).load().holder,
-                        data + "/certs", nil
+                        data + "/certs", []
                     )
                 ]
             }
@@ -93,7 +93,7 @@ extension CertCommand {
                 return [
                     (
                         .node(NodeID(number)),
-                        try authority.existing.folder(named: "node-\(number)"), nil
+                        try authority.existing.folder(named: "node-\(number)"), []
                     )
                 ]
             }
@@ -103,7 +103,8 @@ extension CertCommand {
                     member in
                     (
                         .node(member.id), try authority.existing.folder(named: member.name),
-                        list.first { $0.name == member.name }?.address.host
+                        list.filter { $0.name == member.name }.flatMap { [$0.address] + $0.others }
+                            .map(\.host)
                     )
                 }
             } catch let error as SettingError {
