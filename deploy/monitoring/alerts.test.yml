@@ -270,6 +270,23 @@ tests:
       - {series: 'tenon_replication_lag_seconds{job="tenon",instance="n1",peer="n3"}', values: '2x10'}
     alert_rule_test: [{alertname: TenonReplicaLags, eval_time: 10m, exp_alerts: []}]
 
+  - name: TenonLineFull fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_peer_line_full{job="tenon",instance="n1",peer="n3"}', values: '1x6 0 1x4'}
+    alert_rule_test:
+      - alertname: TenonLineFull
+        eval_time: 10m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon, instance: n1, peer: n3}
+            exp_annotations: {summary: 'The line from n1 to n3 is full', runbook_url: 'Runbooks.md#a-line-is-full'}
+  - name: TenonLineFull is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_peer_line_full{job="tenon",instance="n1",peer="n3"}', values: '0x4 1 1 0x4'}
+    alert_rule_test: [{alertname: TenonLineFull, eval_time: 10m, exp_alerts: []}]
+
   - name: TenonClockOff fires
     external_labels: {tenon_runbooks: Runbooks.md}
     interval: 1m

@@ -132,6 +132,14 @@ groups:
           summary: '{{ $labels.peer }} is more than a minute behind'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-replica-lags'
 
+      - alert: TenonLineFull
+        expr: avg_over_time(tenon_peer_line_full[5m]) > 0.5
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The line from {{ $labels.instance }} to {{ $labels.peer }} is full'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-line-is-full'
+
       - alert: TenonClockOff
         expr: abs(tenon_clock_error_seconds) > 0.2 or tenon_clock_stopped == 1
         for: 2m

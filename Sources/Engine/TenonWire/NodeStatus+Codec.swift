@@ -21,7 +21,7 @@ extension NodeStatus {
     ///     warnings (count 4) · audit tablet 8 · unready reasons (count 4) · release ·
     ///     HTTP origin · logic versions 4 · client protocol 2 ·
     ///     later fields: the space of the first tablets (count 4) · (flag 1, encryption) ·
-    ///     time ahead 8
+    ///     time ahead 8 · for each peer: rate 8, queue 8, full 1
     func encode(to writer: inout ByteWriter) {
         writer.identifier(node)
         writer.lengthPrefixed(name)
@@ -55,6 +55,11 @@ extension NodeStatus {
             $0.flag(encryption != nil)
             encryption?.encode(to: &$0)
             $0.uint64(clock.aheadMilliseconds)
+            for peer in peers.prefix(NodeStatus.peersMax) {
+                $0.uint64(peer.bytesPerSecond)
+                $0.uint64(peer.queuedBytes)
+                $0.flag(peer.isFull)
+            }
         }
     }
 
@@ -95,6 +100,12 @@ extension NodeStatus {
         if try later.flag("encryption") { encryption = try EncryptionStatus(from: &later) }
         guard !later.isAtEnd else { return }
         clock.aheadMilliseconds = try later.uint64()
+        guard !later.isAtEnd else { return }
+        for place in peers.indices {
+            peers[place].bytesPerSecond = try later.uint64()
+            peers[place].queuedBytes = try later.uint64()
+            peers[place].isFull = try later.flag("full")
+        }
     }
 }
 

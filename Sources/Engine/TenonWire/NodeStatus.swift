@@ -237,6 +237,12 @@ package struct NodeStatus: Hashable, Sendable {
         package var isAnswering = false
         /// The node that forwards messages to the node (Rule C8); 0 for none.
         package var relay = NodeID(0)
+        /// The bytes per second that the node has confirmed lately.
+        package var bytesPerSecond: UInt64 = 0
+        /// The bytes for the node that wait, or are not confirmed yet.
+        package var queuedBytes: UInt64 = 0
+        /// Whether data has waited for the line for a while.
+        package var isFull = false
 
         package init(
             node: NodeID, isConnected: Bool, roundTripMicroseconds: UInt64, problem: String

@@ -136,7 +136,7 @@ function nodeTable(data) {
     ...node.clock === 'agreed' ? [] : [`${node.name}: clock ${node.clock}`],
     ...node.faultInjection ? ['fault injection is enabled, which is only for tests'] : []]))];
   return card('Nodes', 'A silent node shows its last known figures.', table('Nodes', [
-    ['Node', node => node.name], ['State', node => badge(...stateOf(node, data))], ['Address', node => h('code', node.address)],
+    ['Node', node => node.name], ['State', node => badge(...stateOf(node, data))], ['Address', node => h('code', node.addresses.join(' '))],
     ['Replicas', known(node => count(node.replicas)), 'number'], ['On disk', known(node => bytes(node.storeBytes)), 'number'],
     ['Disk free', known(node => [meter(used(node), used(node) > 0.9 ? 'bad' : ''), bytes(node.diskFreeBytes)]), 'number'],
     ['Reserve', known(node => bytes(node.diskReserveBytes)), 'number'], ['Memory', known(node => bytes(node.memoryBytes)), 'number'],
@@ -234,6 +234,16 @@ function keyspaces(data, state) {
 
 // Network
 
+function traffic(nodes) {
+  const links = nodes.flatMap(from => nodes.map(to => ({ from, to, link: linkOf(from, to) })))
+    .filter(({ link }) => link).sort((one, other) => other.link.full - one.link.full);
+  const state = link => link.full ? badge('warn', 'full') : link.answering ? 'has room' : 'silent';
+  return links.length > 0 && card('Traffic', 'A full line slows the writes that need it. Full lines come first.', table('Traffic', [
+    ['Link', ({ from, to }) => `${from.name} → ${to.name}`], ['Line', ({ link }) => state(link)],
+    ['Rate', ({ link }) => `${(link.bytesPerSecond * 8 / 1e6).toFixed(1)} Mbit/s`, 'number'],
+    ['Queue', ({ link }) => bytes(link.queuedBytes), 'number']], links));
+}
+
 function network(data) {
   const nodes = citiesOf(data).flatMap(city => city.nodes);
   const slowest = Math.max(1, ...nodes.flatMap(node => node.reachable ? node.peers.map(peer => peer.answering ? peer.roundTripMicros : 0) : []));
@@ -255,7 +265,7 @@ function network(data) {
       h('.scroll', { tabindex: 0, role: 'group', 'aria-label': 'Round trips' }, h('table.matrix',
         h('thead', h('tr', h('td'), nodes.map(node => label(node, 'col')))),
         h('tbody', nodes.map(from => h('tr', label(from, 'row'), nodes.map(to => cell(from, to))))))),
-      broken.length > 0 && h('ul.remarks', broken))];
+      broken.length > 0 && h('ul.remarks', broken)), traffic(nodes)];
 }
 
 // Tablets

@@ -65,6 +65,12 @@ extension MetricsPage {
         let lags = Dictionary(grouping: reading.replicas.flatMap(\.lags), by: \.node)
         page.begin(.gauge, "peer_connected", "1 if the other node answers this node's heartbeats.")
         for (peer, name) in peers { page.add(peer.isAnswering ? 1 : 0, ["peer": name]) }
+        page.begin(.gauge, "peer_rate_bytes", "Bytes per second that the other node has confirmed.")
+        for (peer, name) in peers { page.add(peer.bytesPerSecond, ["peer": name]) }
+        page.begin(.gauge, "peer_queued_bytes", "Bytes for the other node that wait or travel.")
+        for (peer, name) in peers { page.add(peer.queuedBytes, ["peer": name]) }
+        page.begin(.gauge, "peer_line_full", "1 if data waits for the line to the other node.")
+        for (peer, name) in peers { page.add(peer.isFull ? 1 : 0, ["peer": name]) }
         page.begin(.histogram, "peer_round_trip_seconds", "Round trips of heartbeats.")
         for (peer, name) in peers {
             page.add(metrics.roundTrips[peer.node] ?? DurationHistogram(), ["peer": name])

@@ -71,6 +71,7 @@ extension ClusterSurvey {
         let rates = (member.status?.tablets ?? []).map { UInt64($0.requestsPerSecond) }
         let members: [JSON.Member] = [
             .init("name", .string(node.name)), .init("address", .string(node.address)),
+            .init("addresses", .strings(node.addresses)),
             .init("city", locality?.name(at: "city").map(JSON.string) ?? .null),
             .init("dc", locality?.name(at: "dc").map(JSON.string) ?? .null),
             .init("witness", .bool(node.isWitness)), .init("state", .string(node.state.name)),
@@ -105,6 +106,8 @@ extension ClusterSurvey {
             "node": name(of: peer.node), "answering": .bool(peer.isAnswering),
             "relay": name(of: peer.relay), "problem": .string(peer.problem),
             "roundTripMicros": .integer(peer.roundTripMicroseconds),
+            "bytesPerSecond": .integer(peer.bytesPerSecond),
+            "queuedBytes": .integer(peer.queuedBytes), "full": .bool(peer.isFull),
         ]
     }
 

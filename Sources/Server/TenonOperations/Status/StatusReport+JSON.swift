@@ -20,6 +20,7 @@ extension StatusReport {
         var members: [JSON.Member] = [
             .init("node", .integer(node.node.id.rawValue)), .init("name", .string(node.node.name)),
             .init("address", .string(node.node.address)),
+            .init("addresses", .strings(node.node.addresses)),
             .init("locality", .string(node.node.locality)),
             .init("reachable", .bool(node.status != nil)),
         ]
@@ -105,6 +106,8 @@ extension StatusReport {
             "roundTripMicros": .integer(peer.roundTripMicroseconds),
             "problem": .string(peer.problem), "answering": .bool(peer.isAnswering),
             "relay": peer.relay == NodeID(0) ? .null : .integer(peer.relay.rawValue),
+            "bytesPerSecond": .integer(peer.bytesPerSecond),
+            "queuedBytes": .integer(peer.queuedBytes), "full": .bool(peer.isFull),
         ]
     }
 

@@ -67,13 +67,14 @@ extension StatusReport {
         for node in nodes {
             guard let status = node.status else {
                 rows.append(
-                    [node.node.name, node.node.address, "unreachable"]
+                    [node.node.name, node.node.addresses.joined(separator: "+"), "unreachable"]
                         + [String](repeating: "-", count: rows[0].count - 3))
                 continue
             }
             let counters = status.counters
             rows.append([
-                node.node.name, node.node.address, status.state, "\(status.boot)",
+                node.node.name, node.node.addresses.joined(separator: "+"), status.state,
+                "\(status.boot)",
                 ByteSize.rounded(counters.diskFreeBytes),
                 ByteSize.rounded(counters.logBytesReserved),
                 ByteSize.rounded(counters.tabletBytesOnDisk),
