@@ -34,6 +34,12 @@ package enum PlantedFault: Sendable {
     case lateTicketMarksOverwritten
     /// A leader uses its lease after the promises of the voters have ended (Rule C3).
     case leaseNeverEnds
+    /// A lease grows with the round trips that its leader measures (Rule C3).
+    case leaseFollowsDelay
+    /// A node waits for distant peers only as long as for near ones (Rule C1).
+    case timersIgnoreDistance
+    /// After the loss of a node, only random timeouts separate the candidates (Rule C1).
+    case successionByChance
     /// A voter votes although it has promised not to (Rule C3).
     case promiseForgotten
     /// A replica states the age of its data as if it had applied all entries that its leader named
@@ -420,6 +426,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
             case .restartEndsAdoption, .mergeMissesLateLifetimes, .mergeRenewsPastLifetimes,
                 .frozenSourceSearches, .backupKeepsPosition, .mergedTabletCountsAsLost:
                 true
+            case .timersIgnoreDistance, .successionByChance: true
             case .mergeKeepsForeignKeys, .frozenTabletServes, .thawedByTimeout,
                 .mergeForgetsSessions, .mergeWhileOpen, .mergedTabletSilent, .scanCrossesSeam,
                 .mergeEndsHistory, .sourceRemovedEarly:

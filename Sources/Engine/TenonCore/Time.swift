@@ -42,6 +42,9 @@
     @inlinable package static func < (left: TimeSpan, right: TimeSpan) -> Bool {
         left.nanoseconds < right.nanoseconds
     }
+    @inlinable package static func + (left: TimeSpan, right: TimeSpan) -> TimeSpan {
+        TimeSpan(nanoseconds: left.nanoseconds + right.nanoseconds)
+    }
     /// Multiplies a span. The result saturates at the longest span.
     package static func * (span: TimeSpan, factor: Int) -> TimeSpan {
         let (product, overflow) = span.nanoseconds.multipliedReportingOverflow(by: UInt64(factor))

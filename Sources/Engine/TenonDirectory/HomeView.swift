@@ -30,7 +30,9 @@ package struct HomeView {
     }
 
     /// Whether another voter of the tablet is in a more preferred city than `node`.
-    package func isRemote(_ node: NodeID, _ id: TabletID) -> Bool {
+    package func isRemote(
+        _ node: NodeID, _ id: TabletID, ignoring isLost: (NodeID) -> Bool = { _ in false }
+    ) -> Bool {
         guard let tablet = tablets[id], let policy = policies[tablet.keyspace] else { return false }
         let home = policy.home(from: tablet.lower, to: tablet.upper)?.city
         let order = [home].compactMap { $0 } + policy.failover
@@ -38,6 +40,6 @@ package struct HomeView {
             cities[node].flatMap { order.firstIndex(of: $0) } ?? order.count
         }
         let own = rank(node)
-        return tablet.voters.contains { rank($0.node) < own }
+        return tablet.voters.contains { rank($0.node) < own && !isLost($0.node) }
     }
 }

@@ -3,7 +3,7 @@ package import TenonCore
 extension Raft {
     /// The identity, timers and bounds of one replica of a group.
     ///
-    /// All nodes of a cluster use the same timers (Rule C1).
+    /// All nodes of a cluster use the same timers, and add their ``RoundTrips`` (Rule C1).
     package struct Configuration: Sendable {
         /// The tablet that the group replicates.
         package var tablet: TabletID
@@ -30,7 +30,7 @@ extension Raft {
         /// Bytes of entries in flight to one follower. A larger window keeps a long link busy. A
         /// smaller window limits the bytes that the leader repeats after a loss.
         package var windowBytesMax = 8 << 20
-        /// Appends in flight to one follower.
+        /// Appends in flight to one near follower.
         package var windowMessagesMax = 128
         /// Bytes of entries in one append. A single larger entry gets an append of its own.
         package var messageBytesMax = 1 << 20
@@ -51,6 +51,11 @@ extension Raft {
             self.tablet = tablet
             self.replica = replica
             self.epoch = epoch
+        }
+
+        /// Returns the appends in flight that give a distant follower the rate of a near one.
+        func windowMessagesMax(lag: TimeSpan) -> Int {
+            windowMessagesMax * (1 + Int(lag.nanoseconds / RoundTrips.allowance.nanoseconds))
         }
 
         /// Checks all settings.

@@ -22,6 +22,8 @@ struct Progress: Sendable {
     }
 
     let member: Member
+    /// The lag of the follower's node; see ``RoundTrips``.
+    var lag = TimeSpan.zero
     private(set) var state = ReplicationState.probe
     /// The follower has the leader's log on disk through this index.
     private(set) var match = LogIndex.zero
@@ -117,7 +119,7 @@ struct Progress: Sendable {
         // Send a probe even without entries: its answer names the last shared entry.
         case .probe: probeEnd == nil && (!isAgreed || next <= last)
         case .replicate:
-            next <= last && inflight.count < bounds.windowMessagesMax
+            next <= last && inflight.count < bounds.windowMessagesMax(lag: lag)
                 && inflightBytes < bounds.windowBytesMax
         case .snapshot: false
         }

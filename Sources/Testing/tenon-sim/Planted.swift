@@ -247,6 +247,7 @@
             case .ownClockTrusted: "time"
             case .quietSetNumberIgnored: "quiet"
             case .leaseNeverEnds, .promiseForgotten: "leases"
+            case .leaseFollowsDelay: "far"
             case .closedTooEarly, .closedWithoutQuorum: "stale"
             case .splitForgetsSessions: "split-sessions"
             case .missingVoterNotTold: "keyspaces"
@@ -351,7 +352,7 @@
             case .witnessDropsEarly: [.keptByWitness]
             case .witnessServes: [.replay, .linearizability, .staleness]
             case .quietSetNumberIgnored: [.quietSets]
-            case .leaseNeverEnds, .promiseForgotten:
+            case .leaseNeverEnds, .promiseForgotten, .leaseFollowsDelay:
                 [.oneLease, .linearizability, .replay, .closedTruly]
             case .closedTooEarly, .closedWithoutQuorum: [.closedTruly, .staleness]
             case .splitForgetsSessions:

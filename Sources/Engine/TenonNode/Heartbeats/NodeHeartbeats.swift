@@ -23,6 +23,10 @@ struct NodeHeartbeats {
     private let boot: BootNumber
     private(set) var peers: [Peer]
     private(set) var pace: HeartbeatPace
+    /// The round trips of the routes to the peers, as of the last heartbeat (Rule C1).
+    private(set) var roundTrips = RoundTrips()
+    /// The silence after which a peer's distance lengthens no timer.
+    private static let distanceLife = TimeSpan.seconds(5)
 
     init(boot: BootNumber, others: [NodeID], timers: NodeConfiguration.Timers) {
         self.boot = boot
@@ -54,12 +58,14 @@ struct NodeHeartbeats {
 
     // MARK: Heartbeats
 
-    /// Returns the time of the next heartbeat, or an earlier time at which groups with a silent
-    /// leader must wake.
+    /// Returns the time of the next heartbeat, or an earlier time at which a peer counts as silent.
     func nextDeadline(patience: TimeSpan) -> Instant {
         var due = pace.next
         for place in peers.indices {
             due = min(due, peers[place].following.deadline(after: patience) ?? due)
+            if peers[place].pulse.wasFresh {
+                due = min(due, peers[place].pulse.expiry(bound: patience))
+            }
         }
         return due
     }
@@ -75,7 +81,27 @@ struct NodeHeartbeats {
         guard isMissingAnswer || now >= pace.next else { return false }
         pace.sent(now: now, wallTime: wallTime)
         if isMissingAnswer { pace.hurry() }
+        measureRoutes(now: now)
         return true
+    }
+
+    private mutating func measureRoutes(now: Instant) {
+        roundTrips = RoundTrips()
+        for place in peers.indices {
+            var span = peers[place].pulse.distance.roundTrip
+            if let relay = peers[place].via.flatMap({ self[$0] }) {
+                // The relay's own way to the peer is hardly longer than a way through this node.
+                span = span + relay.pulse.distance.roundTrip * 2
+            } else if !peers[place].pulse.isFresh(now: now, bound: Self.distanceLife) {
+                continue
+            }
+            roundTrips.add(span, to: peers[place].node)
+        }
+    }
+
+    /// Whether `node` has missed several heartbeats, and no relay reaches it.
+    func isSilent(_ node: NodeID, now: Instant) -> Bool {
+        !isFresh(node, now: now, bound: pace.relayAfter(now: now)) && via(node) == nil
     }
 
     /// Returns a heartbeat for each peer.
@@ -137,9 +163,11 @@ struct NodeHeartbeats {
 
     /// Finds the peers that have fallen silent, or answer again.
     /// - Parameter led: returns the idle groups that this node leads.
+    /// - Returns: the peers that have fallen silent.
     mutating func checkSilence(
         patience: TimeSpan, now: Instant, waking: inout RestChecks, led: () -> [TabletID]
-    ) {
+    ) -> [NodeID] {
+        var lost: [NodeID] = []
         for place in peers.indices {
             if let deadline = peers[place].following.deadline(after: patience), now >= deadline {
                 reached(.quietGroupsWokenBySilence)
@@ -152,7 +180,9 @@ struct NodeHeartbeats {
             // gets the entries that it lacks.
             let set = peers[place].leading
             waking.append(contentsOf: isFresh ? led().filter { !set.contains($0) } : set.tablets)
+            if !isFresh { lost.append(peers[place].node) }
         }
+        return lost
     }
 
     /// Sends the changes of the sets that this node leads.
@@ -207,7 +237,7 @@ struct NodeHeartbeats {
         index(of: node).map { peers[$0].relayBudget.take(bytes, now: now) } ?? false
     }
 
-    /// Whether a round trip to `node` began less than `bound` ago.
+    /// Whether a round trip to `node` began less than `bound` and its lag ago.
     func isFresh(_ node: NodeID, now: Instant, bound: TimeSpan) -> Bool {
         index(of: node).map { peers[$0].pulse.isFresh(now: now, bound: bound) } ?? false
     }

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonRaft
 
 /// The evidence that a peer is reachable (Rule C1).
 ///
@@ -9,6 +10,9 @@ struct PeerPulse {
     private(set) var answeredAt: Instant?
     /// The duration of the newest round trip.
     private(set) var roundTrip = TimeSpan.zero
+    private(set) var distance = DistanceMeter()
+    /// The time by which the distance lengthens each bound for the age of the evidence.
+    private var lag = TimeSpan.zero
     /// The peer's boot, from the peer's messages; 0 before the first message.
     var boot = BootNumber(0)
     /// The nodes that the peer reached at ``toldAt``.
@@ -29,6 +33,8 @@ struct PeerPulse {
         guard sentAt <= now, answeredAt.map({ sentAt > $0 }) ?? true else { return false }
         answeredAt = sentAt
         roundTrip = now.since(sentAt)
+        distance.note(roundTrip, now: now)
+        lag = RoundTrips.lag(of: distance.roundTrip)
         return true
     }
 
@@ -38,10 +44,10 @@ struct PeerPulse {
         toldAt = now
     }
 
-    /// Whether a round trip began less than `bound` ago.
-    func isFresh(now: Instant, bound: TimeSpan) -> Bool {
-        answeredAt.map { now < $0 + bound } ?? false
-    }
+    /// Returns the time at which the newest round trip is older than `bound` and the lag.
+    func expiry(bound: TimeSpan) -> Instant { answeredAt.map { $0 + bound + lag } ?? .zero }
+
+    func isFresh(now: Instant, bound: TimeSpan) -> Bool { now < expiry(bound: bound) }
 
     /// Whether the peer said less than `bound` ago that it reaches `node`.
     func reaches(_ node: NodeID, now: Instant, bound: TimeSpan) -> Bool {

@@ -1,5 +1,6 @@
 package import TenonCore
 import TenonLog
+import TenonRaft
 package import TenonWire
 
 /// The formation of the cluster (Rule I1), and the identity in the data folder.
@@ -67,6 +68,11 @@ extension Node {
     /// The time after its start for which a node waits for its first handshakes in an inquiry.
     private static let handshakesMax = TimeSpan.seconds(3)
 
+    /// The time for which an inquiry waits for a silent node.
+    private var inquiryPatience: TimeSpan {
+        configuration.timers.electionMin + heartbeats.roundTrips.longestLag * 2
+    }
+
     /// Whether this node must ask the other nodes about an accepted peer before it handles the
     /// peer's messages. Begins the inquiry if so.
     func beginInquiryIfNeeded(_ hello: PeerHello, now: Instant) -> Bool {
@@ -79,7 +85,7 @@ extension Node {
         else { return false }
         let others = peers.links.filter { !$0.isGone && $0.node != hello.identity.node }
         let isBegun = inquiries.begin(
-            hello, asking: Set(others.map(\.node)), until: now + configuration.timers.electionMin)
+            hello, asking: Set(others.map(\.node)), until: now + inquiryPatience)
         if isBegun { askAboutPeers() }
         return isBegun
     }
@@ -112,7 +118,7 @@ extension Node {
             answer.hasRival =
                 hasRunningRival(of: peer, nonce: nonce, now: now)
                 || !inquiries.giveWay(
-                    own, toRival: nonce, of: node, until: now + configuration.timers.electionMin)
+                    own, toRival: nonce, of: node, until: now + inquiryPatience)
         }
         peers.send(.peerAnswer(answer), to: node)
     }
@@ -134,7 +140,7 @@ extension Node {
             effects.peersToClose.append((peer, reason))
         } else if answer.hasRival {
             inquiries.wait(
-                for: node, about: peer, until: now + configuration.timers.electionMin)
+                for: node, about: peer, until: now + inquiryPatience)
         } else {
             inquiries.answered(by: node, of: peer, nonce: answer.nonce)
         }
@@ -170,8 +176,9 @@ extension Node {
     func continueInquiries(now: Instant) {
         guard !inquiries.isEmpty else { return }
         if now.since(schedule.started) < Node.handshakesMax {
-            let until = now + configuration.timers.electionMin
-            inquiries.prolong(until: until) { peers[$0]?.isUntried == true }
+            let until = now + inquiryPatience
+            // No distance is known yet, and an answer also needs the handshake of the link back.
+            inquiries.prolong(until: until) { peers[$0].map { $0.isUntried || $0.isUp } ?? false }
         }
         for inquiry in inquiries.takeFinished(now: now) {
             let peer = inquiry.hello.identity

@@ -88,7 +88,8 @@ extension Node {
         let ordering = TimeSpan(
             nanoseconds: Node.spreadInterval.nanoseconds + TurnSchedule.upkeepInterval.nanoseconds)
         return monitor.contact.began(
-            atLeast: max(configuration.timers.electionMin, queueing, ordering), before: now)
+            atLeast: max(configuration.timers.electionMin, queueing, ordering) + heartbeats
+                .roundTrips.longestLag * 2, before: now)
     }
 
     // MARK: Events

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonDirectory
 import TenonKV
 import TenonRaft
 import TenonWire
@@ -16,7 +17,9 @@ extension Node {
 
     /// Time without work after which a group may become idle. A change to idle and back costs about
     /// two heartbeats of the group.
-    private var quietDelay: TimeSpan { configuration.timers.heartbeat * 4 }
+    private var quietDelay: TimeSpan {
+        configuration.timers.heartbeat * 4 + heartbeats.roundTrips.longestLag * 2
+    }
 
     /// The number of idle groups that one turn checks.
     private static let wakesPerTurnMax = 256
@@ -44,8 +47,12 @@ extension Node {
     /// Checks which peers are silent, and wakes the groups that must not stay idle. Sends changes
     /// of the sets of idle groups, and heartbeats if they are due.
     func continueHeartbeats(now: Instant) {
-        heartbeats.checkSilence(patience: patience, now: now, waking: &rests) {
+        let lost = heartbeats.checkSilence(patience: patience, now: now, waking: &rests) {
             tablets.all.filter { $0.raft.isResting && $0.raft.role == .leader }.map(\.id)
+        }
+        if !lost.isEmpty {
+            let orphans = tablets.all.filter { !$0.raft.isResting && lost.contains($0.leaderNode) }
+            for tablet in orphans { hastenElection(of: tablet, among: orphans.count, now: now) }
         }
         checkRests(now: now)
         heartbeats.sendChanges(epoch: identity.epoch, over: &peers)
@@ -76,9 +83,24 @@ extension Node {
                 !mayRest(tablet, now: now)
             else { continue }
             wake(tablet, now: now)
+            hastenElection(of: tablet, among: 1, now: now)
             tablet.raft.deferElection(within: Node.electionSpread(of: rests.count))
         }
         if !rests.isEmpty { wantTurn() }
+    }
+
+    /// Spares a replica its random timeout, if the leader's node and all better placed voters are
+    /// silent (Rule C1). `count` groups do so together.
+    private func hastenElection(of tablet: Tablet, among count: Int, now: Instant) {
+        func isSilent(_ node: NodeID) -> Bool { heartbeats.isSilent(node, now: now) }
+        guard tablet.raft.role == .follower, [.first, .remote].contains(tablet.raft.priority),
+            isSilent(tablet.leaderNode), canBeElected(tablet, now: now),
+            !cluster.homes.isRemote(id, tablet.id, ignoring: isSilent)
+        else { return }
+        tablet.raft.note(now: now)
+        tablet.raft.hastenElection(spread: Node.electionSpread(of: count))
+        tablets.touch(tablet)
+        wantTurn()
     }
 
     private func mayRest(_ tablet: Tablet, now: Instant) -> Bool {
@@ -238,7 +260,7 @@ extension Node {
         let isCandidate = tablet.raft.role == .preCandidate || tablet.raft.role == .candidate
         let isOpen = tablet.quiet.noteCandidate(
             isCandidate && canBeElected(tablet, now: now), now: now,
-            bound: configuration.timers.electionMax * 2)
+            bound: configuration.timers.electionMax * 2 + heartbeats.roundTrips.longestLag * 2)
         let isNewLeader = tablet.raft.isNew(now: now) && !tablet.quiet.isAnnounced
         rests.countElections(tablet.quiet.setElecting(isOpen || isNewLeader))
     }

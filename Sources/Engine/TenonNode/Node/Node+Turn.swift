@@ -89,6 +89,7 @@ extension Node {
         into output: inout TabletOutput
     ) {
         tablet.raft.note(now: now)
+        tablet.raft.note(heartbeats.roundTrips)
         tablet.times.newestAcceptable = clock.newestAcceptable
         if tablet.expiry.rulesVersion != access.copy.rules.version {
             tablet.expiry.follow(accessRules, in: tablet.record.keyspace)

@@ -238,8 +238,8 @@ struct Admission<Item> {
     /// queue was slower than estimated.
     ///
     /// - Complexity: O(flows + waiting requests).
-    mutating func runUpkeep(now: Instant) -> [(item: Item, excess: Excess)] {
-        window.update(now: now)
+    mutating func runUpkeep(now: Instant, lag: TimeSpan = .zero) -> [(item: Item, excess: Excess)] {
+        window.update(now: now, lag: lag)
         if now >= nextPeriod {
             (nextPeriod, lastRead, lastWrite) = (now + period, nil, nil)
             flows.beginPeriod()

@@ -21,7 +21,9 @@ struct AdmissionWindow {
     mutating func note(served cost: Int) { served += cost }
 
     /// Moves the size a quarter of the way towards the newest measurement.
-    mutating func update(now: Instant) {
+    /// - Parameter lag: the time that distance adds to each request, without any queue.
+    mutating func update(now: Instant, lag: TimeSpan = .zero) {
+        let span = span + lag
         let elapsed = max(1, now.since(measuredAt).wholeMilliseconds)
         size = max(sizeMin, (3 * size + served * span.wholeMilliseconds / elapsed) / 4)
         (served, measuredAt) = (0, now)

@@ -49,7 +49,8 @@ extension Node {
 
     /// Refuses late requests, reports this node's use of the quotas, and paces the snapshots.
     func runOverloadRound(now: Instant) {
-        for (queued, excess) in admission.runUpkeep(now: now) {
+        let lag = heartbeats.roundTrips.lag(toMajorityOf: heartbeats.peers.count + 1)
+        for (queued, excess) in admission.runUpkeep(now: now, lag: lag) {
             refuse(queued.waiter, excess)
         }
         let use = admission.reportUse(now: now) {

@@ -68,8 +68,8 @@ final class RequestAdmission {
     }
 
     /// Removes and returns the requests that have waited too long.
-    func runUpkeep(now: Instant) -> [(item: QueuedRequest, excess: Excess)] {
-        queues.runUpkeep(now: now)
+    func runUpkeep(now: Instant, lag: TimeSpan) -> [(item: QueuedRequest, excess: Excess)] {
+        queues.runUpkeep(now: now, lag: lag)
     }
 
     // MARK: Quotas

@@ -8,6 +8,9 @@ import TenonWire
 /// A write waits for the lock. If the write waits for a younger transaction, the leader demands the
 /// missing votes of that transaction. So a deadlock ends after one message, and the older wins.
 extension Tablet {
+    /// The longest wait for a lock. A transaction holds its locks for up to three round trips.
+    private var lockWaitMax: TimeSpan { LockQueue.waitMax + raft.roundTrips.longestLag * 3 }
+
     /// Accepts a checked write of a client, or keeps the write until its keys are free.
     func admit(_ write: ArrivingWrite, into output: inout TabletOutput) {
         let mayWait =
@@ -37,7 +40,7 @@ extension Tablet {
         let command = command.compacted()
         let write = ArrivingWrite(
             command: command, keys: KeyRead.all(of: command), waiter: waiter,
-            deadline: waiter.arrivedAt + LockQueue.waitMax)
+            deadline: waiter.arrivedAt + lockWaitMax)
         wait(LockedWrite(write), into: &output)
     }
 
@@ -132,7 +135,7 @@ extension Tablet {
     /// run.
     func refuseLockedWrites(now: Instant, into output: inout TabletOutput) {
         let late = transactions.queue.remove {
-            now >= $0.write.waiter.arrivedAt + LockQueue.waitMax
+            now >= $0.write.waiter.arrivedAt + lockWaitMax
                 || now + TurnSchedule.upkeepInterval >= $0.write.deadline
         }
         for write in late { answer(write.waiter, .refusal(Tablet.locked), into: &output) }

@@ -65,7 +65,7 @@ extension Tablet {
     func continueTransactions(now: Instant, into output: inout TabletOutput) {
         followLeadership(now: now)
         guard transactions.hasLeaderWork else { return }
-        transactions.lead?.votes.runRound(now: now)
+        transactions.lead?.votes.runRound(now: now, lag: raft.roundTrips.longestLag)
         proposeSteps()
         continueSplitPause(now: now, into: &output)
         releaseLockedWrites(into: &output)
@@ -107,7 +107,7 @@ extension Tablet {
     func isFreeOfTransactions() -> Bool {
         guard hasTransactionInLog, !isPlanted(.splitWhileOpen) else { return true }
         reached(.splitWaitsForTransactions)
-        transactions.splitPause.begin(now: times.lastTurn)
+        transactions.splitPause.begin(now: times.lastTurn, lag: raft.roundTrips.longestLag)
         return false
     }
 

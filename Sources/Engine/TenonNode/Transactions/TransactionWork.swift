@@ -51,10 +51,11 @@ struct SplitPause {
     }
 
     /// Begins a pause, unless the last pause is too recent.
-    mutating func begin(now: Instant) {
+    mutating func begin(now: Instant, lag: TimeSpan) {
         guard now >= notBefore else { return }
-        until = now + SplitPause.pauseMax
-        notBefore = now + SplitPause.pauseMax + SplitPause.rest
+        let end = now + SplitPause.pauseMax + lag * 4
+        until = end
+        notBefore = end + SplitPause.rest
     }
 
     mutating func end() { until = nil }

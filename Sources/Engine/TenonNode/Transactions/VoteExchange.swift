@@ -214,8 +214,9 @@ struct VoteExchange {
     /// Repeats unanswered messages, and forgets commits once per second. Does nothing before
     /// ``nextRound``.
     ///
+    /// - Parameter lag: the lag of the most distant node. An answer needs a commit and a round trip.
     /// - Complexity: O(entries).
-    mutating func runRound(now: Instant) {
+    mutating func runRound(now: Instant, lag: TimeSpan = .zero) {
         guard let nextRound, now >= nextRound else { return }
         lastRound = now
         silent = []
@@ -224,11 +225,13 @@ struct VoteExchange {
         for (id, entry) in entries where !entry.isDecided && !entry.missing.isEmpty {
             let isFast = entry.repetition < VoteExchange.fastRepetitions
             let interval = isFast ? VoteExchange.roundInterval : VoteExchange.patience
-            if now.since(entry.sentAt) >= interval { due.append((entry.sentAt, id)) }
+            if now.since(entry.sentAt) >= interval, now.since(entry.since) >= lag * 3 {
+                due.append((entry.sentAt, id))
+            }
             if !isFast, !entry.isCommitted { silent.formUnion(entry.missing) }
         }
         for (_, id) in due.sorted(by: <) where messages.count < VoteExchange.messagesPerRoundMax {
-            repeatMessage(of: id, now: now)
+            repeatMessage(of: id, now: now, patience: VoteExchange.patience + lag * 4)
         }
         guard now >= nextForgetting else { return }
         nextForgetting = now + VoteExchange.patience
@@ -244,9 +247,9 @@ struct VoteExchange {
         for id in confirmed.sorted() { forget(id) }
     }
 
-    private mutating func repeatMessage(of id: TransactionID, now: Instant) {
+    private mutating func repeatMessage(of id: TransactionID, now: Instant, patience: TimeSpan) {
         guard var entry = entries[id] else { return }
-        if now.since(entry.since) >= VoteExchange.patience, !isPlanted(.deadClientAwaited) {
+        if now.since(entry.since) >= patience, !isPlanted(.deadClientAwaited) {
             entry.isDemanded = true
         }
         entry.sentAt = now

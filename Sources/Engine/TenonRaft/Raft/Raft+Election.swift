@@ -14,7 +14,7 @@ extension Raft {
         // ends, the replica keeps its leader.
         if hasPromised { return putOffElection() }
         forgetLeader()
-        electionDeadline = clock + randomElectionTimeout()
+        electionDeadline = clock + takePreVoteTimeout()
         // These replicas must not stand for election:
         // - With a stalled disk, a replica could not save its own vote, and would only raise the
         //   term.
@@ -28,8 +28,14 @@ extension Raft {
         role = .preCandidate
         election = Election()
         election.record(true, from: configuration.replica)
-        for voter in otherVoters { send(.preVoteRequest(last: log.last), to: voter) }
+        requestMissingPreVotes()
         concludeElection()
+    }
+
+    mutating func requestMissingPreVotes() {
+        for voter in otherVoters where election.ballot(of: voter) == nil {
+            send(.preVoteRequest(last: log.last), to: voter)
+        }
     }
 
     /// Asks for votes in a new term.
@@ -41,7 +47,8 @@ extension Raft {
         forgetLeader()
         enter(term.next, votingFor: configuration.replica)
         role = .candidate
-        electionDeadline = clock + randomElectionTimeout()
+        electionDeadline = clock + randomElectionTimeout() + lag
+        succession = Succession()
         election = Election()
         election.isTransfer = isTransfer
         election.ownVoteTicket = coveringTicket
@@ -83,6 +90,7 @@ extension Raft {
     mutating func answerPreVote(from candidate: ReplicaID, last: LogPosition) {
         guard !isSticky, isWhole else { return }
         send(.preVoteAnswer(granted: isUpToDate(last)), to: candidate)
+        settleRivalry(with: candidate, last: last)
     }
 
     /// Answers a vote request. The candidate need not be a member in this replica's configuration,
@@ -94,7 +102,7 @@ extension Raft {
         }
         role = .follower
         vote = candidate
-        electionDeadline = clock + randomElectionTimeout()
+        electionDeadline = clock + randomElectionTimeout() + lag
         sendOnceDurable(.voteAnswer(granted: true), to: candidate)
     }
 
@@ -191,6 +199,7 @@ extension Raft {
         if newTerm > term || leader != sender { becomeFollower(newTerm) }
         leader = sender
         leaderHeardAt = clock
+        succession = Succession()
         electionDeadline = clock + randomElectionTimeout()
     }
 
@@ -238,11 +247,10 @@ extension Raft {
     /// - Returns: whether the leader has stepped down.
     mutating func stepDownWithoutQuorum() -> Bool {
         if isPlanted(.deafLeaderStays) || isPlanted(.isolatedLeaderServes) { return false }
-        let bound = configuration.electionTimeoutMin
         let isHeard = membership.hasQuorum { voter in
             if voter == configuration.replica { return true }
             guard let position = leadership.position(of: voter) else { return false }
-            return clock < leadership.progress[position].heardAt + bound
+            return hasAnsweredLately(leadership.progress[position])
         }
         if !isHeard {
             reached(.leaderSteppedDownWithoutQuorum)

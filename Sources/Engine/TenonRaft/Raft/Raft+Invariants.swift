@@ -74,7 +74,8 @@ extension Raft {
         for progress in leadership.progress {
             precondition(
                 progress.match < progress.next && progress.next <= log.lastIndex.next
-                    && progress.inflight.count <= configuration.windowMessagesMax,
+                    && progress.inflight.count
+                        <= configuration.windowMessagesMax(lag: RoundTrips.spanMax),
                 "\(progress.replica): match \(progress.match), next \(progress.next),"
                     + " \(progress.inflight.count) under way, log ends at \(log.lastIndex)")
         }

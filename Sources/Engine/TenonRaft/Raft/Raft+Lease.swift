@@ -12,12 +12,15 @@ package import TenonCore
 /// The caller sets `clock` after the read has arrived. So the answer is correct at some time after
 /// the arrival, even if the answer leaves late.
 extension Raft {
-    /// The time for which a promise binds a voter.
+    /// The time for which a promise binds a voter. It never follows the round trips: two nodes
+    /// measure different ones, and a restarted voter has forgotten them.
     var leaseLength: TimeSpan { configuration.electionTimeoutMin }
 
     /// The time for which the leader relies on a promise. The lease is safe even if the clocks of
     /// two nodes differ in pace by a tenth.
-    private var leaseCounted: TimeSpan { leaseLength * 9 / 10 }
+    private var leaseCounted: TimeSpan {
+        leaseLength * 9 / 10 + (isPlanted(.leaseFollowsDelay) ? lag * 2 : .zero)
+    }
 
     /// The index at which the leader can serve reads now, without a heartbeat round; nil without a
     /// lease.

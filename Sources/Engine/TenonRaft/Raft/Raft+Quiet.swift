@@ -35,7 +35,7 @@ extension Raft {
     /// yet. Such a group becomes idle as soon as all members have the first entry.
     package func isNew(now: Instant) -> Bool {
         role == .leader && leadership.busyAt == .zero && !isResting
-            && now.since(leadership.electedAt) < configuration.electionTimeoutMin
+            && now.since(leadership.electedAt) < configuration.electionTimeoutMin + lag
     }
 
     /// Returns the state in which the group can become idle. Returns nil if work is in flight, if a

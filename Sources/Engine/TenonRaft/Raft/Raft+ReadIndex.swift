@@ -21,6 +21,10 @@ extension Raft {
         advanceClock(to: now)
         if let index = leaseIndex {
             output.confirmedReads.append(ConfirmedRead(token: token, index: index))
+            // Little of a lease is left after a long round trip, so reads renew it early.
+            if isResting, clock >= leadership.heartbeatDeadline, lag > .zero {
+                broadcastHeartbeat()
+            }
         } else if role == .leader {
             queue(.local(token))
         } else if leader != nil, pendingFollowerReads < configuration.pendingReadsMax {
@@ -93,7 +97,7 @@ extension Raft {
         guard let leader, !following.gathering.isEmpty else { return }
         let batch = ReadBatch(
             number: following.nextBatch, tokens: following.gathering,
-            deadline: clock + configuration.electionTimeoutMin)
+            deadline: clock + configuration.electionTimeoutMin + lag * 2)
         following.nextBatch &+= 1
         following.gathering = []
         following.batches.append(batch)

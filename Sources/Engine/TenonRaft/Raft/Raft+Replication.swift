@@ -68,6 +68,7 @@ extension Raft {
             return known.first { $0.member == member }
                 ?? Progress(member: member, next: log.lastIndex.next, now: clock)
         }
+        noteLagsOfFollowers()
         output.isReplicationDue = true
     }
 

@@ -43,7 +43,7 @@ extension Raft {
 
     mutating func beginTransfer(to target: ReplicaID) {
         leadership.transfer = Transfer(
-            target: target, deadline: clock + configuration.electionTimeoutMin)
+            target: target, deadline: clock + configuration.electionTimeoutMin + lag * 2)
         sendTimeoutNowIfDue()
     }
 
@@ -56,7 +56,7 @@ extension Raft {
 
     /// Whether the follower has answered within an election timeout.
     func hasAnsweredLately(_ progress: Progress) -> Bool {
-        clock < progress.heardAt + configuration.electionTimeoutMin
+        clock < progress.heardAt + configuration.electionTimeoutMin + progress.lag
     }
 
     /// Whether the follower can take over from a leader that must not stay.
@@ -99,7 +99,7 @@ extension Raft {
 
     /// Records the current end of the log, for as long as ``isPrompt(_:)`` needs the record.
     private mutating func noteLogEnd() {
-        let span = configuration.electionTimeoutMin
+        let span = configuration.electionTimeoutMin + lag * 2
         leadership.logEnds.append((at: clock, index: log.lastIndex))
         let outdated = leadership.logEnds.dropFirst().prefix { $0.at + span <= clock }
         leadership.logEnds.removeFirst(outdated.count)
@@ -224,13 +224,14 @@ extension Raft {
     /// leadership back.
     private func isGoingOn(_ progress: Progress) -> Bool {
         progress.match == log.lastIndex
-            || clock < progress.advancedAt + configuration.stallBound / 2
+            || clock < progress.advancedAt + configuration.stallBound / 2 + progress.lag
     }
 
     /// Whether the follower reported recently that its disk is not slow. The followers of an idle
     /// group send no reports, so their last report may be old.
     private func hasFastDisk(_ progress: Progress) -> Bool {
-        !progress.isDiskSlow && clock < progress.answeredAt + configuration.electionTimeoutMin
+        !progress.isDiskSlow
+            && clock < progress.answeredAt + configuration.electionTimeoutMin + progress.lag
     }
 
     /// Whether the follower has applied the entry at which this leader's state machine stalls.

@@ -77,6 +77,9 @@ package struct Raft: ~Copyable, Sendable {
     /// The time at which the leader was last heard; nil if the replica waits for no leader.
     var leaderHeardAt: Instant?
     var election = Election()
+    var succession = Succession()
+    /// The round trips of this replica's node, as of the last turn.
+    package internal(set) var roundTrips = RoundTrips()
     var following: Following
     var leadership = Leadership()
     /// The age of this replica's data (Rule S8).

@@ -58,7 +58,7 @@ extension SimulatedCluster {
 
     /// Draws the time that a frame of `bytes` bytes is under way.
     func passage(of bytes: Int, on way: Way) -> TimeSpan {
-        var span = draw(options.networkDelay)
+        var span = draw(options.networkDelay) + distance(of: way)
         guard !disturbances.isEmpty else { return span }
         for (_, disturbance) in disturbances where disturbance.strikes(way) {
             if disturbance.delayMax > .zero {
@@ -77,11 +77,5 @@ extension SimulatedCluster {
         let span = TimeSpan(nanoseconds: UInt64(bytes * 1_000_000 / bytesPerSecond * 1_000))
         guard let faultsEnd else { return span }
         return min(span, faultsEnd.since(now))
-    }
-}
-
-extension TimeSpan {
-    static func + (left: TimeSpan, right: TimeSpan) -> TimeSpan {
-        TimeSpan(nanoseconds: left.nanoseconds + right.nanoseconds)
     }
 }

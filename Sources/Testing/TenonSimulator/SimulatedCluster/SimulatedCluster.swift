@@ -37,6 +37,7 @@ package final class SimulatedCluster {
     var links: [SimulatedLink] = []
     /// The directions that a network cut interrupts at the moment.
     var cuts: Set<Way> = []
+    package var distances = Distances()
     var connections: [ClientLink] = []
     /// The present disturbances of the network.
     var disturbances: [(number: Int, disturbance: Disturbance)] = []

@@ -67,7 +67,9 @@ extension SimulatedCluster {
             return fail(link, generation, after: draw(options.networkDelay), isReset: true)
         }
         let hello = frame(.peerHello, process.node.hello(to: link.to.nodeID, stream: link.stream))
-        schedule(after: draw(options.networkDelay), for: target) { [unowned self] in
+        // TCP and TLS each take a round trip before the hello.
+        schedule(after: draw(options.networkDelay) + distance(of: link.way) * 5, for: target) {
+            [unowned self] in
             guard link.generation == generation else { return }
             accept(hello, link, target)
         }
@@ -100,7 +102,8 @@ extension SimulatedCluster {
         let answer = frame(
             .peerWelcome, target.node.hello(to: hello.identity.node, stream: hello.stream))
         guard let dialer = link.from.process else { return }
-        schedule(after: draw(options.networkDelay), for: dialer) { [unowned self] in
+        schedule(after: draw(options.networkDelay) + distance(of: link.way), for: dialer) {
+            [unowned self] in
             guard link.generation == generation else { return }
             welcomed(answer, refusal: refusal, link, dialer)
         }
@@ -154,7 +157,8 @@ extension SimulatedCluster {
         link.held = []
         guard let process = link.from.process else { return }
         let generation = link.generation
-        schedule(after: draw(options.networkDelay), for: process) { [unowned self] in
+        schedule(after: draw(options.networkDelay) + distance(of: link.way), for: process) {
+            [unowned self] in
             guard link.generation == generation else { return }
             process.node.linkDown(
                 link.to.nodeID, link.stream, problem: problem, isReset: isReset,

@@ -31,6 +31,9 @@ struct CombinedDrawing {
         (.cities, 40, [113, 113, 122, 112]), (.spares, 40, [1]),
         (.singleAttempts, 20, [10, 50]), (.oldRoutes, 20, [5]),
     ]
+    private static let distances: [Choice] = [
+        (.roundTripMilliseconds, 20, [30, 120, 300]), (.rerouteMilliseconds, 50, [700, 3_000]),
+    ]
     private static let workloads: [Choice] = Setting.workloads.map { ($0, 40, [1]) }
 
     private static let faults = [
@@ -49,7 +52,7 @@ struct CombinedDrawing {
             let setting = drawing.draw(engine)
             return drawing.file(of: ScenarioCatalogue.aging.with(setting))
         }
-        var scenario = base.with(drawing.draw(engine + surroundings + workloads))
+        var scenario = base.with(drawing.draw(engine + surroundings + workloads + distances))
         drawing.addFaults(to: &scenario)
         return drawing.file(of: scenario)
     }

@@ -60,6 +60,12 @@ package struct Scenario: Sendable {
         self.mix = mix
     }
 
+    var distances: Distances {
+        Distances(
+            roundTrip: .milliseconds(setting[.roundTripMilliseconds] ?? 0),
+            rerouting: .milliseconds(setting[.rerouteMilliseconds] ?? 0), cities: mix.sites)
+    }
+
     var isAging: Bool { !agingSizes.isEmpty }
 
     /// Returns the workloads that `seed` draws, and those that the setting adds.

@@ -84,4 +84,18 @@ extension ScenarioCatalogue {
         return scenario.with(
             Setting([.retentionMilliseconds: 500, .pageMilliseconds: 3_000]))
     }()
+
+    /// The nodes measure different round trips, and forget them when they restart (Rules C1, C3).
+    static let far: Scenario = {
+        var mix = FaultMix([
+            (.pause, 8), (.isolate, 4), (.crash, 4), (.cutPair, 3), (.oneWay, 2), (.reset, 2),
+            (.handOver, 3), (.clockDrift, 2),
+        ])
+        mix.gapMax = .seconds(3)
+        mix.lasts = .milliseconds(100)...(.seconds(2))
+        var scenario = Scenario("far", "Leases between cities whose distances change.", mix: mix)
+        scenario.readsByLease = true
+        scenario.tabletCount = 3
+        return scenario.with(Setting([.roundTripMilliseconds: 300, .rerouteMilliseconds: 2_000]))
+    }()
 }

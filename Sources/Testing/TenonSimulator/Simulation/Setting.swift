@@ -56,6 +56,10 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     /// The founding nodes, with a digit for each city: 113 stands for cities of 1, 1 and 3 nodes.
     /// The default keyspace then survives the loss of a city.
     case cities
+    /// The longest round trip between two cities, in ms. Without cities, between any two nodes.
+    case roundTripMilliseconds = "round-trip-ms"
+    /// The time after which each of these round trips changes, in ms.
+    case rerouteMilliseconds = "reroute-ms"
     /// 1 adds the workload of this name.
     case lifetimes, stale, ledger, payday, bookings, exports
 }

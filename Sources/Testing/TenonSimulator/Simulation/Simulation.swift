@@ -65,6 +65,7 @@ package final class Simulation {
     ) {
         self.scenario = scenario
         cluster = SimulatedCluster(scenario.options(seed: seed))
+        cluster.distances = scenario.distances
         for (host, bytes) in zip(cluster.hosts, scenario.retainedLogBytes(seed: seed) ?? []) {
             host.adjust = { $0.retainedLogBytes = bytes }
         }
