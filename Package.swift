@@ -84,6 +84,9 @@ let client: [Target] = [
 /// The sockets, threads and files of a node.
 let server: [Target] = [
     .target(
+        name: "TenonKeys",
+        dependencies: ["COpenSSL", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"]),
+    .target(
         name: "TenonAudit",
         dependencies: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"]),
     .target(name: "TenonRequests", dependencies: ["TenonClient", "TenonText", "TenonCore"]),
@@ -100,10 +103,11 @@ let server: [Target] = [
     .target(
         name: "TenonServer",
         dependencies: [
-            "TenonSecurity", "TenonClient", "TenonAudit", "TenonHTTP", "TenonOperations",
-            "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode", "TenonText", "CTenon",
-            .product(name: "NIOConcurrencyHelpers", package: "swift-nio"), .nioCore, .nioPosix,
-            .logging, .product(name: "Configuration", package: "swift-configuration"),
+            "TenonKeys", "TenonSecurity", "TenonClient", "TenonAudit", "TenonHTTP",
+            "TenonOperations", "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode",
+            "TenonText", "CTenon", .product(name: "NIOConcurrencyHelpers", package: "swift-nio"),
+            .nioCore, .nioPosix, .logging,
+            .product(name: "Configuration", package: "swift-configuration"),
             .product(name: "SystemPackage", package: "swift-system"),
         ]),
 ]
@@ -142,14 +146,17 @@ let gateway: [Target] = [
 let tools: [Target] = [
     .target(
         name: "TenonAuthority",
-        dependencies: ["TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore"]),
+        dependencies: [
+            "COpenSSL", "TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
+        ]),
     .target(name: "TenonTransfer", dependencies: ["TenonText", "TenonCore"]),
     .systemLibrary(name: "CExpat", pkgConfig: "expat", providers: [.apt(["libexpat1-dev"])]),
     .target(
         name: "TenonBackup",
         dependencies: [
-            "CExpat", "TenonCompression", "TenonDirectory", "TenonAudit", "TenonClient",
-            "TenonSecurity", "TenonText", "TenonWire", "TenonCore", .nioCore, .nioPosix, .nioHTTP1,
+            "TenonKeys", "CExpat", "TenonCompression", "TenonDirectory", "TenonAudit",
+            "TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore", .nioCore,
+            .nioPosix, .nioHTTP1,
         ]),
     .target(
         name: "TenonTerminal",
@@ -168,10 +175,11 @@ let tools: [Target] = [
     .executableTarget(
         name: "tenon",
         dependencies: [
-            "TenonDrillSuite", "TenonDataCommands", "TenonTerminal", "TenonAudit", "TenonAuthority",
-            "TenonSecurity", "TenonOperations", "TenonDrills", "TenonLocalCluster", "TenonServer",
-            "TenonClient", "TenonText", "TenonBackup", "TenonPlacement", "TenonNode",
-            "TenonRecovery", "TenonWire", "TenonCore", .argumentParser, .logging, .unixSignals,
+            "TenonKeys", "TenonDrillSuite", "TenonDataCommands", "TenonTerminal", "TenonAudit",
+            "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonDrills",
+            "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText", "TenonBackup",
+            "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
+            .argumentParser, .logging, .unixSignals,
         ]),
 ]
 
@@ -200,8 +208,8 @@ let testing: [Target] = [
     .target(
         name: "TenonDrillSuite",
         dependencies: [
-            "TenonDrills", "TenonServer", "TenonNode", "TenonStore", "TenonCompression",
-            "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
+            "TenonKeys", "TenonDrills", "TenonServer", "TenonNode", "TenonStore",
+            "TenonCompression", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
             "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
             "TenonRecovery", "TenonWire", "TenonCore", .nioCore,
         ]),
@@ -255,15 +263,15 @@ let tests: [Target] = [
     .testTarget(
         name: "TenonSecurityTests",
         dependencies: [
-            "TenonSecurity", "TenonAudit", "TenonAuthority", "TenonText", "TenonWire", "TenonCore",
-            .nioCore,
+            "TenonKeys", "TenonSecurity", "TenonAudit", "TenonAuthority", "TenonText", "TenonWire",
+            "TenonCore", .nioCore,
         ]),
     .testTarget(
         name: "TenonServerTests",
         dependencies: [
-            "TenonServer", "TenonCore", "TenonLog", "TenonStore", "TenonWire", "TenonNode",
-            "TenonDirectory", "TenonAuthority", "TenonLocalCluster", "TenonClient", "TenonSecurity",
-            "TenonText", .logging, .nioCore, .nioPosix,
+            "TenonKeys", "TenonServer", "TenonCore", "TenonLog", "TenonStore", "TenonWire",
+            "TenonNode", "TenonDirectory", "TenonAuthority", "TenonLocalCluster", "TenonClient",
+            "TenonSecurity", "TenonText", .logging, .nioCore, .nioPosix,
         ]),
     .testTarget(
         name: "TenonClientTests",

@@ -1,5 +1,6 @@
 import Foundation
 import TenonCore
+import TenonKeys
 import TenonSecurity
 import TenonText
 import TenonWire

@@ -1,3 +1,4 @@
+import TenonAuthority
 import TenonCore
 import TenonSecurity
 import TenonText

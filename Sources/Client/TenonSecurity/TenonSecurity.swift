@@ -2,8 +2,9 @@
 //
 // ## Purpose
 //
-// This module proves identities and protects connections. It is the only module that calls OpenSSL
-// (Docs/Design/Access.md). The engine sees only the result: a `Credential`.
+// This module proves identities and protects connections. It uses OpenSSL (Docs/Design/Access.md).
+// The engine sees only the result: a `Credential`. TenonAuthority issues certificates, and
+// TenonKeys encrypts files.
 //
 //     CertificateFolder ─▶ Credentials ─▶ TLSSession ─▶ TLSPeer ─▶ Credential
 //     ca.pem, *.pem, *.key                    ▲
@@ -17,7 +18,7 @@
 // ## Outputs
 //
 // - Decrypted bytes, and the name of the other end.
-// - New keys and certificates, signatures and digests.
+// - New keys, signatures and digests.
 // - A `SecurityError` that tells the operator the remedy.
 //
 // ## Invariants

@@ -10,9 +10,9 @@ package import TenonWire
 /// An authority has the URI `spiffe://tenon/DOMAIN`. Host names and addresses prove nothing.
 package struct Certificate: Sendable {
     /// The beginning of all names.
-    static let namePrefix = "spiffe://tenon/"
+    package static let namePrefix = "spiffe://tenon/"
 
-    let object: OpenSSLObject
+    package let object: OpenSSLObject
     /// The certificate in DER.
     package let bytes: Bytes
     package let serial: SerialNumber

@@ -3,7 +3,7 @@ package import TenonCore
 
 /// A private key. Tenon creates P-256 keys, and reads any key that OpenSSL knows.
 package struct PrivateKey: Sendable {
-    let object: OpenSSLObject
+    package let object: OpenSSLObject
 
     /// Creates a new key.
     package init() throws(SecurityError) {
@@ -47,7 +47,7 @@ package struct PrivateKey: Sendable {
 
 /// The public part of a key.
 package struct PublicKey: Sendable {
-    let object: OpenSSLObject
+    package let object: OpenSSLObject
 }
 
 extension PublicKey {

@@ -4,14 +4,14 @@ import COpenSSL
 ///
 /// `@unchecked Sendable`: keys, certificates and contexts do not change after their creation, and
 /// OpenSSL allows any thread to use them. Each session and each buffer has a single owner.
-@safe final class OpenSSLObject: @unchecked Sendable {
+@safe package final class OpenSSLObject: @unchecked Sendable {
     private let pointer: OpaquePointer
     private let free: @convention(c) (OpaquePointer?) -> Void
 
     /// Takes ownership of the result of a call.
     ///
     /// - Throws: ``SecurityError`` with `problem` if the result is nil.
-    init(
+    package init(
         _ pointer: OpaquePointer?, free: @escaping @convention(c) (OpaquePointer?) -> Void,
         else problem: String = "OpenSSL has no memory"
     ) throws(SecurityError) {
@@ -23,12 +23,14 @@ import COpenSSL
     deinit { unsafe free(pointer) }
 
     /// Calls `body` with the pointer, and keeps the object alive meanwhile.
-    func with<Result>(_ body: (OpaquePointer) -> Result) -> Result {
+    package func with<Result>(_ body: (OpaquePointer) -> Result) -> Result {
         withExtendedLifetime(self) { unsafe body(pointer) }
     }
 
     /// Calls `body` with the pointers of this object and of `other`.
-    func with<Result>(_ other: OpenSSLObject, _ body: (OpaquePointer, OpaquePointer) -> Result)
+    package func with<Result>(
+        _ other: OpenSSLObject, _ body: (OpaquePointer, OpaquePointer) -> Result
+    )
         -> Result
     {
         withExtendedLifetime((self, other)) { unsafe body(pointer, other.pointer) }
@@ -45,7 +47,8 @@ import COpenSSL
 
     /// Returns the bytes that `write` puts into a buffer. Its arguments are the buffer and this
     /// object.
-    func written(by write: (OpaquePointer, OpaquePointer) -> Int32) throws(SecurityError) -> [UInt8]
+    package func written(by write: (OpaquePointer, OpaquePointer) -> Int32) throws(SecurityError)
+        -> [UInt8]
     {
         let buffer = try OpenSSLObject.buffer()
         try require(unsafe buffer.with(self, write) > 0)
@@ -57,7 +60,7 @@ import COpenSSL
 }
 
 /// Throws the last error of OpenSSL unless a call has succeeded.
-func require(_ hasSucceeded: Bool, else problem: String = "OpenSSL has failed")
+package func require(_ hasSucceeded: Bool, else problem: String = "OpenSSL has failed")
     throws(SecurityError)
 {
     if !hasSucceeded { throw SecurityError(openSSL: problem) }
@@ -65,7 +68,7 @@ func require(_ hasSucceeded: Bool, else problem: String = "OpenSSL has failed")
 
 extension SecurityError {
     /// Creates an error with OpenSSL's reason, and empties the thread's list of OpenSSL errors.
-    init(openSSL problem: String) {
+    package init(openSSL problem: String) {
         let reason = unsafe ERR_reason_error_string(ERR_peek_error()).map {
             unsafe String(cString: $0)
         }

@@ -1,3 +1,4 @@
+import TenonKeys
 package import TenonSecurity
 internal import Configuration
 internal import SystemPackage

@@ -1,5 +1,6 @@
 internal import Foundation
 package import TenonCore
+package import TenonKeys
 internal import TenonNode
 package import TenonSecurity
 internal import TenonServer

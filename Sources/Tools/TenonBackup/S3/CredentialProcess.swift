@@ -1,4 +1,5 @@
 import NIOPosix
+import TenonKeys
 import TenonSecurity
 
 /// The program of the setting `credential_process`.

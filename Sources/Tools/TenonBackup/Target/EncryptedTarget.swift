@@ -1,4 +1,5 @@
 import TenonCore
+import TenonKeys
 import TenonSecurity
 package import TenonWire
 

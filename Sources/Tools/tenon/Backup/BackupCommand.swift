@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import TenonBackup
 import TenonClient
+import TenonKeys
 import TenonSecurity
 import TenonTerminal
 import TenonText

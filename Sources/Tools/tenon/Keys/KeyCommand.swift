@@ -1,6 +1,7 @@
 import ArgumentParser
 import TenonClient
 import TenonCore
+import TenonKeys
 import TenonOperations
 import TenonSecurity
 import TenonTerminal

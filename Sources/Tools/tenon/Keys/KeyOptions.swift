@@ -2,6 +2,7 @@ import ArgumentParser
 import Foundation
 import TenonClient
 import TenonCore
+import TenonKeys
 import TenonOperations
 import TenonSecurity
 import TenonTerminal

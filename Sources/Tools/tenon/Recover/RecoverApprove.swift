@@ -1,6 +1,7 @@
 import ArgumentParser
 import TenonAudit
 import TenonCore
+import TenonKeys
 import TenonNode
 import TenonRecovery
 import TenonSecurity

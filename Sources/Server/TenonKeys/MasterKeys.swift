@@ -1,4 +1,5 @@
 package import TenonCore
+import TenonSecurity
 package import TenonWire
 
 /// A source of master keys. All calls may block.

@@ -1,4 +1,5 @@
 package import TenonCore
+package import TenonSecurity
 import TenonText
 package import TenonWire
 

@@ -1,4 +1,5 @@
 import TenonCore
+package import TenonSecurity
 
 extension PrivateFile {
     /// Returns the lines of a text file, without empty lines and comments that begin with `#`.

@@ -1,5 +1,6 @@
 import FoundationEssentials
 import TenonCore
+import TenonSecurity
 import TenonText
 import TenonWire
 

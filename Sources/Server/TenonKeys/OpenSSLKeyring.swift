@@ -1,5 +1,6 @@
 import COpenSSL
 package import TenonCore
+import TenonSecurity
 
 /// A key from which the keys of files are derived. The value prints without its material.
 package struct DataKey: Hashable, Sendable {

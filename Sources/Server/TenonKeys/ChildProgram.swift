@@ -1,5 +1,6 @@
 import FoundationEssentials
 import Glibc
+package import TenonSecurity
 
 /// A program that supplies a secret. It runs without a shell, because the container image has none.
 package struct ChildProgram: Sendable {

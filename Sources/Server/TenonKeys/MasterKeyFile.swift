@@ -1,4 +1,5 @@
 import TenonCore
+import TenonSecurity
 import TenonText
 import TenonWire
 
