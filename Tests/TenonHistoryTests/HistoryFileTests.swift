@@ -88,31 +88,3 @@ extension HistoryOperation.Action {
         if case .compareAndSet(_, _, let expect) = self { expect } else { nil }
     }
 }
-
-@Suite("SHA-256")
-struct SHA256Tests {
-    @Test(
-        "Digests are those of FIPS 180-4",
-        arguments: [
-            ("", "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855"),
-            ("abc", "ba7816bf8f01cfea414140de5dae2223b00361a396177a9cb410ff61f20015ad"),
-            (
-                "abcdbcdecdefdefgefghfghighijhijkijkljklmklmnlmnomnopnopq",
-                "248d6a61d20638b8e5c026930c3e6039a33ce45964ff2167f6ecedd419db06c1"
-            ),
-        ])
-    func vectors(message: String, digest: String) {
-        #expect(SHA256.hexadecimalDigest(of: Array(message.utf8)) == digest)
-    }
-
-    @Test("A message in pieces has the digest of the whole")
-    func pieces() {
-        let message = (0..<1_000).map { UInt8(truncatingIfNeeded: $0 &* 31) }
-        var hash = SHA256()
-        for start in stride(from: 0, to: message.count, by: 7) {
-            hash.update(Array(message[start..<min(start + 7, message.count)]))
-        }
-        let digest = hash.hexadecimalDigest()
-        #expect(digest == SHA256.hexadecimalDigest(of: message))
-    }
-}

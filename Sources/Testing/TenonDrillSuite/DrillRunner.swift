@@ -46,7 +46,7 @@ struct DrillRunner {
 
     init(
         _ request: ScenarioRun, session: DrillSession, rate: DrillRate, probe: PauseProbe
-    ) throws(ClusterError) {
+    ) throws {
         self.request = request
         self.session = session
         self.rate = rate

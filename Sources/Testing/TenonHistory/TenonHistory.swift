@@ -6,7 +6,6 @@
 // with their times and answers. A checker can then verify the run later, or on another machine.
 //
 //     drill, simulation ─▶ [HistoryOperation] ─▶ HistoryFile.encode ─▶ history file
-//                                                     └─▶ SHA256 ─▶ report of a drill
 //     history file ─▶ HistoryFile.decode ─▶ [HistoryOperation] ─▶ tenon-sim check
 //
 // ## Inputs

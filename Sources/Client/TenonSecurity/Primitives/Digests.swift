@@ -24,6 +24,38 @@ extension Bytes {
     }
 }
 
+/// Computes the SHA-256 of a message that arrives in pieces.
+package final class RunningDigest: Sendable {
+    private let context: Locked<OpenSSLObject>
+    /// The end of a digest spoils its context, so ``sha256`` ends this copy instead.
+    private let copy: OpenSSLObject
+
+    package init() throws(SecurityError) {
+        let context = try unsafe OpenSSLObject(EVP_MD_CTX_new(), free: EVP_MD_CTX_free)
+        try require(unsafe context.with { unsafe EVP_DigestInit_ex($0, EVP_sha256(), nil) } == 1)
+        copy = try unsafe OpenSSLObject(EVP_MD_CTX_new(), free: EVP_MD_CTX_free)
+        self.context = Locked(context)
+    }
+
+    package func append(_ piece: [UInt8]) throws(SecurityError) {
+        try require(
+            context.withLock { unsafe $0.with { unsafe EVP_DigestUpdate($0, piece, piece.count) } }
+                == 1)
+    }
+
+    /// The SHA-256 of all pieces so far.
+    package var sha256: Bytes {
+        context.withLock { context in
+            var digest = [UInt8](repeating: 0, count: Int(SHA256_DIGEST_LENGTH))
+            let hasEnded = unsafe copy.with(context) {
+                unsafe EVP_MD_CTX_copy_ex($0, $1) == 1 && EVP_DigestFinal_ex($0, &digest, nil) == 1
+            }
+            precondition(hasEnded, "\(SecurityError(openSSL: "SHA-256 has failed"))")
+            return Bytes(digest)
+        }
+    }
+}
+
 /// Computes HMAC-SHA-256 of many messages with one secret.
 package struct KeyedDigest: ~Copyable {
     private let context: OpenSSLObject
