@@ -20,7 +20,6 @@ package final class KeyspaceTransfer {
     package private(set) var isClosed: Bool
 
     package var revision: Int64 { store.head.revision }
-    package var compactedRevision: Int64 { max(0, store.head.compacted) }
     /// Whether the keyspace has never had a key.
     package var isBlank: Bool { store.head.serial == 0 && store.head.liveBytes == 0 }
 
