@@ -1,6 +1,6 @@
 import TenonClient
 import TenonCore
-package import TenonLocalCluster
+import TenonLocalCluster
 import TenonSecurity
 import TenonText
 import TenonWire
@@ -14,20 +14,13 @@ package struct BurstDrill {
     private static let neighbour = "neighbour"
     private static let neighbourRate = 200
 
-    private let folder: String
-    private let request: LocalCluster.Request
-    private let progress: (String) -> Void
+    private let setup: DrillSetup
     private var report: BurstReport
 
     /// - Parameter seconds: the length of the burst, from which the other phases get theirs.
-    package init(
-        in folder: String, _ request: LocalCluster.Request, seed: UInt64, seconds: Int?,
-        progress: @escaping (String) -> Void
-    ) {
-        self.folder = folder
-        self.request = request
-        self.progress = progress
-        report = BurstReport(seed: seed, seconds: seconds ?? Injection.burst.seconds)
+    package init(_ setup: DrillSetup, seconds: Int?) {
+        self.setup = setup
+        report = BurstReport(seed: setup.seed, seconds: seconds ?? Injection.burst.seconds)
     }
 
     /// The length of each measurement before and after the burst.
@@ -35,10 +28,11 @@ package struct BurstDrill {
 
     /// Runs the drill on a new cluster.
     package mutating func run() async throws -> BurstReport {
-        let options = request.serveOptions
+        let options = setup.request.serveOptions
         let budget = options.dropLast().lastIndex(of: "--memory-bytes").map { options[$0 + 1] }
         report.memoryBudgetBytes = budget.flatMap { UInt64($0) ?? ByteSize.bytes(of: $0) } ?? 0
-        try await LocalCluster.withOwned(directory: folder, request: request) { cluster in
+        try await LocalCluster.withOwned(directory: setup.folder, request: setup.request) {
+            cluster in
             try await cluster.withClient { try await run(on: cluster, $0) }
         }
         return report
@@ -56,7 +50,7 @@ package struct BurstDrill {
             seed: report.seed)
         let neighbour = try BurstLoad(
             on: second, in: directory, credentials, accounts: 1, connections: 1, seed: ~report.seed)
-        let (start, probe) = (DrillClock.now, try PauseProbe(in: folder))
+        let (start, probe) = (DrillClock.now, try PauseProbe(in: setup.folder))
         defer { probe.stop() }
         let before = try await terms(of: directory, client)
         try await burst(tenant)
@@ -66,7 +60,7 @@ package struct BurstDrill {
         }
         let pauses = probe.pauses(since: start)
         report.longestPauseMs = pauses.longest.wholeMilliseconds
-        progress("reading all receipts")
+        setup.progress("reading all receipts")
         for (load, name) in [(tenant, "default"), (neighbour, Self.neighbour)] {
             let result = try await load.readBack(from: client.keyspace(name))
             report.acknowledged += result.acknowledged
@@ -81,12 +75,12 @@ package struct BurstDrill {
         for clients in [32, 128, 384] {
             let tally = try await load.run(.clients(clients), for: step)
             let rate = tally.acknowledged * 1_000 / step.wholeMilliseconds
-            progress("\(clients) clients that wait for their answers: \(rate) transactions/s")
+            setup.progress("\(clients) clients that wait for their answers: \(rate) transactions/s")
             report.sustainableRate = max(report.sustainableRate, rate)
         }
         // A twentieth more, because the last requests get their answers after the end.
         report.offeredRate = max(1, BurstReport.factor * report.sustainableRate * 21 / 20)
-        progress("sending \(report.offeredRate) transactions/s for \(report.seconds) s")
+        setup.progress("sending \(report.offeredRate) transactions/s for \(report.seconds) s")
         let tally = try await load.run(
             .perSecond(report.offeredRate), for: .seconds(report.seconds))
         report.reachedRate = tally.answered / report.seconds
@@ -101,7 +95,8 @@ package struct BurstDrill {
         _ tenant: BurstLoad, beside neighbour: BurstLoad, _ client: TenonClient
     ) async throws {
         let (quota, step, rounds) = (max(10, report.sustainableRate / 10), step, 3)
-        progress("a tenant sends its quota of \(quota)/s, and \(BurstReport.factor) times as much")
+        setup.progress(
+            "a tenant sends its quota of \(quota)/s, and \(BurstReport.factor) times as much")
         try await limitRate(to: quota, client)
         _ = try await tenant.run(.perSecond(quota), for: step)
         var (kept, exceeded, served) = ([TimeSpan](), [TimeSpan](), 0)

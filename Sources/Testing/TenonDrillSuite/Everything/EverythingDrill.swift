@@ -1,7 +1,7 @@
 import Foundation
 import TenonClient
 import TenonCore
-package import TenonLocalCluster
+import TenonLocalCluster
 
 /// The drill `everything`: all kinds of calls meet all kinds of changes, on encrypted nodes with
 /// all threads. The drill judges only answers, and has no bound for a time.
@@ -9,36 +9,24 @@ package import TenonLocalCluster
 ///     MixedLoad ──▶ MixedCalls ──▶ cluster ◀── MixedFaults
 ///                       └──▶ MixedJournal ──▶ MixedModel ──▶ EverythingReport
 package struct EverythingDrill {
-    /// A new folder with the master key. Each round has a cluster of its own in a subfolder.
-    private let folder: String
-    private let request: LocalCluster.Request
-    private let seed: UInt64
-    private let progress: (String) -> Void
+    private let setup: DrillSetup
 
-    package init(
-        in folder: String, _ request: LocalCluster.Request, seed: UInt64,
-        progress: @escaping (String) -> Void
-    ) {
-        self.folder = folder
-        self.request = request
-        self.seed = seed
-        self.progress = progress
-    }
+    package init(_ setup: DrillSetup) { self.setup = setup }
 
     /// Runs rounds with consecutive seeds, until a round fails.
     package func run(rounds: Int) async throws -> EverythingReport {
         var results: [EverythingReport.Round] = []
         for number in 0..<rounds where results.allSatisfy(\.failures.isEmpty) {
-            results.append(try await runRound(seed: seed &+ UInt64(number)))
+            results.append(try await runRound(seed: setup.seed &+ UInt64(number)))
         }
-        return EverythingReport(seed: seed, rounds: results)
+        return EverythingReport(seed: setup.seed, rounds: results)
     }
 
     private func runRound(seed: UInt64) async throws -> EverythingReport.Round {
-        progress("seed \(seed): starting an encrypted cluster")
-        let (directory, journal) = ("\(folder)/seed-\(seed)", MixedJournal())
+        setup.progress("seed \(seed): starting an encrypted cluster")
+        let (directory, journal) = ("\(setup.folder)/seed-\(seed)", MixedJournal())
         let ending: String? = try await LocalCluster.withOwned(
-            directory: directory, request: request
+            directory: directory, request: setup.request
         ) { cluster in
             guard cluster.layout.nodes.count >= 3 else {
                 throw ClusterError.badSetting("everything needs --nodes 3 or more")
@@ -67,7 +55,7 @@ package struct EverythingDrill {
             try await withTenonClient(endpoints: endpoints, configuration: configuration) {
                 let calls = MixedCalls(keyspace: program.keyspace("default"), journal: journal)
                 let stage = MixedStage(cluster, client: $0, calls: calls)
-                try await MixedRound(stage: stage, seed: seed, progress: progress).run()
+                try await MixedRound(stage: stage, seed: seed, progress: setup.progress).run()
             }
         }
     }

@@ -1,27 +1,15 @@
 import TenonClient
 import TenonCore
-package import TenonLocalCluster
+import TenonLocalCluster
 import TenonOperations
 import TenonWire
 
 /// The drill `hot-range`: all requests go to a small range of one tablet. The cluster must spread
 /// them over its nodes, and must then stay as it is.
 package struct HotRangeDrill {
-    /// A new folder for the cluster.
-    private let folder: String
-    private let request: LocalCluster.Request
-    private let seed: UInt64
-    private let progress: (String) -> Void
+    private let setup: DrillSetup
 
-    package init(
-        in folder: String, _ request: LocalCluster.Request, seed: UInt64,
-        progress: @escaping (String) -> Void
-    ) {
-        self.folder = folder
-        self.request = request
-        self.seed = seed
-        self.progress = progress
-    }
+    package init(_ setup: DrillSetup) { self.setup = setup }
 
     /// Runs the drill on a new cluster.
     ///
@@ -32,18 +20,19 @@ package struct HotRangeDrill {
             throw ClusterError.badSetting(
                 "hot-range needs --seconds \(HotRangeReport.evenWithinSeconds) or more")
         }
-        return try await LocalCluster.withOwned(directory: folder, request: request) { cluster in
+        return try await LocalCluster.withOwned(directory: setup.folder, request: setup.request) {
+            cluster in
             try await cluster.withClient { try await run(with: $0, seconds: seconds) }
         }
     }
 
     private func run(with client: TenonClient, seconds: Int) async throws -> HotRangeReport {
         try await client.direct(.alterKeyspace(name: "default", .init(splitsByLoad: true)))
-        let load = HotRangeLoad(keyspace: client.keyspace("default"), seed: seed)
+        let load = HotRangeLoad(keyspace: client.keyspace("default"), seed: setup.seed)
         // The first connections are not part of the longest put.
         try await load.keyspace.put("cold", "")
         _ = try await HotRangeDrill.observe(client)
-        let probe = try PauseProbe(in: folder)
+        let probe = try PauseProbe(in: setup.folder)
         defer { probe.stop() }
         let (start, probeStart) = (ContinuousClock.now, DrillClock.now)
         async let tally = load.run(until: start + .seconds(seconds))
@@ -53,10 +42,11 @@ package struct HotRangeDrill {
             let second = try await HotRangeDrill.observe(client)
             observed.append(second)
             guard number % 5 == 0 else { continue }
-            progress("\(number) s: tablets \(second.leaders.count), requests/s \(second.rates)")
+            setup.progress(
+                "\(number) s: tablets \(second.leaders.count), requests/s \(second.rates)")
         }
         return HotRangeReport(
-            seed: seed, observed, try await tally, pauses: probe.pauses(since: probeStart))
+            seed: setup.seed, observed, try await tally, pauses: probe.pauses(since: probeStart))
     }
 
     /// Returns the requests that each node counts itself, whatever the planner believes.

@@ -1,7 +1,7 @@
 import Foundation
 import TenonBackup
 import TenonClient
-package import TenonLocalCluster
+import TenonLocalCluster
 import TenonText
 import TenonWire
 
@@ -38,38 +38,32 @@ package struct RestoreDrill {
         package var verdict = DrillVerdict.failed
     }
 
-    /// A new folder for both clusters and the backup.
-    private let folder: String
-    private let request: LocalCluster.Request
-    private let progress: (String) -> Void
+    private let setup: DrillSetup
     private let load = JournalLoad()
     private var report: Report
 
-    package init(
-        in folder: String, _ request: LocalCluster.Request, seed: UInt64,
-        progress: @escaping (String) -> Void
-    ) {
-        self.folder = folder
-        self.request = request
-        self.progress = progress
-        report = Report(seed: seed)
+    package init(_ setup: DrillSetup) {
+        self.setup = setup
+        report = Report(seed: setup.seed)
     }
 
     /// Runs the drill with about `bytes` of data.
     package mutating func run(bytes: Int) async throws -> Report {
-        let second = try await LocalCluster.withOwned(directory: folder + "/old", request: request)
-        {
+        let second = try await LocalCluster.withOwned(
+            directory: setup.folder + "/old", request: setup.request
+        ) {
             cluster in
             try await cluster.withClient { client in
-                progress("writing \(ByteSize.rounded(UInt64(bytes)))")
+                setup.progress("writing \(ByteSize.rounded(UInt64(bytes)))")
                 try await JournalLoad.fill(
                     client.keyspace("default"), bytes: bytes, seed: report.seed)
                 return try await loseData(of: cluster, client)
             }
         }
-        try LocalFile.remove(folder + "/old")
-        progress("restoring \(second.text) into a new cluster")
-        try await LocalCluster.withOwned(directory: folder + "/new", request: request) { cluster in
+        try LocalFile.remove(setup.folder + "/old")
+        setup.progress("restoring \(second.text) into a new cluster")
+        try await LocalCluster.withOwned(directory: setup.folder + "/new", request: setup.request) {
+            cluster in
             try await cluster.withClient { try await restore(second, $0) }
         }
         report.failures = [
@@ -91,7 +85,7 @@ package struct RestoreDrill {
         let writers = Task { [load, seed = report.seed] in await load.run(on: keyspace, seed: seed)
         }
         defer { writers.cancel() }
-        progress("backing up under load, and killing the agent once")
+        setup.progress("backing up under load, and killing the agent once")
         try await withAgent(of: cluster) { try await Task.sleep(for: .seconds(2)) }
         let (second, digest, deleted) = try await withAgent(of: cluster) { [self] in
             try await awaitBackup(of: Timestamp(.now), client)
@@ -117,8 +111,8 @@ package struct RestoreDrill {
     {
         let agent = try ProcessLauncher.launch(
             try cluster.executable(),
-            arguments: ["backup", "run", "--to", folder + "/backup", "--every", "1s"]
-                + cluster.clientArguments, log: folder + "/agent.log")
+            arguments: ["backup", "run", "--to", setup.folder + "/backup", "--every", "1s"]
+                + cluster.clientArguments, log: setup.folder + "/agent.log")
         defer { agent.killAndReap() }
         return try await withInterruptCleanUp({ agent.killAndReap() }, body: body)
     }
@@ -132,7 +126,8 @@ package struct RestoreDrill {
             guard ContinuousClock.now < since + .seconds(60) else {
                 throw ClusterError.notServing(
                     seconds: 60,
-                    reason: "the agent says: " + LocalFile.tail(folder + "/agent.log", lines: 3))
+                    reason: "the agent says: "
+                        + LocalFile.tail(setup.folder + "/agent.log", lines: 3))
             }
             // Nodes do not announce changes of the directory to clients.
             try await Task.sleep(for: .milliseconds(100))
@@ -143,7 +138,7 @@ package struct RestoreDrill {
         var options = Restore.Options()
         options.version = second
         let begin = DrillClock.now
-        let target = try backupTarget(at: folder + "/backup", environment: [:])
+        let target = try backupTarget(at: setup.folder + "/backup", environment: [:])
         let restored = try await Restore(from: target, to: client, options).run()
         report.restoreSeconds = DrillClock.now.since(begin).seconds
         report.bytes = restored.keyspaces.reduce(0) { $0 + $1.bytes }

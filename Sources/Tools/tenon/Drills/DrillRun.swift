@@ -258,11 +258,15 @@ struct DrillRun: AsyncParsableCommand {
         return (result.verdict, result.failures.joined(separator: "; "), result.table)
     }
 
+    private func setup(for plan: DrillPlan) throws -> DrillSetup {
+        DrillSetup(in: temporary, try request(for: plan), seed: seed ?? .random(in: 1...1 << 32)) {
+            if !json { Console.note($0) }
+        }
+    }
+
     /// Runs the drill `hot-range`. It needs a setting of the nodes, so it has a cluster of its own.
     private func runHotRange(_ plan: DrillPlan) async throws -> Outcome {
-        let drill = HotRangeDrill(
-            in: temporary, try request(for: plan), seed: seed ?? .random(in: 1...1 << 32)
-        ) { if !json { Console.note($0) } }
+        let drill = HotRangeDrill(try setup(for: plan))
         var result = try await drill.run(seconds: minutes.map { $0 * 60 } ?? seconds)
         result.negativeControl = negativeControl ? plan.control : nil
         return try conclude(result, result.verdict, result.failures, text: result.text)
@@ -270,10 +274,7 @@ struct DrillRun: AsyncParsableCommand {
 
     /// Runs the drill `burst`. It needs its own settings, so it never uses the cluster of `--dir`.
     private func runBurst(_ plan: DrillPlan) async throws -> Outcome {
-        var drill = BurstDrill(
-            in: temporary, try request(for: plan), seed: seed ?? .random(in: 1...1 << 32),
-            seconds: minutes.map { $0 * 60 } ?? seconds
-        ) { if !json { Console.note($0) } }
+        var drill = BurstDrill(try setup(for: plan), seconds: minutes.map { $0 * 60 } ?? seconds)
         var result = try await drill.run()
         result.negativeControl = negativeControl ? plan.control : nil
         return try conclude(result, result.verdict, result.failures, text: result.text)
@@ -283,9 +284,7 @@ struct DrillRun: AsyncParsableCommand {
     private func runEverything(_ plan: DrillPlan) async throws -> Outcome {
         // The planted fault is in the client library, which runs in this process.
         try Serve.plantRequestedFault()
-        let drill = EverythingDrill(
-            in: temporary, try request(for: plan), seed: seed ?? .random(in: 1...1 << 32)
-        ) { if !json { Console.note($0) } }
+        let drill = EverythingDrill(try setup(for: plan))
         var result = try await drill.run(rounds: rounds)
         result.negativeControl = negativeControl ? plan.control : nil
         if negativeControl, result.wrongAnswers == 0, let failure = result.failures.first {
@@ -308,9 +307,7 @@ struct DrillRun: AsyncParsableCommand {
 
     /// Runs the drill `restore`. It destroys its cluster, so it never uses the cluster of `--dir`.
     private func runRestore(_ plan: DrillPlan) async throws -> Outcome {
-        var drill = RestoreDrill(
-            in: temporary, try request(for: plan), seed: seed ?? .random(in: 1...1 << 32)
-        ) { if !json { Console.note($0) } }
+        var drill = RestoreDrill(try setup(for: plan))
         var result = try await drill.run(bytes: Int(clamping: size?.bytes ?? 256 << 20))
         result.negativeControl = negativeControl ? plan.control : nil
         return try conclude(result, result.verdict, result.failures, text: result.text)
