@@ -95,6 +95,7 @@ import Testing
         let (open, files) = (try await unlocked(), await target.files)
         #expect(Set(files.keys.map { $0.prefix { $0 != "/" } }).count == 6)
         for (name, file) in files where name != BackupLabel.name {
+            #expect(try await open.read(name, from: 0, count: 1)?.count == 1, "\(name)")
             var accepted: [Int] = []
             for place in 0..<file.count {
                 var changed = file.array
@@ -104,8 +105,13 @@ import Testing
                 mended.patch(uint32: CRC32C(changed, in: 0..<end).rawValue, at: end)
                 for forged in [Bytes(changed), Bytes(mended.bytes)] where forged != file {
                     try await target.set(name, to: forged)
-                    let read = try? await open.read(name, from: 0, count: 1)
-                    if read?.isEmpty == false { accepted.append(place) }
+                    do {
+                        let read = try await open.read(name, from: 0, count: 1)
+                        if read != Bytes() { accepted.append(place) }
+                    } catch let error as BackupError {
+                        // The changed header names a key that does not exist.
+                        #expect("\(error)".contains("\(name) needs key"), "at \(place)")
+                    }
                 }
             }
             #expect(accepted == [], "\(name)")

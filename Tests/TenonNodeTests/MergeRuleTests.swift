@@ -82,7 +82,8 @@ struct MergeRuleTests {
             throw BrokenPromise(promise: "both tablets vote")
         }
         try stage.merge()
-        try stage.check(stage.value(of: "n") == "1", "a committed transaction stays")
+        let values = [stage.value(of: "n"), stage.value(of: "z")]
+        try stage.check(values == ["1", "1"], "a committed transaction stays")
     }
 
     @Test func `a transaction that waits for a vanished tablet ends`() throws {
