@@ -1,13 +1,12 @@
-// # TenonDrills
+// # TenonDrillSuite
 //
 // ## Purpose
 //
 // A drill injects one fault into a cluster under load. The report says how long writes stopped, and
 // whether an acknowledged write was lost.
 //
-// This module runs the drills of `tenon drill run`, and drills of your own as Swift tests. The
-// nodes are real processes on this machine. TenonSimulator tests the same engine under virtual
-// time.
+// This module has the drills of `tenon drill run`, which use real processes. TenonDrills is the
+// library below them. `Cluster/` recovers and searches the data folders of a local cluster.
 //
 //     load      DrillLoad ─────▶ client ───────────────┐
 //               DrillCounters ─▶ client ─▶ ClientProxy ─┼─▶ nodes ◀─ DrillFault
@@ -21,13 +20,11 @@
 // ## Inputs
 //
 // - A `DrillPlan` with its faults and bounds, a seed, and a `LocalCluster`.
-// - For a drill of your own: a closure for the load, and a closure for the fault.
 //
 // ## Outputs
 //
 // - `DrillReport`: the JSON of `tenon drill run --report`. Drills with homes also draw a picture.
 // - The history of all operations, for `tenon-sim check`.
-// - `Drill.Report`: the result of a drill of your own.
 //
 // ## Invariants
 //
@@ -47,12 +44,10 @@
 //
 // ## Where to read first
 //
-// - `Custom/Drill.swift`: the public interface, and the shortest complete drill.
 // - `DrillCatalogue.swift`: all scenarios, with their faults and bounds.
 // - `DrillRunner.swift`: a round from the start of the load to the measured values.
 // - `DrillFault.swift`: the injection of a fault, and the recovery of the cluster.
 // - `Load/DrillLoad.swift`: the open loop.
 // - `RoundJudgement.swift`: the bounds that a round must keep.
-// - `Verdict/MachinePauses.swift`: the part of a measured time that a pause explains.
 //
 // `Docs/Guides/Drills.md` explains how to run drills and how to write your own.

@@ -4,7 +4,7 @@
 //
 // This module runs a Tenon cluster on one machine, with a real `tenon serve` process for each node.
 // Tests, drills and the command `tenon cluster` use the module to start, stop, kill, pause, add and
-// remove nodes. The module can also recover a cluster that lost its majority.
+// remove nodes. The module compiles no server.
 //
 //     LocalCluster ──┬──▶ ClusterLayout ─────▶ DIR/cluster.json: settings and nodes
 //                    ├──▶ ProcessLauncher ───▶ process `tenon serve` ──▶ DIR/nK/data, DIR/nK/log
