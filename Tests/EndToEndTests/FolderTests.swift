@@ -62,6 +62,34 @@ struct FolderTests {
         }
     }
 
+    @Test(arguments: [false, true])
+    func `a restart with an old folder fails, and the node can be replaced`(isPeerDown: Bool)
+        async throws
+    {
+        try await TestCluster.with { cluster in
+            try await cluster.succeed("put", "a", "1")
+            try await cluster.cluster("kill", "n1")
+            let copy = cluster.folder + "/copy"
+            try files.copyItem(atPath: cluster.data(of: "n1"), toPath: copy)
+            try await cluster.cluster("restart", "n1")
+            try await expectConnected("n1", in: cluster)
+            try await cluster.cluster("kill", "n1")
+            try files.removeItem(atPath: cluster.data(of: "n1"))
+            try files.moveItem(atPath: copy, toPath: cluster.data(of: "n1"))
+            if isPeerDown { try await cluster.cluster("kill", "n2") }
+            let restart = try await Binary.run([
+                "cluster", "restart", "n1", "--dir", cluster.folder,
+            ])
+            try #require(restart.exitCode == 2 && restart.output.isEmpty, "\(restart.output)")
+            #expect(restart.errors.contains("rolled back"), "\(restart.errors)")
+            if isPeerDown { return }
+            try await cluster.cluster("add")
+            try await cluster.cluster("remove", "n1", "--replacement", "n4")
+            try await cluster.cluster("kill", "n2")
+            #expect(try await cluster.succeed("get", "a") == "1\n")
+        }
+    }
+
     @Test("A rolled-back folder is refused, and its node counts for no quorum")
     func rollback() async throws {
         try await TestCluster.with { cluster in

@@ -75,7 +75,8 @@ import Testing
         let changes: [(String, (inout PeerHello) -> Void)] = [
             ("wiped", { $0.identity.folder = FolderID(high: 5, low: 7) }),
             ("rolled back or cloned", { $0.identity.boot = BootNumber(2) }),
-            ("runs twice", { $0.identity.nonce = 10 }),
+            ("newest folder, or replace it", { $0.identity.nonce = 10 }),
+            ("started twice", { $0.identity.nonce = 10 }),
             (
                 "rolled back",
                 {
@@ -153,7 +154,7 @@ import Testing
         #expect(objection { $0.boot = BootNumber(2) } == nil, "an earlier boot")
         #expect(objection { $0.position = 130 } == nil, "the same boot goes on")
         #expect(refusal(registry) { _ in } == nil)
-        #expect(objection { $0.nonce = 10 }?.contains("runs twice") == true)
+        #expect(objection { $0.nonce = 10 }?.contains("started twice") == true)
         #expect(objection { $0.boot = BootNumber(4) }?.contains("rolled back") == true)
         #expect(refusal(registry) { _ in }?.contains("rolled back") == true)
         #expect(registry.memory(of: NodeID(2)) == own)

@@ -66,7 +66,8 @@ package struct BootHistory: Hashable, Sendable {
         if current.boot >= BootHistory.accepted(after: point.boot) { return nil }
         if point.boot == current.boot {
             return point.nonce == current.nonce
-                ? nil : "runs twice in boot \(point.boot): its folder was rolled back or cloned"
+                ? nil
+                : "has started twice from the same state: its folder was rolled back or cloned"
         }
         guard let next = starts.first(where: { $0.boot > point.boot }) else {
             return "comes with boot \(current.boot) after boot \(point.boot): "

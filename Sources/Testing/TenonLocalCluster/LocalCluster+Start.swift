@@ -1,5 +1,7 @@
 internal import Glibc
 internal import TenonAuthority
+import TenonCore
+import TenonWire
 
 /// The creation and the start of a cluster.
 extension LocalCluster {
@@ -8,6 +10,8 @@ extension LocalCluster {
     /// The number of tablets that add a second to this wait. Two cores hold about 1,000 elections
     /// per second, and far fewer beside other work.
     private static let tabletsPerStartSecond = 100
+    /// The longest wait until restarted nodes have met their running peers.
+    private static let meetingTime = Duration.seconds(10)
     static let defaultNodes = 3
 
     /// The wanted properties of a cluster. For an existing cluster, nil accepts the saved value.
@@ -152,7 +156,7 @@ extension LocalCluster {
         }
     }
 
-    /// Restarts `nodes`, and waits until each of them accepts connections.
+    /// Restarts `nodes`, and waits until each of them accepts connections and has met its peers.
     ///
     /// If all nodes of the cluster run, the method also waits until the cluster serves. Otherwise,
     /// the running nodes may be too few for a majority.
@@ -165,6 +169,9 @@ extension LocalCluster {
         for node in nodes { try await stop(node) }
         for node in nodes { try launch(node) }
         for node in nodes { try await awaitListening(node) }
+        let deadline = ContinuousClock.now + LocalCluster.meetingTime * layout.timerFactor
+        for node in nodes { try await awaitPeers(of: node, until: deadline) }
+        for node in nodes { try requireRunning(node) }
         if runningNodes.count == layout.nodes.count { try await awaitServing(launched: nodes) }
     }
 
@@ -180,6 +187,30 @@ extension LocalCluster {
                     reason: "\(node.name) accepts no connections")
             }
             try await Task.sleep(for: .milliseconds(20))
+        }
+    }
+
+    /// Waits until a started node has a link to each running peer. Only then is its folder known to
+    /// be current, because any peer can end a node with an old folder (Rule I2).
+    ///
+    /// A node also runs without reachable peers, so the deadline is no error.
+    private func awaitPeers(of node: Node, until deadline: ContinuousClock.Instant) async throws {
+        guard let number = layout.number(of: node) else { return }
+        try await withClient(endpoints: [node.address]) { client in
+            let probe = ClusterProbe(client: client) { [number] }
+            while ContinuousClock.now < deadline {
+                try requireRunning(node)
+                let running = layout.nodes.filter {
+                    $0 != node && process(of: $0)?.state == .running
+                }
+                .compactMap { layout.number(of: $0) }
+                if running.isEmpty { return }
+                let peers = await probe.status(of: number)?.peers.filter {
+                    running.contains($0.node)
+                }
+                if peers?.allSatisfy(\.isConnected) == true { return }
+                try await Task.sleep(for: .milliseconds(20))
+            }
         }
     }
 

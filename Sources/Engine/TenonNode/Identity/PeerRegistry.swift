@@ -188,7 +188,9 @@ package struct PeerRegistry: Sendable {
             return "node \(peer.node) comes with another data folder than before: "
                 + "wiped: join as a new node"
         }
-        return hello.history.contradiction(of: memory.point).map { "node \(peer.node) \($0)" }
+        return hello.history.contradiction(of: memory.point).map {
+            "node \(peer.node) \($0); run it only with its newest folder, or replace it"
+        }
     }
 
     /// Remembers an accepted peer. Returns the memory to write to the log; nil if nothing changed.

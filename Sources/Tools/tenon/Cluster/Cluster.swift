@@ -227,8 +227,9 @@ struct ClusterRestart: AsyncParsableCommand {
         abstract: "Start killed nodes again, or restart running ones.",
         discussion: """
             Each node starts with its earlier settings. The command returns when the nodes accept \
-            connections. If all nodes of the cluster run then, it also waits until the cluster \
-            serves.
+            connections and have met their reachable peers. If all nodes of the cluster run then, \
+            it also waits until the cluster serves. To replace a node whose folder is refused, see \
+            `tenon cluster remove --help`.
 
             EXAMPLES
               tenon cluster restart n1
