@@ -36,7 +36,7 @@ enum Layer: String, CaseIterable {
             return other == "Glibc" || deterministic.contains(other)
         }
         return switch other {
-        case "COpenSSL": ["TenonSecurity", "TenonAuthority"].contains(module)
+        case "COpenSSL": ["TenonSecurity", "TenonKeys", "TenonAuthority"].contains(module)
         // The other layers get by with FoundationEssentials, which needs no Unicode tables.
         case "Foundation": layer == .tools || layer == .testing
         default: true
