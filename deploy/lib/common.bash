@@ -87,6 +87,15 @@ require_packages() {
         || fail "apt-get could not install ${missing[*]}"
 }
 
+# Whether this process may create network namespaces. Root in a container often may not.
+has_namespaces() { [ "$(id -u)" -eq 0 ] && unshare --net --mount true 2> /dev/null; }
+
+# Installs the programs of Tests/Support/hosts.py, and the packages in the arguments.
+require_hosts() {
+    has_namespaces || fail "network namespaces are not permitted: run this command as root"
+    require_packages iproute2 nftables python3 "$@"
+}
+
 as_root() {
     if [ "$(id -u)" -eq 0 ]; then
         DEBIAN_FRONTEND=noninteractive "$@"
