@@ -64,8 +64,8 @@ class Prometheus(ClusterTest):
         panels = json.loads((FILES / "grafana.json").read_text())["panels"]
         expressions = [target["expr"] for panel in panels for target in panel.get("targets", [])]
         selectors = re.findall(r"\btenon_\w+(?:{.*?})?", ALERTS.replace("tenon_runbooks", ""))
-        # Only a drill of a city creates this series: see `MetricsTests` and pictures.py.
-        selectors.remove('tenon_drill_passed_timestamp_seconds{level="city"}')
+        # Only a cluster in several places has these series: see test_reports.py.
+        selectors = [s for s in selectors if not s.startswith("tenon_drill_passed_timestamp_seconds{level=")]
         agent = self.cluster.background("backup", "run", "--to", self.cluster.folder / "backup", "--every", "10m")
         self.addCleanup(agent.wait)
         self.addCleanup(agent.kill)
@@ -93,3 +93,6 @@ class Prometheus(ClusterTest):
         # `DocumentedSessionTests` runs the commands of this runbook, and compares their outputs.
         self.cluster.control("restart", "n2")
         eventually(lambda: not pages())
+
+    def test_5_a_cluster_that_was_never_drilled_is_overdue(self):
+        eventually(lambda: self.query('ALERTS{alertname="TenonDrillOverdue",alertstate="firing"}'))

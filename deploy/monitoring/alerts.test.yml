@@ -427,6 +427,26 @@ tests:
       - {series: 'tenon_drill_passed_timestamp_seconds{job="tenon",instance="n1",drill="home-return",level="city"}', values: '0x5'}
     alert_rule_test: [{alertname: TenonCityDrillOverdue, eval_time: 3m, exp_alerts: []}]
 
+  - name: TenonDrillOverdue fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_drill_passed_timestamp_seconds{job="tenon",drill="custom-dc",level="dc"}', values: '-7800000x5'}
+      - {series: 'tenon_drill_passed_timestamp_seconds{job="tenon",drill="custom-node",level="node"}', values: '0x5'}
+    alert_rule_test:
+      - alertname: TenonDrillOverdue
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon}
+            exp_annotations: {summary: 'No drill of the largest loss has passed for 90 days', runbook_url: 'Runbooks.md#a-drill-is-overdue'}
+  - name: TenonDrillOverdue is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_drill_passed_timestamp_seconds{job="tenon",drill="custom-dc",level="dc"}', values: '0x5'}
+      - {series: 'tenon_drill_passed_timestamp_seconds{job="tenon",drill="custom-node",level="node"}', values: '-7800000x5'}
+      - {series: 'tenon_drill_passed_timestamp_seconds{job="cities",drill="custom-city",level="city"}', values: '-7800000x5'}
+    alert_rule_test: [{alertname: TenonDrillOverdue, eval_time: 3m, exp_alerts: []}]
+
   - name: TenonFaultInjectionEnabled fires
     external_labels: {tenon_runbooks: Runbooks.md}
     interval: 1m

@@ -197,12 +197,23 @@ groups:
           summary: 'The backup {{ $labels.backup }} has no full copy after 12 hours'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-backup-is-old'
 
-      # The rule is quiet until the first city drill has run on the cluster.
+      # In a cluster of several cities, the time is 0 until a city drill has passed.
       - alert: TenonCityDrillOverdue
         expr: time() - max by (job) (tenon_drill_passed_timestamp_seconds{level="city"}) > 90 * 86400
         labels: {severity: ticket}
         annotations:
           summary: 'No city drill has passed for 90 days'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-drill-is-overdue'
+
+      # In a cluster of one city, the largest loss is that of a datacenter, or else of a node.
+      - alert: TenonDrillOverdue
+        expr: >-
+          time() - (max by (job) (tenon_drill_passed_timestamp_seconds{level="dc"})
+          or max by (job) (tenon_drill_passed_timestamp_seconds)) > 90 * 86400
+          unless on (job) tenon_drill_passed_timestamp_seconds{level="city"}
+        labels: {severity: ticket}
+        annotations:
+          summary: 'No drill of the largest loss has passed for 90 days'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-drill-is-overdue'
 
       - alert: TenonFaultInjectionEnabled

@@ -49,6 +49,15 @@ function healthOf(keyspace) {
 
 // Overview
 
+// Returns the age of each backup. A late backup has a sign and a link to its runbook.
+function backups(data) {
+  if (!data.backups.length) return ' · no backup';
+  return data.backups.map(({ name, completeThroughMs: end, late }) => {
+    const text = `backup ${name}: ${end ? `${span(Math.max(0, data.timeMs - end))} old` : 'no full copy yet'}`;
+    return [' · ', late ? badge('warn', runbook('a-backup-is-old', text)) : text];
+  });
+}
+
 function verdict(data) {
   const silent = data.nodes.filter(node => !node.reachable);
   const lostCities = citiesOf(data).filter(city => city.name && city.nodes.every(node => !node.reachable));
@@ -66,7 +75,7 @@ function verdict(data) {
     `at rest: ${data.atRest}`];
   const help = stopped.length ? 'a-tablet-has-no-leader' : lost.length ? 'a-node-is-down' : risky.length ? 'a-keyspace-has-no-spare' : null;
   return h('.verdict', sign(tone), h('.title', h('h1', loss + service),
-    h('p.note', facts.join(' · '), help && [' · ', runbook(help)])));
+    h('p.note', facts.join(' · '), backups(data), help && [' · ', runbook(help)])));
 }
 
 function tiles({ history }) {
@@ -130,14 +139,16 @@ function places(data) {
 
 function nodeTable(data) {
   const known = figure => node => node.seenAtMs ? figure(node) : '–';
+  const onDisk = ({ logBytes, storeBytes }) =>
+    h('span', { title: `${bytes(logBytes)} of log files, ${bytes(storeBytes)} of tables` }, bytes(logBytes + storeBytes));
   const used = node => node.diskSizeBytes ? 1 - node.diskFreeBytes / node.diskSizeBytes : 0;
   const warnings = [...new Set(data.nodes.flatMap(node => !node.reachable ? [] : [
     ...node.warnings, ...node.unreadyReasons.map(reason => `${node.name} is not ready: ${reason}`),
     ...node.clock === 'agreed' ? [] : [`${node.name}: clock ${node.clock}`],
     ...node.faultInjection ? ['fault injection is enabled, which is only for tests'] : []]))];
-  return card('Nodes', 'A silent node shows its last known figures.', table('Nodes', [
+  return card('Nodes', '“On disk” counts log files and tables. A silent node shows its last known figures.', table('Nodes', [
     ['Node', node => node.name], ['State', node => badge(...stateOf(node, data))], ['Address', node => h('code', node.addresses.join(' '))],
-    ['Replicas', known(node => count(node.replicas)), 'number'], ['On disk', known(node => bytes(node.storeBytes)), 'number'],
+    ['Replicas', known(node => count(node.replicas)), 'number'], ['On disk', known(onDisk), 'number'],
     ['Disk free', known(node => [meter(used(node), used(node) > 0.9 ? 'bad' : ''), bytes(node.diskFreeBytes)]), 'number'],
     ['Reserve', known(node => bytes(node.diskReserveBytes)), 'number'], ['Memory', known(node => bytes(node.memoryBytes)), 'number'],
     ['Processor', known(node => `${Math.round(node.cpuMicros / 1e4)} %`), 'number'],
@@ -214,14 +225,16 @@ function keyspaces(data, state) {
   const box = keyspace => {
     const [tone, head, rest] = outcomeOf(keyspace, state);
     const { commit } = keyspace;
-    const facts = [plural(keyspace.tablets, 'tablet'), plural(keyspace.voters, 'voter'), bytes(keyspace.bytes),
+    const facts = [plural(keyspace.tablets, 'tablet'), plural(keyspace.voters, 'voter'), `${bytes(keyspace.bytes)} in tables`,
       `${count(keyspace.requestsPerSecond)} requests/s`,
       keyspace.quota.maxRate && `at most ${count(keyspace.quota.maxRate)} requests/s`,
       keyspace.quota.maxBytes && `at most ${bytes(keyspace.quota.maxBytes)}`,
       keyspace.quota.weight > 1 && `weight ${keyspace.quota.weight}`,
       commit && `a commit on ${commit.leader} waits for ${commit.node}, ${micros(commit.roundTripMicros)}`];
     return h('section.card.keyspace',
-      h('.card-head', h('h2', keyspace.name), badge(...healthOf(keyspace))), h('p.note', facts.filter(Boolean).join(' · ')),
+      h('.card-head', h('h2', keyspace.name), badge(...healthOf(keyspace)),
+        keyspace.holds.map(name => h('span.tag.hold', `Legal hold: ${name}`))),
+      h('p.note', facts.filter(Boolean).join(' · ')),
       h('p.note', spaceFacts(keyspace.space)), placement(keyspace, data, state),
       h('p.outcome', { class: tone }, sign(tone), h('span', h('strong', head), ' ', rest)),
       keyspace.risks.length > 0 && h('ul.remarks', keyspace.risks.map(text => h('li', sign('warn'), text))));
@@ -272,7 +285,7 @@ function network(data) {
 
 function tablets(data, state) {
   const orders = {
-    'Tablet': row => -row.tablet, 'Requests/s': row => row.requestsPerSecond, 'Lag': row => row.lagEntries, 'On disk': row => row.bytes,
+    'Tablet': row => -row.tablet, 'Requests/s': row => row.requestsPerSecond, 'Lag': row => row.lagEntries, 'In tables': row => row.bytes,
   };
   const order = orders[state.sortedBy];
   const rows = [...data.tablets].sort((a, b) => order(b) - order(a) || a.tablet - b.tablet);
@@ -298,7 +311,7 @@ function tablets(data, state) {
   return [title('Tablets', note), h('.card', table('Tablets', [
     ['Tablet', row => row.tablet], ['Keyspace', row => row.keyspace], ['Requests/s', bar('requestsPerSecond', count), 'number'],
     ['State', health], ...keys, ['Leader', row => row.leader ?? '–'], ['Voters', row => row.voters.map(voter(row))],
-    ['Lag', row => count(row.lagEntries), 'number'], ['On disk', bar('bytes', bytes), 'number'],
+    ['Lag', row => count(row.lagEntries), 'number'], ['In tables', bar('bytes', bytes), 'number'],
     ['Garbage', garbage, 'number']], rows, heading)), loads];
 }
 
@@ -306,19 +319,20 @@ function tablets(data, state) {
 
 function drills(data) {
   const ago = time => `${span(data.timeMs - time)} ago`;
-  const tile = ([level, example]) => {
+  const tile = level => {
     const passed = Math.max(0, ...data.drills.filter(drill => drill.level === level).map(drill => drill.passedAtMs ?? 0));
-    const [tone, text] = !passed ? ['plain', 'Not rehearsed'] : data.timeMs - passed > 90 * 864e5 ? ['warn', 'Overdue'] : ['good', 'Passed'];
+    const [tone, text] = !passed ? [level === data.levelToRehearse ? 'warn' : 'plain', 'Not rehearsed']
+      : data.timeMs - passed > 90 * 864e5 ? ['warn', 'Overdue'] : ['good', 'Passed'];
     return h('.card.rehearsal', h('.card-head', h('h2', `Loss of a ${levels[level][0]}`), badge(tone, text)),
-      h('p.figure', passed ? ago(passed) : 'never'), h('code', `tenon drill run ${example}`));
+      h('p.figure', passed ? ago(passed) : 'never'), h('code', `tenon drill run custom --lose ${level}=…`));
   };
-  return [title('Drills', 'A drill injects a fault under load, and checks that no acknowledged write is lost.'),
-    h('.thirds', Object.entries({ node: 'leader-kill', dc: 'dc-loss', city: 'city-loss' }).map(tile)),
+  return [title('Drills', 'A drill injects a fault under load, and checks that no acknowledged write is lost. ', runbook('a-drill-is-overdue')),
+    h('.thirds', Object.keys(levels).map(tile)),
     card('Last run of each drill', '', !data.drills.length ? empty('No drill has run on this cluster.', 'A drill leaves its result here when it ends.')
       : table('Drills', [
         ['Drill', drill => drill.name], ['Result', drill => drill.passed ? badge('good', 'passed') : badge('bad', 'failed')],
         ['Loss of', drill => levels[drill.level][0]], ['Ran', drill => ago(drill.ranAtMs), 'number'],
-        ['Longest gap', drill => micros(drill.gapMs * 1e3), 'number'], ['Writes lost', drill => count(drill.lost), 'number']], data.drills))];
+        ['Longest pause', drill => micros(drill.gapMs * 1e3), 'number'], ['Writes lost', drill => count(drill.lost), 'number']], data.drills))];
 }
 
 // Events

@@ -221,6 +221,12 @@ extension MetricsPage {
                 drill.passedAt.milliseconds / 1_000,
                 ["drill": drill.name, "level": drill.level.name])
         }
+        // Without a series, no alert could fire on a cluster that was never drilled.
+        if let level = reading.directory.levelToRehearse,
+            !reading.directory.drills.contains(where: { $0.level == level })
+        {
+            page.add(0, ["drill": "(none)", "level": level.name])
+        }
         page.begin(
             .gauge, "backup_closed_timestamp_seconds",
             "Time up to which a backup has all keyspaces; 0 before its first full backup.")

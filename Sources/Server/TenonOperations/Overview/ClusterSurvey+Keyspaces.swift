@@ -14,6 +14,7 @@ extension ClusterSurvey {
             "ack": .string((policy?.acknowledgement ?? .majority).name),
             "homes": .strings(Set(policy?.homes.map(\.city) ?? []).sorted()),
             "quota": (directory.keyspace(keyspace.id)?.quota ?? KeyspaceQuota()).json,
+            "holds": .strings(directory.safeguards[keyspace.id].holds),
             "tablets": .integer(rows.count),
             "leaderless": .integer(rows.count { $0.tablet.leader == NodeID(0) }),
             "bytes": .integer(rows.reduce(0) { $0 + $1.bytes }),

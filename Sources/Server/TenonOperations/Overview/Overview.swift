@@ -37,6 +37,10 @@ struct Overview: Sendable {
                         survey.json($0, byKeyspace[$0.id] ?? [])
                     })),
             .init("drills", .array(survey.directory.drills.map(\.json))),
+            .init(
+                "levelToRehearse",
+                survey.directory.levelToRehearse.map { .string($0.name) } ?? .null),
+            .init("backups", .array(survey.directory.backups.map { $0.json(at: survey.time) })),
             .init("events", .array(Self.events(of: survey))),
             .init("history", survey.history.json),
         ]
@@ -94,6 +98,7 @@ extension ClusterSurvey {
             .init("diskSizeBytes", .integer(counters.diskSizeBytes)),
             .init("diskReserveBytes", .integer(counters.diskReserveBytes)),
             .init("storeBytes", .integer(counters.tabletBytesOnDisk)),
+            .init("logBytes", .integer(counters.logBytesReserved)),
             .init("memoryBytes", .integer(counters.memoryResidentBytes)),
             .init("cpuMicros", .integer(sighting.report.history.last?[.cpuMicros] ?? 0)),
             .init("peers", .array(last.peers.map(json))),
