@@ -149,6 +149,12 @@ let tools: [Target] = [
         dependencies: [
             "COpenSSL", "TenonClient", "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
         ]),
+    .target(
+        name: "TenonReports",
+        dependencies: [
+            "TenonAudit", "TenonOperations", "TenonClient", "TenonText", "TenonPlacement",
+            "TenonWire", "TenonCore",
+        ]),
     .target(name: "TenonTransfer", dependencies: ["TenonText", "TenonCore"]),
     .systemLibrary(name: "CExpat", pkgConfig: "expat", providers: [.apt(["libexpat1-dev"])]),
     .target(
@@ -179,7 +185,7 @@ let tools: [Target] = [
             "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonDrills",
             "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText", "TenonBackup",
             "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
-            .argumentParser, .logging, .unixSignals,
+            "TenonReports", .argumentParser, .logging, .unixSignals,
         ]),
 ]
 
@@ -211,7 +217,7 @@ let testing: [Target] = [
             "TenonKeys", "TenonDrills", "TenonServer", "TenonNode", "TenonStore",
             "TenonCompression", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
             "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
-            "TenonRecovery", "TenonWire", "TenonCore", .nioCore,
+            "TenonRecovery", "TenonWire", "TenonCore", "TenonReports", .nioCore,
         ]),
     // Whole clusters under virtual time, from seeds. No NIO in it.
     .executableTarget(
@@ -299,6 +305,7 @@ let tests: [Target] = [
         dependencies: [
             "TenonDrillSuite", "TenonDrills", "TenonLocalCluster", "TenonChecker", "TenonClient",
             "TenonNode", "TenonDirectory", "TenonRecovery", "TenonStore", "TenonWire", "TenonCore",
+            "TenonReports", "TenonOperations", "TenonText",
         ]),
     .testTarget(
         name: "TenonCommandTests",

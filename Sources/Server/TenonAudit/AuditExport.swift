@@ -8,7 +8,8 @@ package import TenonWire
 /// The exporting client signs the last line, which names the first and the last record. So a reader
 /// notices a file that was cut. An export that follows the log has such a line after each pause.
 package enum AuditExport {
-    private static let endPrefix = Array("end:".utf8)
+    /// The start of a line that is not a record.
+    package static let endPrefix = Array("end:".utf8)
     private static let lineFeed = UInt8(ascii: "\n")
 
     /// Returns the line of a record, with its line feed.

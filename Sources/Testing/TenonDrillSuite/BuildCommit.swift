@@ -1,12 +1,15 @@
 import Foundation
+import TenonCore
 import TenonLocalCluster
 
 /// The commit of the repository that contains this program.
 enum BuildCommit {
-    /// The current `HEAD` of the repository, which can be newer than the program; `unknown` if the
-    /// program is outside a repository.
+    /// For a program in a build folder, the current `HEAD`, which can be newer than the program.
+    /// For an installed program, the name of its release, such as `v0.4.0`.
     static var current: String {
-        guard let executable = try? ProcessLauncher.ownExecutable() else { return "unknown" }
+        let release = "v\(Release.version)"
+        guard let executable = try? ProcessLauncher.ownExecutable(), executable.contains("/.build")
+        else { return release }
         let git = Process()
         git.executableURL = URL(filePath: "/usr/bin/env")
         let folder = URL(filePath: executable).deletingLastPathComponent().path
@@ -14,11 +17,11 @@ enum BuildCommit {
         let output = Pipe()
         git.standardOutput = output
         git.standardError = FileHandle.nullDevice
-        guard (try? git.run()) != nil else { return "unknown" }
+        guard (try? git.run()) != nil else { return release }
         let text = String(
             decoding: output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
         git.waitUntilExit()
         let commit = text.trimmingCharacters(in: .whitespacesAndNewlines)
-        return git.terminationStatus == 0 && !commit.isEmpty ? commit : "unknown"
+        return git.terminationStatus == 0 && !commit.isEmpty ? commit : release
     }
 }

@@ -35,7 +35,7 @@ extension DrillReport {
         counters = findings.counters
         linearizability = findings.linearizability
         scenarios = findings.scenarios
-        picture = findings.picture
+        drawn = findings.drawn
         historySha256 = findings.historySha256
         notes = DrillReport.notes(
             injections: injections, cluster: cluster,

@@ -1,4 +1,5 @@
 import Foundation
+import TenonReports
 import TenonText
 
 /// The result of a drill, as the JSON of `--report`.
@@ -6,7 +7,7 @@ import TenonText
 /// Later versions only add fields. The names of durations contain their units, and the values have
 /// at most three decimal places.
 package struct DrillReport: Encodable, Sendable {
-    /// All fields except the picture.
+    /// All fields except those for the page.
     private enum CodingKeys: String, CodingKey {
         case drill, layout, negativeControl, injection, commit, seed, configuration, rounds
         case gapSeconds, groups, lost, lostOutsideWindow, stale, counters, scenarios,
@@ -22,7 +23,7 @@ package struct DrillReport: Encodable, Sendable {
     package var negativeControl: String?
     /// The injections of the rounds, joined by `+`.
     var injection: String
-    /// The current commit of the repository that contains the program, or `unknown`.
+    /// See ``BuildCommit/current``.
     var commit: String
     var seed: UInt64
     var configuration: Configuration
@@ -50,8 +51,10 @@ package struct DrillReport: Encodable, Sendable {
     package var passed: Bool
     /// Tells a failed drill from an inconclusive drill.
     package var verdict: DrillVerdict
-    /// A time line in SVG format, for a drill with homes. The picture is stored in a separate file.
-    package var picture: String?
+    /// The round that the page draws; nil if no round has ended.
+    var drawn: DrawnRound?
+    /// The cluster before the first round.
+    var cluster: ClusterFacts?
 
     struct Configuration: Encodable, Sendable {
         var nodes: Int
@@ -91,6 +94,8 @@ package struct DrillReport: Encodable, Sendable {
         /// The longest time from the fault, or from a later stop of writes, until writes flow
         /// again; nil if they did not. See ``RecoveryTime``.
         var writeRtoSeconds: Double?
+        /// See ``DrillSummary/rpoSeconds(lost:faultAt:)``.
+        var rpoSeconds = 0.0
         var acknowledged: Int
         var refused: Int
         var unknown: Int

@@ -22,8 +22,8 @@ struct DrillRunner {
     /// The newest acknowledged version of each key, and the place of its attempt in `results`.
     private var acknowledged: [Bytes: (version: Timestamp, place: Int)] = [:]
     private var failures: [String] = []
-    /// The time line of the last round.
-    private var timeLine: TimeLine?
+    /// The round with the longest gap.
+    private var drawn: DrawnRound?
 
     /// The shortest load before a fault. The drill adds a random time of up to a second, so that
     /// the fault meets timers in any phase.
@@ -81,7 +81,7 @@ struct DrillRunner {
         return DrillFindings(
             attempts: results, counters: counters, historySha256: history.digest(),
             linearizability: overallLinearizability(), failures: failures,
-            scenarios: scenarios, picture: timeLine?.svg)
+            scenarios: scenarios, drawn: drawn)
     }
 
     /// Runs the rounds, until one has wrong data or proves a negative control.
@@ -240,6 +240,7 @@ struct DrillRunner {
             injection: evidence.plan.injection, target: evidence.plan.target,
             node: evidence.plan.target == .all ? "all" : evidence.nodes.joined(separator: ","),
             faultSeconds: evidence.faultEnd.since(evidence.fault.lowerBound).seconds,
+            rpoSeconds: DrillSummary.rpoSeconds(lost: lost, faultAt: evidence.fault.lowerBound),
             acknowledged: recording.writes(.ok),
             refused: recording.writes(.fail) + recording.unsent,
             unknown: recording.writes(.unknown), lost: lost.count,
@@ -254,8 +255,10 @@ struct DrillRunner {
             linearizability: verdict.text, cities: availability(evidence),
             found: evidence.observed.found,
             operationsPerSecond: rate.pace(in: evidence.plan).perSecond)
-        timeLine = picture(evidence) ?? timeLine
-        return evidence.judging(round, pauses: pauses, isSpoiled: isSpoiled(by: pauses))
+        let judged = evidence.judging(round, pauses: pauses, isSpoiled: isSpoiled(by: pauses))
+        let gap = judged.verdict == .inconclusive ? 0 : judged.gapSeconds
+        if gap >= drawn?.gapSeconds ?? 0 { drawn = (timeLine(evidence), evidence.nodes, gap) }
+        return judged
     }
 
     /// Returns the number of lost writes outside the time window that the operator was told.
@@ -299,17 +302,16 @@ struct DrillRunner {
         }
     }
 
-    /// Returns a time line of the round; nil without homes.
-    private func picture(_ evidence: RoundEvidence) -> TimeLine? {
-        guard !session.homes.cities.isEmpty else { return nil }
-        let back = evidence.observed.backAt ?? evidence.fault.upperBound
+    /// Returns the time line of a round. Without homes, all keys share one row.
+    private func timeLine(_ evidence: RoundEvidence) -> TimeLine {
+        var homes = session.homes.cities
+        if homes.isEmpty { for tablet in session.tablets { homes[tablet] = "All keys" } }
+        let back = evidence.observed.backAt ?? evidence.faultEnd
         let names = Dictionary(
             session.cluster.layout.nodes.map { (session.number(of: $0), $0.name) },
             uniquingKeysWith: { one, _ in one })
         return TimeLine(
-            title: "\(scenario.name): operations per second for each home, while "
-                + evidence.nodes.joined(separator: ", ") + " are lost",
-            operations: evidence.recording.operations, homes: session.homes.cities,
+            operations: evidence.recording.operations, homes: homes,
             claims: evidence.claims, names: names, span: evidence.start..<evidence.fault.upperBound,
             fault: evidence.fault.lowerBound..<back)
     }
@@ -389,9 +391,12 @@ struct DrillFindings: Sendable {
     var failures: [String]
     /// The results of the bank workloads that ran beside the load; nil if there were none.
     var scenarios: [BusinessVerdict]?
-    /// The time line of the last round in SVG format; nil without homes.
-    var picture: String?
+    /// The round with the longest gap.
+    var drawn: DrawnRound?
 }
+
+/// A round for the drawing, with the affected nodes. A disturbed round counts with a gap of 0.
+typealias DrawnRound = (line: TimeLine, nodes: [String], gapSeconds: Double)
 
 extension Verdict {
     /// The verdict as text for a report.

@@ -1,5 +1,6 @@
 internal import TenonCore
 package import TenonLocalCluster
+internal import TenonReports
 
 /// A run of a drill on a cluster.
 package struct ScenarioRun {
@@ -42,6 +43,9 @@ package struct ScenarioRun {
             acknowledgement: plan.acknowledgement, scenarios: workloads, cleansUp: cleansUp,
             warn: warn
         ) { session in
+            let facts = try await cluster.withClient {
+                try await ClusterFacts(asking: $0, keyspaces: [session.homes.keyspace])
+            }
             progress("measuring the maximum throughput")
             let rate = await DrillRate.measure(session, for: plan)
             let probe = try PauseProbe(in: cluster.directory)
@@ -51,6 +55,7 @@ package struct ScenarioRun {
             var report = DrillReport(
                 plan, injections: injections, session: session, rate: rate, seed: seed,
                 findings: findings)
+            report.cluster = facts
             if isNegativeControl { report.negativeControl = plan.control }
             return report
         }

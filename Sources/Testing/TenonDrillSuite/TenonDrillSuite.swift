@@ -23,7 +23,8 @@
 //
 // ## Outputs
 //
-// - `DrillReport`: the JSON of `tenon drill run --report`. Drills with homes also draw a picture.
+// - `DrillReport`: the JSON of `tenon drill run --report`.
+// - `DrillSummary`, `DrillFiling`: the page and the picture of any drill, and their digests.
 // - The history of all operations, for `tenon-sim check`.
 //
 // ## Invariants

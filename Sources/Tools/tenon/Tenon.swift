@@ -74,7 +74,7 @@ struct Tenon: AsyncParsableCommand {
                 subcommands: [
                     Serve.self, Status.self, NodeCommand.self, KeyspaceCommand.self,
                     TabletCommand.self, Explain.self, TopologyCommand.self, ClockCommand.self,
-                    Verify.self, RecoverCommand.self, UpgradeCommand.self,
+                    Verify.self, ReportCommand.self, RecoverCommand.self, UpgradeCommand.self,
                 ]),
             CommandGroup(name: "Backup", subcommands: [BackupCommand.self, RestoreCommand.self]),
             CommandGroup(

@@ -13,7 +13,9 @@ struct DrillCommand: AsyncParsableCommand {
               tenon drill list
               tenon drill run leader-kill --rounds 10 --report leader-kill.json
             """,
-        subcommands: [DrillList.self, DrillRun.self, DrillInject.self, DrillClear.self])
+        subcommands: [
+            DrillList.self, DrillRun.self, DrillCheck.self, DrillInject.self, DrillClear.self,
+        ])
 }
 
 struct DrillList: ParsableCommand {

@@ -61,7 +61,7 @@ struct DrillRun: AsyncParsableCommand {
     @Flag(help: "Break the rule that the drill checks, and expect a failure.")
     var negativeControl = false
 
-    @Option(help: "Write the JSON report to this file.")
+    @Option(help: "Write the JSON report to this file, and a page and a picture beside it.")
     var report: String?
 
     @Option(help: "Write the verdict to this file, as JUnit XML.")
@@ -250,11 +250,12 @@ struct DrillRun: AsyncParsableCommand {
 
     /// Runs the rounds of a drill. A disturbed upgrade is repeated on a new cluster.
     private func runRounds(_ plan: DrillPlan) async throws -> Outcome {
+        let start = Date()
         var result = try await onCluster(of: plan) { try await run(plan, on: $0, after: nil) }
         while result.needsRepetition {
             result = try await onCluster(of: plan) { try await run(plan, on: $0, after: result) }
         }
-        try present(result)
+        try await present(result, of: plan, since: start)
         return (result.verdict, result.failures.joined(separator: "; "), result.table)
     }
 
@@ -269,7 +270,7 @@ struct DrillRun: AsyncParsableCommand {
         let drill = HotRangeDrill(try setup(for: plan))
         var result = try await drill.run(seconds: minutes.map { $0 * 60 } ?? seconds)
         result.negativeControl = negativeControl ? plan.control : nil
-        return try conclude(result, result.verdict, result.failures, text: result.text)
+        return try await conclude(result, result.verdict, result.failures, text: result.text)
     }
 
     /// Runs the drill `burst`. It needs its own settings, so it never uses the cluster of `--dir`.
@@ -277,7 +278,7 @@ struct DrillRun: AsyncParsableCommand {
         var drill = BurstDrill(try setup(for: plan), seconds: minutes.map { $0 * 60 } ?? seconds)
         var result = try await drill.run()
         result.negativeControl = negativeControl ? plan.control : nil
-        return try conclude(result, result.verdict, result.failures, text: result.text)
+        return try await conclude(result, result.verdict, result.failures, text: result.text)
     }
 
     /// Runs the drill `everything`. Its negative control must fail by a wrong answer.
@@ -290,18 +291,17 @@ struct DrillRun: AsyncParsableCommand {
         if negativeControl, result.wrongAnswers == 0, let failure = result.failures.first {
             throw ValidationError("the control has ended without a wrong answer: \(failure)")
         }
-        return try conclude(result, result.verdict, result.failures, text: result.text)
+        return try await conclude(result, result.verdict, result.failures, text: result.text)
     }
 
     /// Prints and writes the result of a drill without rounds.
     private func conclude(
-        _ result: some Encodable, _ verdict: DrillVerdict, _ failures: [String], text: String
-    ) throws -> Outcome {
+        _ result: some OwnLoadReport, _ verdict: DrillVerdict, _ failures: [String], text: String
+    ) async throws -> Outcome {
         removeTemporary(after: verdict)
-        print(json ? try JSONText.encode(result, pretty: false) : text)
-        if let report {
-            try LocalFile.write(try JSONText.encode(result, pretty: true) + "\n", to: report)
-        }
+        let filing = try DrillFiling(result, result.summary)
+        print(json ? filing.line : text)
+        try await filing.file(at: report, recordingWith: nil, note: Console.note)
         return (verdict, failures.joined(separator: "; "), text)
     }
 
@@ -310,7 +310,7 @@ struct DrillRun: AsyncParsableCommand {
         var drill = RestoreDrill(try setup(for: plan))
         var result = try await drill.run(bytes: Int(clamping: size?.bytes ?? 256 << 20))
         result.negativeControl = negativeControl ? plan.control : nil
-        return try conclude(result, result.verdict, result.failures, text: result.text)
+        return try await conclude(result, result.verdict, result.failures, text: result.text)
     }
 
     /// Runs `body` on the cluster of `--dir`, or on a temporary cluster if that cluster does not
@@ -397,24 +397,7 @@ struct DrillRun: AsyncParsableCommand {
         run.isNegativeControl = negativeControl
         if !json { run.progress = { Console.note($0) } }
         run.warn = { Console.note($0) }
-        let report = try await run.report(on: cluster)
-        // An inconclusive drill must neither raise nor end an alert.
-        if run.cleansUp, !negativeControl, report.verdict != .inconclusive {
-            await record(report, of: plan)
-        }
-        return report
-    }
-
-    /// Leaves the result in the directory of the cluster, for its console and its alerts.
-    private func record(_ report: DrillReport, of plan: DrillPlan) async {
-        do {
-            // The drill may have replaced nodes and certificates.
-            _ = try await LocalCluster.open(directory: folder.directory).withClient {
-                try await $0.direct(.recordDrill(report.record(of: plan)), timeout: .seconds(30))
-            }
-        } catch {
-            Console.note("note: the cluster has not recorded the result: \(error)")
-        }
+        return try await run.report(on: cluster)
     }
 
     /// Writes and removes a file beside the report. A drill can run for hours, so a wrong path must
@@ -429,14 +412,23 @@ struct DrillRun: AsyncParsableCommand {
         try LocalFile.remove(trial)
     }
 
-    /// Prints the result, and then writes the report. If the report cannot be written, the result
-    /// is not lost.
-    private func present(_ result: DrillReport) throws {
-        print(json ? try JSONText.encode(result, pretty: false) : result.table)
-        guard let report else { return }
-        try LocalFile.write(try JSONText.encode(result, pretty: true) + "\n", to: report)
-        if let picture = result.picture {
-            try LocalFile.write(picture, to: TimeLine.path(beside: report))
+    /// Prints the result, and then files the report. So an error cannot hide the result.
+    private func present(_ result: DrillReport, of plan: DrillPlan, since start: Date) async throws
+    {
+        var summary = result.summary(of: plan)
+        summary.startedAt = start
+        let filing = try DrillFiling(result, summary)
+        print(json ? filing.line : result.table)
+        guard usesRunningCluster, !negativeControl else {
+            return try await filing.file(at: report, recordingWith: nil, note: Console.note)
+        }
+        do {
+            // The drill may have replaced nodes and certificates.
+            try await LocalCluster.open(directory: folder.directory).withClient {
+                try await filing.file(at: report, recordingWith: $0, note: Console.note)
+            }
+        } catch let error as TenonError {
+            Console.note("note: the cluster has not recorded the result: \(error)")
         }
     }
 }

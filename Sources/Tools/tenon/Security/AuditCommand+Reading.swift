@@ -152,10 +152,8 @@ extension AuditCommand {
         }
 
         private func newVerifier(nodeHeads: [AuditHead] = []) throws -> ChainVerifier {
-            ChainVerifier(
-                trusting: try connection.trustedAuthorities(or: authorities),
-                in: authorities == nil ? try connection.certificateFolder().load().domain : nil,
-                expecting: head, unlessTrimmed: nodeHeads)
+            try connection.auditVerifier(
+                trusting: authorities, expecting: head, unlessTrimmed: nodeHeads)
         }
 
         private func present(_ chain: ChainVerifier, exporter: Holder?) {
@@ -174,6 +172,19 @@ extension AuditCommand {
                 print("nodes had to drop \(chain.lostEventCount) more events")
             }
         }
+    }
+}
+
+extension ConnectionOptions {
+    /// Returns a verifier that trusts the CAs in the file `path`, or else those of the client.
+    func auditVerifier(
+        trusting path: String?, expecting heads: [AuditHead] = [],
+        unlessTrimmed recent: [AuditHead] = []
+    ) throws -> ChainVerifier {
+        ChainVerifier(
+            trusting: try trustedAuthorities(or: path),
+            in: path == nil ? try certificateFolder().load().domain : nil, expecting: heads,
+            unlessTrimmed: recent)
     }
 }
 

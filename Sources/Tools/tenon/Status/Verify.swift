@@ -16,7 +16,8 @@ struct Verify: AsyncParsableCommand {
 
             Without the right to scan, the command only compares the replicas with each other.
 
-            The exit code is 1 if a replica differs, is damaged, or does not answer.
+            The exit code is 1 if a replica differs, is damaged, or does not answer. The cluster \
+            keeps the last result for `tenon report`.
 
             EXAMPLE
               tenon verify --json
@@ -61,7 +62,21 @@ struct Verify: AsyncParsableCommand {
             } while !rest.isEmpty
             Console.progressEnded()
             print(json ? Verify.json(tablets).text : Verify.table(tablets))
+            await record(tablets, client)
             guard tablets.allSatisfy(\.holds) else { throw Exit.negative }
+        }
+    }
+
+    /// Leaves the result in the directory and in the audit log. An error does not change the result.
+    private func record(_ tablets: [TabletVerification], _ client: TenonClient) async {
+        let record = VerificationRecord(
+            tablets: UInt32(tablets.count), failed: UInt32(tablets.count { !$0.holds }))
+        do {
+            // An older node could not read the order.
+            guard try await client.describe().logic.inForce >= .combining else { return }
+            try await client.direct(.recordVerification(record))
+        } catch {
+            Console.note("note: the cluster has not recorded the result: \(error)")
         }
     }
 

@@ -1,0 +1,79 @@
+package import TenonClient
+import TenonCore
+import TenonDrills
+import TenonLocalCluster
+import TenonReports
+import TenonSecurity
+import TenonText
+import TenonWire
+
+/// Writes the JSON, the page and the picture of a drill, and records the result in the cluster.
+package struct DrillFiling: Sendable {
+    /// The fields of a report, and the field `summary`.
+    private struct Document<Report: Encodable>: Encodable {
+        private enum CodingKeys: CodingKey { case summary }
+
+        let report: Report
+        let summary: DrillSummary
+
+        func encode(to encoder: any Encoder) throws {
+            try report.encode(to: encoder)
+            var fields = encoder.container(keyedBy: CodingKeys.self)
+            try fields.encode(summary, forKey: .summary)
+        }
+    }
+
+    /// The JSON in one line, for `--json`.
+    package let line: String
+    private let json: String
+    private let summary: DrillSummary
+
+    package init(_ report: some Encodable, _ summary: DrillSummary) throws {
+        let document = Document(report: report, summary: summary)
+        line = try JSONText.encode(document, pretty: false)
+        json = try JSONText.encode(document, pretty: true) + "\n"
+        self.summary = summary
+    }
+
+    /// Returns the path of the page or the picture that belongs to a JSON report.
+    package static func path(beside report: String, ending: String) -> String {
+        (report.hasSuffix(".json") ? String(report.dropLast(5)) : report) + "." + ending
+    }
+
+    /// Writes the files, and then records the result with their digests.
+    ///
+    /// - Parameters:
+    ///   - path: the path of the JSON; nil for no files.
+    ///   - client: a client with the role `operator`; nil if the cluster keeps no result.
+    package func file(
+        at path: String?, recordingWith client: TenonClient?, note: (String) -> Void
+    ) async throws {
+        // An inconclusive drill must neither raise nor end an alert.
+        let client = summary.verdict == .inconclusive ? nil : client
+        let isAudited = client != nil && summary.cluster?.recordsDigests == true
+        // A full disk must not hide a failed drill from the cluster.
+        let written = Result { try path.map { try write(to: $0, isAudited: isAudited) } }
+        let digests = isAudited ? try? written.get() : nil
+        try await client?.direct(
+            .recordDrill(summary.record, report: digests), timeout: .seconds(30))
+        guard try written.get() != nil, let path else { return }
+        note("the report's page is \(Self.path(beside: path, ending: "html"))")
+        guard let client else { return }
+        guard isAudited else {
+            return note(
+                "note: the cluster has the result, but not the report's hash: that needs TLS, and "
+                    + "logic version \(LogicVersion.combining) (`tenon upgrade finish`)")
+        }
+        try await client.awaitAuditEvents()
+    }
+
+    private func write(to path: String, isAudited: Bool) throws -> ReportDigests {
+        let digest = Bytes(json).sha256
+        let page = DrillPage(summary: summary, jsonDigest: digest, isAudited: isAudited).html
+        let picture = DrillPicture(summary: summary).file
+        try LocalFile.write(json, to: path)
+        try LocalFile.write(page, to: Self.path(beside: path, ending: "html"))
+        try LocalFile.write(picture, to: Self.path(beside: path, ending: "svg"))
+        return ReportDigests(json: digest, page: Bytes(page).sha256, picture: Bytes(picture).sha256)
+    }
+}

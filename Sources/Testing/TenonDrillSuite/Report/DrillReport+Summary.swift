@@ -1,0 +1,65 @@
+import TenonCore
+import TenonDrills
+import TenonReports
+
+extension DrillReport {
+    /// Returns the content of the page. Each figure is that of the worst round.
+    package func summary(of plan: DrillPlan) -> DrillSummary {
+        var summary = DrillSummary(plan, verdict, failures, seed: seed, control: negativeControl)
+        let targets = rounds.map(\.target)
+        summary.level = targets.contains(.city) ? .city : targets.contains(.dc) ? .dc : .node
+        let times = rounds.compactMap(\.writeRtoSeconds)
+        summary.rtoSeconds = times.count == rounds.count ? times.max() : nil
+        summary.rpoSeconds = attempts.map(\.rpoSeconds).max()
+        summary.gapSeconds = rounds.map(\.gapSeconds).max()
+        // A round in which no node may write has a longer gap on purpose.
+        if !rounds.contains(where: { $0.injection.forbidsWrites(on: $0.target) }) {
+            summary.gapBoundSeconds = configuration.gapBoundSeconds
+        }
+        summary.acknowledged = attempts.map(\.acknowledged).reduce(0, +)
+        (summary.lost, summary.stale, summary.cluster) = (lost, stale, cluster)
+        (summary.timeLine, summary.lostNodes) = (drawn?.line, drawn?.nodes ?? [])
+        summary.checks = (scenarios ?? []).map {
+            .init(name: "Scenario \($0.scenario)", passed: $0.passed, detail: $0.line)
+        }
+        summary.facts += [
+            .init("Load", "\(configuration.operationsPerSecond) operations/s"),
+            .init("Linearizability", linearizability), .init("History SHA-256", historySha256),
+        ]
+        summary.rounds = roundsTable
+        summary.notes = notes
+        if rounds.count > 1 {
+            summary.notes.append(
+                "the drawing and the affected nodes are those of the round with the longest pause")
+        }
+        return summary
+    }
+
+    private var roundsTable: ReportTable {
+        ReportTable(
+            ["Round", "Fault", "Target", "Nodes", "RTO", "Longest pause", "Lost writes"],
+            attempts.map {
+                [
+                    "\($0.round)" + ($0.verdict == .inconclusive ? " (disturbed)" : ""),
+                    $0.injection.rawValue, $0.target.rawValue, $0.node,
+                    $0.writeRtoSeconds.map(DrillSummary.text(seconds:)) ?? "no recovery",
+                    DrillSummary.text(seconds: $0.gapSeconds), "\($0.lost) of \($0.acknowledged)",
+                ]
+            })
+    }
+}
+
+extension DrillSummary {
+    /// Creates the part that all built-in drills share.
+    init(
+        _ plan: DrillPlan, _ verdict: DrillVerdict, _ failures: [String], seed: UInt64,
+        control: String?
+    ) {
+        // Options can select a part of the plan, so its description would be a false title.
+        let subject = "\(control == nil ? "Local drill" : "Negative control of") \(plan.name)"
+        self.init(drill: plan.name, subject: subject, verdict: verdict, failures: failures)
+        facts = [Fact("Full plan", plan.summary), Fact("Seed", "\(seed)")]
+        if let control { facts.append(Fact("Planted fault", control)) }
+        notes = ["the cluster was temporary, and all its nodes were processes of one machine"]
+    }
+}

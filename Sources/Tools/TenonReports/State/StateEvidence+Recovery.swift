@@ -1,0 +1,169 @@
+import TenonCore
+import TenonOperations
+import TenonText
+import TenonWire
+
+/// The claims about places, losses, drills, backups and replicas.
+extension StateEvidence {
+    typealias Claim = StateReport.Claim
+
+    /// The age at which a drill or a verification is overdue, as in the alerts for drills.
+    private static let overdueDays = 90
+
+    var layout: Claim {
+        let facts = facts
+        var claim = Claim(id: "layout", title: "Layout", table: facts.table)
+        let cities = Set(facts.nodes.compactMap(\.city)).count
+        let centers = Set(facts.nodes.filter { $0.dc != nil }.map { [$0.city, $0.dc] }).count
+        let places = "in \(count(centers, "datacenter")) and \(count(cities, "city", "cities"))"
+        claim.statement =
+            "\(count(facts.nodes.count, "node")) \(cities + centers > 0 ? places : "without places")"
+            + ", with release \(facts.releasesText)."
+        claim.findings = status.nodes.compactMap { member in
+            guard let own = member.status else { return "\(member.node.name) does not answer." }
+            return own.counters.faultInjection > 0 ? "\(own.name) accepts injected faults." : nil
+        }
+        claim.evidence = [
+            "The directory at version \(directory.version), and each node's answer to "
+                + "`tenon status`.", "Operators name the places, and Tenon cannot confirm them.",
+        ]
+        return claim
+    }
+
+    var survival: Claim {
+        var claim = Claim(id: "survival", title: "Survivable losses")
+        let check = TopologyCheck(directory, as: status)
+        let margins = check.margins
+        let survived = FailureLevel.allCases.enumerated().filter { place, _ in
+            !margins.isEmpty && margins.allSatisfy { $0.spare[place] ?? 0 > 0 }
+        }
+        claim.findings = check.risks
+        if let level = survived.last?.element {
+            claim.statement = "All keyspaces keep serving after the loss of any one \(noun(level))."
+        } else {
+            let isStopped = margins.contains { $0.spare[0] ?? 0 < 0 }
+            claim.statement =
+                isStopped ? "A keyspace does not serve." : "The loss of a node can stop a keyspace."
+            if claim.findings.isEmpty { claim.findings = ["A keyspace has no spare voter."] }
+        }
+        claim.table = ReportTable(
+            ["Keyspace", "Must survive", "Spare nodes", "Spare datacenters", "Spare cities"],
+            margins.map { margin in
+                [margin.keyspace, noun(margin.goal)]
+                    + margin.spare.map { $0.map { $0 < 0 ? "stopped" : "\($0)" } ?? "unknown" }
+            })
+        claim.evidence = [
+            "Computed from the places of the working voters, as by `tenon topology check`.",
+            "Only a drill shows the real behaviour.",
+        ]
+        return claim
+    }
+
+    var drills: Claim {
+        var claim = Claim(id: "drills", title: "Drills")
+        claim.statement = "No drill is recorded on this cluster."
+        let records = directory.drills
+        guard !records.isEmpty else { return claim }
+        let level = directory.levelToRehearse ?? .node
+        let loss = "the loss of a \(noun(level))"
+        let passed = records.filter { $0.level >= level && $0.passedAt.milliseconds > 0 }
+            .map(\.passedAt).max()
+        claim.statement =
+            passed.map { "A drill of \(loss) passed \(age($0)) ago." }
+            ?? "No drill of \(loss) has passed."
+        if passed.map(isOverdue) ?? true { claim.findings = ["A drill of \(loss) is overdue."] }
+        claim.findings += records.filter { !$0.hasPassed }.map {
+            "The last run of \($0.name) has failed."
+        }
+        claim.table = ReportTable(
+            ["Drill", "Loss of", "Last run", "Result", "Longest pause", "Lost writes"],
+            records.map {
+                [
+                    $0.name, noun($0.level), ReportPage.text(of: $0.ranAt),
+                    $0.hasPassed ? "passed" : "failed", "\($0.gap.wholeMilliseconds) ms",
+                    "\($0.lost)",
+                ]
+            })
+        claim.evidence =
+            ["The results that `tenon drill run` has left in the directory."]
+            + records.map { signature(of: $0.name, key: $0.auditDetail, at: $0.ranAt) }
+        return claim
+    }
+
+    var backups: Claim {
+        var claim = Claim(id: "backups", title: "Backups")
+        claim.statement = "No backup agent has reported to this cluster."
+        guard let newest = directory.backups.map(\.completeThrough).max() else { return claim }
+        claim.statement =
+            newest == .zero
+            ? "No backup is complete." : "The newest backup is \(age(newest.wallTime)) old."
+        claim.findings = directory.backups.compactMap { backup in
+            guard backup.completeThrough > .zero else { return "\(backup.name) has no full copy." }
+            return backup.isLate(at: time) ? "\(backup.name) is behind its schedule." : nil
+        }
+        claim.table = ReportTable(
+            ["Backup", "Agent", "Every", "Complete through"],
+            directory.backups.map {
+                let end = $0.completeThrough
+                return [
+                    $0.name, $0.agent, $0.interval.text,
+                    end == .zero ? "never" : ReportPage.text(of: end.wallTime),
+                ]
+            })
+        claim.evidence = [
+            "The progress that the agents have reported to the directory.",
+            "The files were not read: `tenon backup verify` checks them.",
+        ]
+        return claim
+    }
+
+    var verification: Claim {
+        var claim = Claim(id: "verify", title: "Equal replicas")
+        claim.statement = "No comparison of the replicas is recorded on this cluster."
+        guard let last = directory.verification else { return claim }
+        let tablets = count(Int(last.tablets), "tablet")
+        claim.statement =
+            last.failed == 0
+            ? "The replicas of \(tablets) had the same data \(age(last.ranAt)) ago."
+            : "The comparison failed for \(last.failed) of \(tablets), \(age(last.ranAt)) ago."
+        if last.failed > 0 { claim.findings = ["A replica differed, was damaged, or was silent."] }
+        if isOverdue(last.ranAt) {
+            claim.findings.append("The comparison is older than \(Self.overdueDays) days.")
+        }
+        claim.evidence = [
+            "The result that `tenon verify` has left in the directory at "
+                + "\(ReportPage.text(of: last.ranAt)).",
+            signature(of: "this run", key: VerificationRecord.auditVerb, at: last.ranAt),
+        ]
+        return claim
+    }
+
+    /// Names the audit record of the result that the directory has stored at `moment`.
+    private func signature(of subject: String, key: String, at moment: WallTime) -> String {
+        // An older event belongs to an earlier run.
+        guard let result = try? audit.get().results[key],
+            result.event.time.later(by: .seconds(5)) >= moment
+        else { return "No signed record of \(subject) was read." }
+        return
+            "The signed audit record \(result.record) has \(subject), by \(result.event.principal)"
+            + (result.digests.first.map { ", with the report `\($0)`." } ?? ".")
+    }
+
+    private func isOverdue(_ moment: WallTime) -> Bool {
+        moment.later(by: .days(Self.overdueDays)) < time
+    }
+
+    private func age(_ moment: WallTime) -> String {
+        let seconds = Int((time.milliseconds - min(time, moment).milliseconds) / 1_000)
+        let units = [(86_400, "day"), (3_600, "hour"), (60, "minute")]
+        let (length, name) = units.first { seconds >= 2 * $0.0 } ?? (1, "second")
+        return count(seconds / length, name)
+    }
+
+    private func noun(_ level: FailureLevel) -> String { level == .dc ? "datacenter" : level.name }
+
+    /// Returns a number with its noun, such as `3 nodes`.
+    func count(_ number: Int, _ one: String, _ many: String? = nil) -> String {
+        "\(number) \(number == 1 ? one : many ?? one + "s")"
+    }
+}
