@@ -93,7 +93,7 @@ has_namespaces() { [ "$(id -u)" -eq 0 ] && unshare --net --mount true 2> /dev/nu
 # Installs the programs of Tests/Support/hosts.py, and the packages in the arguments.
 require_hosts() {
     has_namespaces || fail "network namespaces are not permitted: run this command as root"
-    require_packages iproute2 nftables python3 "$@"
+    require_packages iproute2 nftables "$@"
 }
 
 as_root() {
