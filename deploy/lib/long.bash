@@ -31,7 +31,11 @@ long_platforms() { step "check other platforms" with_release Tests/Platforms/run
 long_benchmarks() { step "build the benchmarks" tuned_swift build --package-path Benchmarks; }
 long_cost() { step "count the cost of operations" Benchmarks/cost; }
 long_hosts() { step "drill five hosts, with all controls" Tests/Hosts/run; }
-long_network() { step "drill a kernel network" deploy/drills/network; }
+
+long_network() {
+    step "drill a kernel network" deploy/drills/network
+    step "fill a line without flow control" deploy/drills/network --negative-control
+}
 
 long_drills() {
     step "run all drills and their controls" deploy/drills/all
