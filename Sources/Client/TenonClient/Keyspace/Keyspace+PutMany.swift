@@ -40,16 +40,18 @@ extension Keyspace {
 
     /// Writes encoded records. Callers within this package get a typed error.
     ///
-    /// - Parameter lifetimes: the lifetimes of values that expire, by the index of their record.
+    /// - Parameters:
+    ///   - lifetimes: the lifetimes of values that expire, by the index of their record.
+    ///   - pace: sizes the requests. With it, the timeout applies to each request.
     @discardableResult
     package func putMany(
         _ records: [(key: Bytes, value: Bytes)], lifetimes: [Int: TimeSpan] = [:],
-        timeout: Duration? = nil
+        pace: BulkPace? = nil, timeout: Duration? = nil
     ) async throws(TenonError) -> [Version] {
         let keys = records.map(\.key)
         try Keyspace.check(keys)
         for record in records { try Keyspace.check(value: record.value) }
-        let deadline = client.deadline(after: timeout)
+        var deadline = client.deadline(after: timeout)
         var versions = [Version?](repeating: nil, count: records.count)
         var left = Array(records.indices)
         // If a tablet was split, the next pass assigns its remaining records to the new tablets.
@@ -57,7 +59,8 @@ extension Keyspace {
             for group in try await byTablet(keys, left, deadline) {
                 var rest = group.places[...]
                 while !rest.isEmpty {
-                    let part = rest.prefix(Keyspace.countOfRequest(rest, of: records))
+                    let size = Keyspace.sizeOfRequest(rest, of: records, pace)
+                    let (part, began) = (rest.prefix(size.count), ClientLoop.now)
                     do throws(TenonError) {
                         let puts = part.map { Operation(put: records[$0], for: lifetimes[$0]) }
                         let version = try await putPart(puts, in: group.tablet, deadline)
@@ -68,6 +71,10 @@ extension Keyspace {
                         throw isPartDone ? error.afterAPart : error.settled
                     }
                     rest = rest.dropFirst(part.count)
+                    guard let pace else { continue }
+                    pace.note(
+                        bytes: size.bytes, records: size.count, after: ClientLoop.now.since(began))
+                    deadline = client.deadline(after: timeout)
                 }
             }
             left.removeAll { versions[$0] != nil }
@@ -87,17 +94,19 @@ extension Keyspace {
         return version
     }
 
-    /// Returns the number of records that fit into the next request, at least 1. `places` are the
-    /// indices of the remaining records.
-    private static func countOfRequest(
-        _ places: ArraySlice<Int>, of records: [(key: Bytes, value: Bytes)]
-    ) -> Int {
-        var bytes = 0
-        let fitting = places.prefix(putsOfRequestMax).prefix { place in
-            bytes += records[place].key.count + records[place].value.count
-            return bytes <= bytesOfRequestMax
+    /// Returns the number of records that fit into the next request, at least 1, and their bytes.
+    /// `places` are the indices of the remaining records.
+    private static func sizeOfRequest(
+        _ places: ArraySlice<Int>, of records: [(key: Bytes, value: Bytes)], _ pace: BulkPace?
+    ) -> (count: Int, bytes: Int) {
+        let bytesMax = pace?.requestBytes ?? bytesOfRequestMax
+        var size = (count: 0, bytes: 0)
+        for place in places.prefix(putsOfRequestMax) {
+            let bytes = size.bytes + records[place].key.count + records[place].value.count
+            guard size.count == 0 || bytes <= bytesMax else { break }
+            size = (size.count + 1, bytes)
         }
-        return max(1, fitting.count)
+        return size
     }
 }
 

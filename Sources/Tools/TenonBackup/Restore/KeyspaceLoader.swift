@@ -17,11 +17,9 @@ struct KeyspaceLoader {
         var hasForeignData = false
     }
 
-    /// The bounds of a request: its size in bytes, and its number of records.
+    /// The bounds of a batch: its size in bytes, and its number of records.
     private static let batchBytes = 512 << 10
     private static let batchRecords = 512
-    /// The number of requests under way.
-    private static let batchesMax = 8
     /// The largest difference between the clock of this machine and the cluster's time.
     private static let clockErrorMax = TimeSpan.seconds(5)
 
@@ -37,11 +35,13 @@ struct KeyspaceLoader {
     func load(progress: (Int) -> Void) async throws {
         let reader = StateReader(plan, in: target)
         try await withThrowingTaskGroup(of: Void.self) { group in
+            let pace = BulkPace()
             var (underWay, total) = (0, 0)
             while let (batch, bytes) = try await nextBatch(of: reader) {
-                if underWay < Self.batchesMax { underWay += 1 } else { try await group.next() }
+                while underWay >= pace.width, try await group.next() != nil { underWay -= 1 }
+                underWay += 1
                 group.addTask { [keyspace, isHeld] in
-                    try await KeyspaceLoader.write(batch, to: keyspace, isHeld: isHeld)
+                    try await KeyspaceLoader.write(batch, to: keyspace, isHeld: isHeld, pace)
                 }
                 total += bytes
                 progress(total)
@@ -61,7 +61,9 @@ struct KeyspaceLoader {
         return batch.isEmpty ? nil : (batch, bytes)
     }
 
-    private static func write(_ batch: [StateReader.Record], to keyspace: Keyspace, isHeld: Bool)
+    private static func write(
+        _ batch: [StateReader.Record], to keyspace: Keyspace, isHeld: Bool, _ pace: BulkPace
+    )
         async throws
     {
         let now = WallTime.now
@@ -75,7 +77,8 @@ struct KeyspaceLoader {
             lifetimes[place] = .milliseconds(Int(left))
         }
         guard !living.isEmpty else { return }
-        try await keyspace.putMany(living.map { ($0.key, $0.value) }, lifetimes: lifetimes)
+        try await keyspace.putMany(
+            living.map { ($0.key, $0.value) }, lifetimes: lifetimes, pace: pace)
     }
 
     /// Reads the backup and the keyspace side by side. Ends early at foreign data.

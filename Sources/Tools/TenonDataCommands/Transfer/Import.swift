@@ -108,9 +108,6 @@ struct ImportJob {
         var failures: [(line: Int, error: TenonError)] = []
     }
 
-    /// The largest number of batches in flight.
-    private static let batchesInFlight = 8
-
     let keyspace: Keyspace
     let skipsBad: Bool
     private var source: ImportSource
@@ -124,12 +121,13 @@ struct ImportJob {
     /// wins.
     private var keysInFlight: Set<Bytes> = []
     private var running = 0
+    private let pace = BulkPace()
 
     init(_ source: ImportSource, keyspace: Keyspace, skipsBad: Bool, inFlightMax: Int) {
         self.keyspace = keyspace
         self.source = source
         self.skipsBad = skipsBad
-        batch = ImportBatch(recordsMax: max(1, inFlightMax / ImportJob.batchesInFlight))
+        batch = ImportBatch(recordsMax: max(1, inFlightMax / BulkPace.widthMax))
     }
 
     /// Writes all records. After the first error, no further batch starts. With ``skipsBad``,
@@ -165,26 +163,28 @@ struct ImportJob {
 
     private mutating func startBatch(_ group: inout TaskGroup<Ended>) async throws {
         guard !batch.records.isEmpty else { return }
-        while running >= ImportJob.batchesInFlight, let ended = await group.next() {
+        while running >= pace.width, let ended = await group.next() {
             try take(ended)
         }
         let (keyspace, records) = (self.keyspace, batch.take())
         keysInFlight.formUnion(records.lazy.map(\.key))
         running += 1
-        group.addTask { await ImportJob.put(records, keyspace) }
+        group.addTask { [pace] in await ImportJob.put(records, keyspace, pace) }
     }
 
     /// Writes a batch. If a record is invalid or too large, writes each record separately.
-    private static func put(_ records: [Record], _ keyspace: Keyspace) async -> Ended {
+    private static func put(_ records: [Record], _ keyspace: Keyspace, _ pace: BulkPace) async
+        -> Ended
+    {
         var ended = Ended(records: records)
         do throws(TenonError) {
-            try await write(records, keyspace)
+            try await write(records, keyspace, pace)
             ended.written = records.count
         } catch  where error.isOfARecord {
             // Separate writes show which record caused the error.
             for record in records {
                 do throws(TenonError) {
-                    try await write([record], keyspace)
+                    try await write([record], keyspace, pace)
                     ended.written += 1
                 } catch {
                     ended.failures.append((record.line, error))
@@ -197,13 +197,16 @@ struct ImportJob {
         return ended
     }
 
-    private static func write(_ records: [Record], _ keyspace: Keyspace) async throws(TenonError) {
+    private static func write(_ records: [Record], _ keyspace: Keyspace, _ pace: BulkPace)
+        async throws(TenonError)
+    {
         let now = WallTime.now
         var lifetimes: [Int: TimeSpan] = [:]
         for (place, record) in records.enumerated() {
             if let lifetime = record.lifetime(at: now) { lifetimes[place] = lifetime }
         }
-        try await keyspace.putMany(records.map { ($0.key, $0.value) }, lifetimes: lifetimes)
+        try await keyspace.putMany(
+            records.map { ($0.key, $0.value) }, lifetimes: lifetimes, pace: pace)
     }
 
     /// Counts the result of a batch.

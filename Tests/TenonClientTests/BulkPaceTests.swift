@@ -1,0 +1,35 @@
+import TenonClient
+import TenonCore
+import Testing
+
+@Suite struct BulkPaceTests {
+    /// Returns the milliseconds that a request takes in the end, on a line of `rate` kB/s.
+    private func settle(_ pace: BulkPace, rate: Int, roundTrip: Int, record: Int = 1_000) -> Int {
+        var time = 0
+        for _ in 0..<200 {
+            let records = max(1, pace.requestBytes / record)
+            time = max(roundTrip, pace.width * records * record / rate)
+            pace.note(bytes: records * record, records: records, after: .milliseconds(time))
+        }
+        return time
+    }
+
+    @Test(arguments: [2, 300]) func `a wide line gets the largest requests`(roundTrip: Int) {
+        let pace = BulkPace()
+        _ = settle(pace, rate: 100_000, roundTrip: roundTrip)
+        #expect(pace.requestBytes == Keyspace.bytesOfRequestMax && pace.width == BulkPace.widthMax)
+    }
+
+    @Test func `a line that narrows stays busy, with a short queue`() {
+        let pace = BulkPace()
+        _ = settle(pace, rate: 100_000, roundTrip: 30)
+        #expect((150...260).contains(settle(pace, rate: 800, roundTrip: 30)))
+    }
+
+    @Test func `large records on a narrow line go two at a time`() {
+        let pace = BulkPace()
+        _ = settle(pace, rate: 100_000, roundTrip: 30)
+        _ = settle(pace, rate: 800, roundTrip: 30, record: 4_000_000)
+        #expect(pace.width == 2)
+    }
+}
