@@ -59,7 +59,7 @@ let engine: [Target] = [
         name: "TenonNode",
         dependencies: [
             "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonPlacement", "TenonWire",
-            "TenonKV", "TenonDirectory",
+            "TenonKV", "TenonDirectory", "TenonCompression",
         ]),
     .target(
         name: "TenonRecovery",

@@ -104,7 +104,7 @@ import Testing
         for number in 0..<8 { #expect(cluster.put(Bytes("a\(number)"), value) != nil) }
         let tablet = try #require(node.scheduleTablet(TabletID(2)))
         #expect(cluster.run(within: .seconds(10)) { tablet.raft.isResting })
-        #expect(node.peers[NodeID(UInt32(silent))]?.freeBytes ?? .max <= 0)
+        #expect(node.peers.freeBytes(for: tablet.id, to: NodeID(UInt32(silent))) == 0)
         cluster.crash(silent)
         cluster.run(for: .seconds(1))
         #expect(tablet.raft.isResting && !node.wantsAnotherTurn)

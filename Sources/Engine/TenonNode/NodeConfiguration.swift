@@ -102,6 +102,8 @@ package struct NodeConfiguration: Sendable {
     package var retainedLogBytes = 32 << 20
     /// The longest expected wait with which a request may queue for its turn (Rule Q1).
     package var queueWait = TimeSpan.milliseconds(200)
+    /// Whether entries are compressed on full lines. Their lengths then depend on their content.
+    package var compressesLinks = false
     /// The cost of the requests that may run at once however slow the node is, in small puts.
     package var admissionWindowMin = 2_048
     /// The number of requests per connection that may wait for an answer. The node refuses further

@@ -80,6 +80,8 @@ struct Serve: AsyncParsableCommand {
     var cacheBytes: String?
     @Option(help: "Refuse requests that would wait longer for their turn (default: 200ms).")
     var queueWait: String?
+    @Flag(help: "Compress log entries on full lines. Their lengths can then reveal values.")
+    var compressLinks = false
     @Option(help: "The size of the log entries kept for slow followers (default: 32MiB).")
     var retainedLogBytes: String?
     @Option(
@@ -195,7 +197,7 @@ struct Serve: AsyncParsableCommand {
             ("compaction-threads", compactionThreads), ("worker-threshold", workerThreshold),
             ("timer-factor", timerFactor), ("founding-wait", foundingWait),
             ("log-format", logFormat), ("slow", slow), ("http", http), ("http-host", httpHost),
-            ("queue-wait", queueWait),
+            ("queue-wait", queueWait), ("compress-links", compressLinks ? "true" : nil),
             ("http-token-alone", httpTokenAlone ? "true" : nil),
             ("witness", witness ? "true" : nil),
             ("insecure", insecure ? "true" : nil),

@@ -285,11 +285,11 @@ extension Node {
                 return tablet.answer(waiter, .refusal(refusal), into: &output)
             }
             allowance.accept(command.count)
-            tablet.admit(
+            tablet.enter(
                 ArrivingWrite(
                     command: command, keys: checked.keysRead, waiter: waiter,
                     deadline: now + timeout),
-                into: &output)
+                now: now, into: &output)
         } catch {
             tablet.answer(waiter, .refusal(Refusal(error)), into: &output)
         }

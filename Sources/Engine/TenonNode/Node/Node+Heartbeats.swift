@@ -57,6 +57,7 @@ extension Node {
         checkRests(now: now)
         heartbeats.sendChanges(epoch: identity.epoch, over: &peers)
         guard heartbeats.beginRoundIfDue(now: now, wallTime: clock.ownTime) else { return }
+        peers.beat(now: now, wallTime: clock.ownTime)
         schedule.expectHeartbeat(at: heartbeats.pace.next)
         for (node, var heartbeat) in heartbeats.round(now: now) {
             heartbeat.isAiling = isAiling(id)
@@ -136,6 +137,7 @@ extension Node {
             return
         }
         observe(roundTrip: now.since(answer.sentAt), to: node, now: now)
+        peers.note(roundTrip: now.since(answer.sentAt), to: node)
         for id in news.confirmed {
             if let tablet = tablets.peek(id), !tablet.raft.isResting { tablets.touch(tablet) }
         }

@@ -91,7 +91,9 @@ extension Node {
 
     /// Notes that a link from this node to a peer is up. Both nodes have accepted each other.
     package func linkUp(_ node: NodeID, _ stream: PeerStream, now: Instant) {
-        peers.up(node, stream)
+        let logic = min(
+            registry.program(of: node) ?? .first, configuration.logicVersions.upperBound)
+        peers.up(node, stream, logic: logic)
         if stream == .consensus {
             cluster.addresses.linkUp(node)
             tellDirectoryVersion(to: node)
@@ -164,6 +166,15 @@ extension Node {
         do {
             switch (frame.kind, stream) {
             case (.peerMessages, .consensus): try readMessages(frame.body, from: node, now: now)
+            case (.peerMessages, .bulk):
+                var reader = ByteReader(frame.body)
+                _ = try reader.uint64()  // Only the consensus stream advances the log position.
+                try forEachMessage(in: &reader) {
+                    guard case .flow(let message) = $0 else {
+                        return closeMalformed(node, DecodingError.malformed("bulk stream"))
+                    }
+                    handle(message, from: node, .bulk, now: now)
+                }
             case (.peerBulk, .bulk): try readBulk(frame.body, from: node, now: now)
             default:
                 throw DecodingError.unknownKind(
@@ -243,6 +254,30 @@ extension Node {
         case .peerQuestion(let peer, let nonce): askedAbout(peer, nonce: nonce, by: node, now: now)
         case .transaction(let message): received(message, from: node, now: now)
         case .peerAnswer(let answer): heard(answer, from: node, now: now)
+        case .flow(let message): handle(message, from: node, .consensus, now: now)
+        }
+    }
+
+    private func handle(
+        _ message: FlowMessage, from node: NodeID, _ stream: PeerStream, now: Instant
+    ) {
+        switch message {
+        case .mark(let position, let sentAt):
+            peers.send(.flow(.receipt(stream, position: position, sentAt: sentAt)), to: node)
+        case .receipt(let stream, let position, let sentAt):
+            peers.flow(of: node, stream)?.confirm(position, sentAt: sentAt, now: now)
+        case .piece(let piece):
+            do throws(DecodingError) {
+                guard let bytes = try peers.flow(of: node, stream)?.join(piece) else { return }
+                guard stream == .consensus else { return try readBulk(bytes, from: node, now: now) }
+                var reader = ByteReader(bytes)
+                let whole = try NodeMessage(from: &reader)
+                try reader.finish()
+                if case .flow = whole { throw .malformed("piece within a piece") }
+                handle(whole, from: node, now: now)
+            } catch {
+                closeMalformed(node, error)
+            }
         }
     }
 

@@ -10,8 +10,28 @@ extension Node {
     /// (Rule I2).
     func send(_ message: RaftMessage, to node: NodeID) {
         guard !inquiries.isOpen(about: node), !registry.isRefuted(node) else { return }
+        switch message.body {
+        case .append where entryRelay(to: node) == nil: return peers.send(append: message, to: node)
+        case .heartbeat where passesEntries(of: message.tablet, to: node):
+            tablets.peek(message.tablet)?.raft.noteHeartbeatPassed(to: message.to)
+        default: break
+        }
         guard let via = heartbeats.via(node) else { return peers.send(.raft(message), to: node) }
         relays.append(message, to: node, via: via)
+    }
+
+    /// Returns the node that relays entries to `node`; nil for the direct route. Entries stay on a
+    /// full link while it makes progress, because a new route would repeat them (Rule Q5).
+    private func entryRelay(to node: NodeID) -> NodeID? {
+        guard let via = heartbeats.via(node) else { return nil }
+        return peers.flow(of: node)?.isBusy == true && !isPlanted(.relayTakesFullLink) ? nil : via
+    }
+
+    /// Whether a heartbeat that leaves now can arrive before earlier entries of its tablet.
+    private func passesEntries(of tablet: TabletID, to node: NodeID) -> Bool {
+        guard !isPlanted(.passedEntriesRepeated) else { return false }
+        guard heartbeats.via(node) == nil else { return entryRelay(to: node) == nil }
+        return peers.flow(of: node)?.holds(.tablet(tablet)) == true
     }
 
     /// Sends the messages that wait for a relay, and looks for new routes.
@@ -46,7 +66,7 @@ extension Node {
             !tablet.raft.isResting
         else { return }
         tablet.quiet.hasRelays = relaysAny
-        tablet.raft.noteRelays { heartbeats.via($0) != nil }
+        tablet.raft.noteRelays { entryRelay(to: $0) != nil }
     }
 
     /// Whether this leader reaches a quorum directly, and `successor` would need a relay for that.
@@ -117,14 +137,26 @@ extension Node {
     /// Tells a leader how many bytes of entries the links to its followers take in this turn.
     func noteLinkSpace(_ tablet: Tablet) {
         guard tablet.raft.role == .leader, !tablet.raft.isResting else { return }
-        tablet.raft.noteLinkSpace { peers.freeBytes(to: heartbeats.via($0) ?? $0) }
+        let id = tablet.id
+        tablet.raft.noteLinkSpace { peers.freeBytes(for: id, to: entryRelay(to: $0) ?? $0) ?? .max }
+    }
+
+    /// Lets waiting writes continue, as far as the links to a quorum take their entries.
+    func openGate(of tablet: Tablet, now: Instant, into output: inout TabletOutput) {
+        guard tablet.raft.role == .leader, tablet.pending.gate.wantsGrant(now: now) else { return }
+        let id = tablet.id
+        let space = tablet.raft.spaceForCommit { node in
+            // A relay takes one append at a time, so its link says nothing about the follower.
+            entryRelay(to: node) == nil ? peers.freeBytes(for: id, to: node) : Limits.entryBytesMax
+        }
+        tablet.releaseGatedWrites(space: space ?? PeerLinks.linkBytesMax, now: now, into: &output)
     }
 
     /// Makes a tablet wait for the links that did not take all of its entries.
     func awaitLinks(_ tablet: Tablet) {
         for node in tablet.raft.nodesBehindBusyLinks {
             reached(.entriesAwaitedLink)
-            peers.wait(tablet.id, for: heartbeats.via(node) ?? node)
+            peers.wait(tablet.id, for: entryRelay(to: node) ?? node)
         }
     }
 }

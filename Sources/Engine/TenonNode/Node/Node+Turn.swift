@@ -36,7 +36,7 @@ extension Node {
             continueRelays(now: now)
         }
         continueAudit(now: now)
-        collectOutput()
+        collectOutput(now: now)
         tablets.checkUntouched()
         allowance.checkUncommitted(of: tablets.all)
         rests.checkElections(of: tablets.all)
@@ -104,6 +104,7 @@ extension Node {
         if tablet.upkeepIfDue(now: now, time: time, into: &output) {
             runUpkeep(of: tablet, now: now)
         }
+        openGate(of: tablet, now: now, into: &output)
         tablet.beginTurn(time: time, now: now, into: &output)
     }
 
@@ -184,11 +185,9 @@ extension Node {
         return min(next, log.nextDeadline)
     }
 
-    private func collectOutput() {
+    private func collectOutput(now: Instant) {
         effects.clientOutput += clients.takeOutput()
-        for (node, stream, bytes) in peers.takeFrames(logPosition: log.promisedPosition) {
-            effects.peerOutput.append((node, stream, bytes))
-        }
+        peers.takeFrames(logPosition: log.promisedPosition, now: now, into: &effects)
         if peers.canResume { wantTurn() }
         let dropped = peers.takeDroppedAsTooLong()
         if dropped > 0 {

@@ -124,7 +124,9 @@ package final class Node {
                     $0.lastTimestamp(before: $0.raft.lastPosition.index.next).wallTime
                 }.max() ?? WallTime(milliseconds: 0)))
         let others = members.filter { $0 != me }
-        peers = PeerLinks(others: others)
+        peers = PeerLinks(
+            others: others, nonce: start.identity.nonce,
+            compresses: start.configuration.compressesLinks)
         heartbeats = NodeHeartbeats(
             boot: identity.boot, others: others, timers: configuration.timers)
         let founders = start.founders

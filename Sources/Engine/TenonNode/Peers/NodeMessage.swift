@@ -53,6 +53,7 @@ package enum NodeMessage: Sendable {
     case peerAnswer(PeerMemoryAnswer)
     /// A message between the leaders of a transaction's participants (Rule S10).
     indirect case transaction(TransactionMessage)
+    case flow(FlowMessage)
 }
 
 /// A replica's log digest at an index.
@@ -117,8 +118,7 @@ extension NodeMessage {
             writer.identifier(version)
             writer.uint64(digest)
         case .diverged(let tablet, let index): encode(7, tablet, index, to: &writer)
-        case .undecided(let tablet, let index):
-            encode(26, tablet, index, to: &writer)
+        case .undecided(let tablet, let index): encode(26, tablet, index, to: &writer)
         case .historyHold(let tablet, let version):
             encode(27, tablet, version, to: &writer)
         case .historyRemembered(let tablet, let version, let lasts):
@@ -166,6 +166,7 @@ extension NodeMessage {
         case .transaction(let message):
             writer.uint8(35)
             message.encode(to: &writer)
+        case .flow(let message): message.encode(to: &writer)
         }
     }
 
@@ -239,6 +240,7 @@ extension NodeMessage {
         case 33: self = .repairAnswer(try RepairAnswer(from: &reader))
         case 34: self = .snapshotRequest(try reader.identifier(TabletID.self))
         case 35: self = .transaction(try TransactionMessage(from: &reader))
+        case FlowMessage.kinds: self = .flow(try FlowMessage(kind: kind, from: &reader))
         default: throw .unknownKind(field: "node message", value: UInt64(kind))
         }
     }

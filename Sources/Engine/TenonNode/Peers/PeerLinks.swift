@@ -1,18 +1,22 @@
 import TenonCore
+import TenonRaft
 import TenonWire
 
 /// This node's links to its peers: the state of each link, and the messages that wait for it.
 ///
-/// Heartbeats use the same connection as log entries, and wait behind all unwritten bytes. So a
-/// link accepts entries only up to ``linkBytesMax``. A tablet with more entries waits in a queue
-/// until the link has space again.
+/// Each stream of a link has a ``StreamFlow``, so heartbeats pass the data that waits for a full
+/// line. A link holds entries only up to ``linkBytesMax``. A tablet with more entries waits in a
+/// queue until the link has space again.
 struct PeerLinks {
-    /// The unwritten bytes of a link at which entries have to wait. A higher bound uses a fast
-    /// network better, and a lower bound lets heartbeats through sooner.
+    /// The waiting and unwritten bytes of a link at which entries stay in their tablets.
     static let linkBytesMax = 2 << 20
+    /// The length in bytes above which a message without entries waits for the window, too.
+    private static let shortBytesMax = 16 << 10
 
     struct Link {
         let node: NodeID
+        let consensus: StreamFlow
+        let bulk: StreamFlow
         /// Whether the peer has accepted this node's consensus stream.
         var isUp = false
         /// Whether the peer has accepted this node's bulk stream. Messages that this node sends
@@ -32,29 +36,57 @@ struct PeerLinks {
         var waiting = TabletQueue()
 
         /// The bytes of entries that the link accepts now.
-        var freeBytes: Int { PeerLinks.linkBytesMax - unwrittenBytes - outbox.bytes }
+        var freeBytes: Int {
+            PeerLinks.linkBytesMax - unwrittenBytes - outbox.bytes - consensus.weight
+        }
+        /// The bytes of data per second that the peer has lately confirmed.
+        var rate: Int { consensus.rate + bulk.rate }
+        /// The bytes of data that wait for the line, or for their confirmation.
+        var queuedBytes: Int {
+            consensus.isPaced ? consensus.queuedBytes + bulk.queuedBytes : unwrittenBytes
+        }
+        /// Whether the line has held back data for about a second or longer.
+        var isFull: Bool { consensus.isFull || bulk.isFull }
+        /// The time at which the peer last confirmed data on the consensus stream.
+        var progressedAt: Instant { consensus.progressedAt }
     }
 
     private(set) var links: [Link]
     /// The number of messages that were dropped as too long for a frame, since the last call of
     /// ``takeDroppedAsTooLong()``.
     private var droppedAsTooLong = 0
+    private let nonce: UInt64
+    private let compresses: Bool
 
-    init(others: [NodeID]) {
-        links = others.sorted().map { Link(node: $0) }
+    /// Creates the links. `nonce` names this boot, and `compresses` concerns entries on full lines.
+    init(others: [NodeID], nonce: UInt64, compresses: Bool) {
+        (links, self.nonce, self.compresses) = ([], nonce, compresses)
+        setOthers(others)
     }
 
     /// Updates the list of peers. The links to peers that stay do not change.
     mutating func setOthers(_ others: [NodeID]) {
-        links = others.sorted().map { self[$0] ?? Link(node: $0) }
+        links = others.sorted().map {
+            self[$0]
+                ?? Link(
+                    node: $0, consensus: StreamFlow(nonce: nonce, compresses: compresses),
+                    bulk: StreamFlow(nonce: nonce, compresses: false))
+        }
     }
 
-    private func index(of node: NodeID) -> Int? { links.firstIndex { $0.node == node } }
+    private func index(of node: NodeID) -> Int? { links.indices.first { links[$0].node == node } }
 
     subscript(node: NodeID) -> Link? { index(of: node).map { links[$0] } }
 
-    mutating func up(_ node: NodeID, _ stream: PeerStream) {
+    func flow(of node: NodeID, _ stream: PeerStream = .consensus) -> StreamFlow? {
+        index(of: node).map { stream == .consensus ? links[$0].consensus : links[$0].bulk }
+    }
+
+    /// Notes that a stream is up. `logic` is the newest logic version that both programs know.
+    mutating func up(_ node: NodeID, _ stream: PeerStream, logic: LogicVersion) {
         guard let place = index(of: node) else { return }
+        let isOff = isPlanted(.flowControlOff) || isPlanted(.frameUnbounded)
+        flow(of: node, stream)?.reset(isPaced: logic >= .combining && !isOff)
         switch stream {
         case .consensus:
             links[place].isUp = true
@@ -69,6 +101,7 @@ struct PeerLinks {
     /// - Parameter isReset: whether the peer's host refused or closed the connection.
     mutating func down(_ node: NodeID, _ stream: PeerStream, problem: String, isReset: Bool) {
         guard let place = index(of: node) else { return }
+        flow(of: node, stream)?.reset(isPaced: false)
         switch stream {
         case .consensus:
             // If the peer closes a working link, its process may still run.
@@ -91,7 +124,41 @@ struct PeerLinks {
     /// dropped, because every sender repeats its messages.
     mutating func send(_ message: NodeMessage, to node: NodeID) {
         guard let place = index(of: node), links[place].isUp else { return }
-        if !links[place].outbox.append(message) { droppedAsTooLong += 1 }
+        switch message {
+        case .relayed(let relayed):
+            send(message, of: relayed.bytesEstimate, from: .relay, at: place)
+        case .cluster, .repairAnswer, .transaction:
+            guard links[place].consensus.isPaced else { fallthrough }
+            if let long = links[place].outbox.append(message, ifAtMost: Self.shortBytesMax) {
+                enqueue(long, from: .other, at: place)
+            }
+        default: if !links[place].outbox.append(message) { droppedAsTooLong += 1 }
+        }
+    }
+
+    /// Queues an append, which leaves when the window has space.
+    mutating func send(append: RaftMessage, to node: NodeID) {
+        guard let place = index(of: node), links[place].isUp else { return }
+        send(
+            .raft(append), of: append.encodedBytesEstimate, from: .tablet(append.tablet), at: place)
+    }
+
+    private mutating func send(
+        _ message: NodeMessage, of bytes: Int, from source: LinkBacklog.Source, at place: Int
+    ) {
+        if links[place].consensus.admits(bytes, from: source) {
+            if !links[place].outbox.append(message) { droppedAsTooLong += 1 }
+        } else {
+            var writer = ByteWriter(capacity: bytes + 1)
+            message.encode(to: &writer)
+            enqueue(Bytes(writer.take()), from: source, at: place)
+        }
+    }
+
+    private mutating func enqueue(_ message: Bytes, from source: LinkBacklog.Source, at place: Int)
+    {
+        guard message.count <= PeerOutbox.messageBytesMax else { return droppedAsTooLong += 1 }
+        links[place].consensus.enqueue(message, from: source)
     }
 
     /// Returns the number of messages that were dropped as too long for a frame, since the last
@@ -103,11 +170,13 @@ struct PeerLinks {
 
     // MARK: Space on a link
 
-    /// Returns the bytes of entries that the link to a node accepts now. A link that is down
-    /// accepts any number, because it drops them.
-    func freeBytes(to node: NodeID) -> Int {
-        guard !isPlanted(.frameUnbounded), let place = index(of: node) else { return .max }
-        return links[place].isUp ? links[place].freeBytes : .max
+    /// Returns the bytes of a tablet's entries that the link to a node accepts now; nil if the link
+    /// is down, and drops them.
+    func freeBytes(for tablet: TabletID, to node: NodeID) -> Int? {
+        guard !isPlanted(.frameUnbounded), let place = index(of: node), links[place].isUp
+        else { return nil }
+        let flow = links[place].consensus
+        return flow.holds(.tablet(tablet)) ? 0 : min(flow.space, links[place].freeBytes)
     }
 
     /// Notes the number of bytes for a node that the server has not yet written to the socket.
@@ -125,7 +194,8 @@ struct PeerLinks {
 
     mutating func wait(_ tablet: TabletID, for node: NodeID) {
         guard let place = index(of: node) else { return }
-        links[place].waiting.append(tablet)
+        // A tablet with a waiting append joins the queue when that append has left.
+        if !links[place].consensus.holds(.tablet(tablet)) { links[place].waiting.append(tablet) }
     }
 
     /// The largest number of waiting tablets that continue in a turn, for each link.
@@ -147,6 +217,19 @@ struct PeerLinks {
     /// follow at once.
     var canResume: Bool { links.contains(where: hasRoomForWaiting) }
 
+    /// Lets the time of all windows pass.
+    func beat(now: Instant, wallTime: WallTime) {
+        for place in links.indices {
+            links[place].consensus.beat(now: now, wallTime: wallTime)
+            links[place].bulk.beat(now: now, wallTime: wallTime)
+        }
+    }
+
+    func note(roundTrip: TimeSpan, to node: NodeID) {
+        flow(of: node, .consensus)?.note(roundTrip: roundTrip)
+        flow(of: node, .bulk)?.note(roundTrip: roundTrip)
+    }
+
     // MARK: Frames
 
     /// Returns a frame with a single message, which does not wait in the outbox. Returns nil if the
@@ -159,25 +242,43 @@ struct PeerLinks {
         return frame
     }
 
-    /// Removes and returns the frames of this turn. Each frame begins with this node's durable log
+    /// Adds the frames of this turn to `effects`. Each frame begins with this node's durable log
     /// position (Rule I2).
-    mutating func takeFrames(logPosition: UInt64) -> [(NodeID, PeerStream, [UInt8])] {
-        var frames: [(NodeID, PeerStream, [UInt8])] = []
-        for place in links.indices where !links[place].outbox.isEmpty {
-            precondition(
-                links[place].isUp,
-                "\(links[place].outbox.bytes) B of messages wait for node \(links[place].node), "
-                    + "whose link is down")
-            let node = links[place].node
-            var bytes = 0
-            frames.reserveCapacity(links.count)
-            links[place].outbox.take(logPosition: logPosition) { frame in
-                bytes += frame.count
-                frames.append((node, .consensus, frame))
+    mutating func takeFrames(logPosition: UInt64, now: Instant, into effects: inout Effects) {
+        for place in links.indices {
+            if !links[place].outbox.isEmpty || links[place].consensus.hasNext {
+                if effects.peerOutput.isEmpty { effects.peerOutput.reserveCapacity(links.count) }
+                links[place].takeFrames(of: .consensus, logPosition, now: now, into: &effects)
             }
-            links[place].unwrittenBytes += bytes
+            if links[place].bulk.hasNext {
+                links[place].takeFrames(of: .bulk, logPosition, now: now, into: &effects)
+            }
         }
-        return frames
+    }
+}
+
+extension PeerLinks.Link {
+    /// Empties the outbox, and adds the data that the window of `stream` allows.
+    fileprivate mutating func takeFrames(
+        of stream: PeerStream, _ logPosition: UInt64, now: Instant, into effects: inout Effects
+    ) {
+        precondition(
+            stream == .bulk ? isBulkUp && outbox.isEmpty : isUp,
+            "\(outbox.bytes) B of messages wait for node \(node), whose link is down")
+        let (node, flow) = (node, stream == .consensus ? consensus : bulk)
+        var bytes = 0
+        repeat {
+            // The peer handles only whole frames, so a mark ends its frame.
+            while flow.hasNext, let message = flow.takeNext(now: now, resuming: &waiting) {
+                _ = outbox.append(.flow(message))
+                if case .mark = message { break }
+            }
+            outbox.take(logPosition: logPosition) { frame in
+                bytes += frame.count
+                effects.peerOutput.append((node, stream, frame))
+            }
+        } while flow.hasNext
+        if stream == .consensus { unwrittenBytes += bytes }
     }
 }
 

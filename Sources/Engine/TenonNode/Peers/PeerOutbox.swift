@@ -29,11 +29,30 @@ package struct PeerOutbox: Sendable {
     /// Adds a message.
     ///
     /// - Returns: false if the message is too long for a frame. The outbox is then unchanged.
-    package mutating func append(_ message: NodeMessage) -> Bool {
+    package mutating func append(_ message: NodeMessage) -> Bool { keep(from: write(message)) }
+
+    /// Adds a message of at most `bytesMax`. Returns the encoding of a longer message instead.
+    mutating func append(_ message: NodeMessage, ifAtMost bytesMax: Int) -> Bytes? {
+        let start = write(message)
+        guard writer.count - start - 4 > bytesMax else {
+            _ = keep(from: start)
+            return nil
+        }
+        let all = Bytes(writer.take())
+        if start > Self.prefixBytes { writer.raw(all[0..<start]) }
+        return all[start + 4..<all.count]
+    }
+
+    /// Encodes a message, and returns the offset of its length.
+    private mutating func write(_ message: NodeMessage) -> Int {
         if writer.isEmpty { open() }
         let start = writer.count
         writer.uint32(0)
         message.encode(to: &writer)
+        return start
+    }
+
+    private mutating func keep(from start: Int) -> Bool {
         let length = writer.count - start - 4
         writer.patch(uint32: UInt32(length), at: start)
         if writer.count - Self.prefixBytes >= Self.bodyBytes, !isPlanted(.frameUnbounded) {

@@ -297,6 +297,10 @@ extension Node {
 
     private func sendBulk(_ message: SnapshotMessage, _ key: SnapshotKey) {
         var writer = ByteWriter(capacity: SnapshotChunk.bytesMax + 256)
+        if let flow = peers.flow(of: key.peer, .bulk), flow.isPaced {
+            message.encode(tablet: key.tablet, transfer: key.transfer, to: &writer)
+            return flow.enqueue(Bytes(writer.take()), from: .snapshots)
+        }
         writer.frame(.peerBulk) {
             message.encode(tablet: key.tablet, transfer: key.transfer, to: &$0)
         }

@@ -97,6 +97,8 @@ struct EntryDraft {
 
 /// The writes of a tablet that no log entry contains yet.
 struct PendingWrites {
+    /// Writes that wait until the links take more entries.
+    var gate = LineGate()
     /// Writes that wait until the store and the node's log have space.
     var held = HeldWrites()
     /// Writes that wait for the blocks of the keys that they read.
@@ -108,7 +110,7 @@ struct PendingWrites {
     /// Bytes of the commands of all writes. They count towards the node's share of the logs,
     /// because the tablet proposes them without a further check of the share.
     @inline(__always)
-    var bytes: Int { held.bytes + acceptedBytes }
+    var bytes: Int { gate.bytes + held.bytes + acceptedBytes }
 
     /// Bytes of the commands of the writes that no longer wait for space.
     @inline(__always)
@@ -116,6 +118,7 @@ struct PendingWrites {
 
     /// Drops all writes, and returns their waiters. None of the writes has run.
     mutating func removeAll() -> [RequestWaiter] {
-        draft.removeAll() + held.removeAll().map(\.waiter) + fetching.removeAll().map(\.waiter)
+        let waiting = held.removeAll() + gate.remove { _ in true }
+        return draft.removeAll() + waiting.map(\.waiter) + fetching.removeAll().map(\.waiter)
     }
 }

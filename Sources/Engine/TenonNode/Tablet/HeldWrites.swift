@@ -61,6 +61,30 @@ struct HeldWrites {
 }
 
 extension Tablet {
+    /// Takes a client's write, which waits or is refused while the links are full (Rule Q5).
+    func enter(_ write: ArrivingWrite, now: Instant, into output: inout TabletOutput) {
+        let connection = write.waiter.connection.id
+        guard !pending.gate.admits(write.command.count, of: connection, now: now),
+            servesAsLeader, !record.keyspace.isSystem,
+            !isPlanted(.writesIgnoreLines), !isPlanted(.flowControlOff)
+        else { return admit(write, into: &output) }
+        let wait = pending.gate.wait(of: connection, now: now)
+        guard wait > configuration.queueWait else { return pending.gate.append(write) }
+        answer(write.waiter, .refusal(LineGate.refusal(after: wait)), into: &output)
+    }
+
+    /// Lets writes pass the ``LineGate``, whose links take `space` bytes of new entries.
+    func releaseGatedWrites(space: Int, now: Instant, into output: inout TabletOutput) {
+        let bytes = max(space, LineGate.floorBytes - raft.proposedBytes) - pending.draft.bytes
+        pending.gate.grant(bytes, now: now)
+        guard !pending.gate.isEmpty else { return }
+        while let write = pending.gate.takeNext() { admit(write, into: &output) }
+        guard !pending.gate.isEmpty else { return }
+        reached(.writeAwaitedLine)
+        // The writes of this turn may wait for locks or for the store, and leave the links empty.
+        if bytes > 0 { output.wantsTurn = true }
+    }
+
     /// Whether the store and the node's log have space for a write now.
     ///
     /// If the store cannot write its files, waiting does not help. Writes then continue while the
@@ -121,6 +145,12 @@ extension Tablet {
 
     /// Refuses held writes whose deadline has passed. None of these writes has run.
     func refuseExpiredWrites(now: Instant, into output: inout TabletOutput) {
+        // The other half of the timeout is for the way of the entry.
+        let late = pending.gate.remove { now.since($0.waiter.arrivedAt) >= $0.deadline.since(now) }
+        for write in late {
+            let refusal = LineGate.refusal(after: configuration.queueWait)
+            answer(write.waiter, .refusal(refusal), into: &output)
+        }
         for write in pending.held.removeExpired(now: now) {
             answer(
                 write.waiter,

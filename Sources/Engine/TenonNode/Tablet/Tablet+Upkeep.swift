@@ -35,6 +35,7 @@ extension Tablet {
         if reads.hasWaiting || !pending.held.isEmpty || health.isRepairing || health.isRebuilding {
             return true
         }
+        if !pending.gate.isEmpty { return true }
         if proposals.isStuck || timestamps.isAhead || !transactions.queue.isEmpty { return true }
         return raft.role == .leader
             && (raft.logSpace != .here || raft.lastPosition.index > raft.commit)

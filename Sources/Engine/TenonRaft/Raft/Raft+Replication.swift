@@ -184,7 +184,9 @@ extension Raft {
                 var left = space(progress.member.node)
             else { return -1 }
             var index = log.lastIndex
-            while left > 0, left < .max, index > max(progress.sentThrough, log.base.index) {
+            // This bounds the loop for a follower that is far behind.
+            if progress.sentThrough.distance(to: index) > 1_024 { return 0 }
+            while left > 0, index > max(progress.sentThrough, log.base.index) {
                 left -= log[index].encodedBytes
                 index = index.previous
             }

@@ -63,6 +63,7 @@ package struct ServeSettings: Sendable {
     var slowMilliseconds = 100
     /// The longest expected wait of a request for its turn; nil for the default.
     private var queueWait: TimeSpan?
+    private var compressesLinks = false
     /// Whether the node accepts requests for fault injection (``FaultOrder``). For tests and drills
     /// only.
     package var takesFaults = false
@@ -98,7 +99,7 @@ package struct ServeSettings: Sendable {
         ("enable-fault-injection", .flag), ("distances", .text), ("node-certs", .text),
         ("join-token", .text), ("allow-core-dumps", .flag), ("http", .text), ("http-host", .text),
         ("http-token-alone", .flag), ("log-format", .text), ("slow", .text),
-        ("queue-wait", .text),
+        ("queue-wait", .text), ("compress-links", .flag),
         ("master-key", .text), ("old-master-key", .text),
         ("cores", .integer), ("io-threads", .integer), ("worker-threads", .integer),
         ("read-threads", .integer), ("flush-threads", .integer), ("compaction-threads", .integer),
@@ -158,6 +159,7 @@ package struct ServeSettings: Sendable {
         if let text = try await reader.text("queue-wait") {
             settings.queueWait = .milliseconds(try milliseconds(text, setting: "queue-wait"))
         }
+        try await settings.takeUp(\.compressesLinks, reader.flag("compress-links"))
         settings.threads = try await ThreadPlan(reader)
         try await settings.takeMonitoring(reader)
         try await settings.takeMasterKeys(reader)
@@ -408,6 +410,7 @@ package struct ServeSettings: Sendable {
         configuration.locality = locality
         configuration.slowBound = .milliseconds(slowMilliseconds)
         configuration.queueWait = queueWait ?? configuration.queueWait
+        configuration.compressesLinks = compressesLinks
         configuration.tabletCount = tablets
         configuration.balanceAboveRate = balanceAboveRate
         configuration.timers = NodeConfiguration.Timers(factor: timerFactor)
