@@ -255,6 +255,7 @@
                 "splits"
             case .staleRangeProposed: "splits"
             case .frameUnbounded: "absences"
+            case .flowControlOff: "full-line"
             case .historyNotHeld: "scans"
             case .writesUnpaced, .jobOvertakesItsKey: "backlogs"
             case .rulesFloorIgnored, .newTabletWithoutFloor, .floorBeforeRules: "revocations"
@@ -362,6 +363,7 @@
             case .splitRecordBeforeCheckpoint:
                 [.liveness, .convergence, .replay, .linearizability, .equalDigests, .noFalseDamage]
             case .frameUnbounded, .repeatedAppendRefused: [.trap]
+            case .flowControlOff: [.fullLineKeepsLeaders]
             case .directoryUnpaged: [.shortMessages]
             case .staleRangeProposed:
                 [

@@ -12,7 +12,7 @@ extension StepChecker {
     }
 
     func checkMessages(_ frame: [UInt8], of host: SimulatedHost, _ node: Node) {
-        if frame.count > DirectoryPiece.bytesMax { checkPieces(in: frame, of: host) }
+        if frame.count > 4 << 10 { checkPieces(in: frame, of: host) }
         forEachPromise(in: frame, of: host) { message in
             guard let tablet = followed(message.tablet) else { return }
             let replica = shadow(of: host.disk).replicas[tablet]
@@ -32,6 +32,15 @@ extension StepChecker {
 
     private func checkPieces(in frame: [UInt8], of host: SimulatedHost) {
         forEachPlace(in: frame) { start, end throws(DecodingError) in
+            if FlowMessage.kinds.contains(frame[start]) {
+                var reader = ByteReader(frame, in: start..<end)
+                // The directory is message 3 of the cluster, and has a short header.
+                guard case .flow(.piece(let piece)) = try NodeMessage(from: &reader),
+                    piece.offset == 0, piece.bytes.starts(with: [NodeMessage.clusterKind, 3]),
+                    piece.totalBytes > DirectoryPiece.bytesMax + 64
+                else { return }
+                fail(.shortMessages, "\(host.name) sends \(piece.totalBytes) B of the directory")
+            }
             guard frame[start] == NodeMessage.clusterKind else { return }
             var reader = ByteReader(frame, in: start..<end)
             guard case .cluster(.directory(let piece)) = try NodeMessage(from: &reader),

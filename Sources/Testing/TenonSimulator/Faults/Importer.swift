@@ -37,6 +37,7 @@ final class Importer {
 
     /// Orders writes of about `mebibytes` MiB in total, in values of `valueBytes` bytes.
     func order(mebibytes: Int, valueBytes: Int) {
+        cluster.longestFaultValue = max(cluster.longestFaultValue, valueBytes)
         let recordBytes = valueBytes + cluster.options.clients.stretch.keyBytes
         ordered += Array(repeating: valueBytes, count: max(1, (mebibytes << 20) / recordBytes))
         let wanted = min(Importer.clientCount, ordered.count)
@@ -47,6 +48,7 @@ final class Importer {
     /// Cancels the writes that have not begun.
     func stop() { ordered = [] }
 
+    var isUsed: Bool { !imports.isEmpty }
     var isIdle: Bool { underWay == 0 }
 
     private func startIdle() {

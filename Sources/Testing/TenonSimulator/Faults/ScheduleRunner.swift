@@ -10,9 +10,8 @@ final class ScheduleRunner {
     private let schedule: FaultSchedule
     private let administrator: ClusterOperator
     private(set) lazy var importer = Importer(cluster)
-    /// Whether a fault has used the importer. Other runs must not create clients for the importer,
-    /// because each new client changes the random numbers of the run.
-    private(set) var hasImported = false
+    /// Whether the run has used the importer.
+    var hasImported: Bool { importer.isUsed }
     /// The number of present faults that keep each node down, by rank.
     private var holds: [Int]
     /// The number of present faults that cut each direction.
@@ -216,8 +215,6 @@ final class ScheduleRunner {
         _ target: FaultTarget, _ mebibytes: Int, _ valueBytes: Int
     ) -> () -> Void {
         let heal = down(target) { self.cluster.crash($0) }
-        hasImported = true
-        cluster.longestFaultValue = max(cluster.longestFaultValue, valueBytes)
         importer.order(mebibytes: mebibytes, valueBytes: valueBytes)
         return heal
     }

@@ -39,6 +39,8 @@ package final class SimulatedCluster {
     var cuts: Set<Way> = []
     package var distances = Distances()
     var connections: [ClientLink] = []
+    /// The line of each machine whose city has one.
+    var lines: [NodeID: SimulatedLine] = [:]
     /// The present disturbances of the network.
     var disturbances: [(number: Int, disturbance: Disturbance)] = []
     var disturbanceCount = 0

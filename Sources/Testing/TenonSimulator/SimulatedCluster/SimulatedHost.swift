@@ -45,6 +45,8 @@ package final class SimulatedHost {
     package internal(set) var isJoining: Bool
     /// Whether the machine's node joins as a witness (Rule C7).
     package var isWitness = false
+    /// Whether an MTU black hole stops each link of this host at its first long frame.
+    package var losesLongPackets = false
     /// Whether all frames with access rules for this host are lost.
     package var missesRules = false
     /// The events that the node has passed on for the audit log. A test confirms each batch itself.

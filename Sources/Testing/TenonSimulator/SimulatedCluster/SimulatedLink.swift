@@ -13,6 +13,8 @@ final class SimulatedLink {
     var state = State.down
     /// Increases when the link connects or breaks. Frames of an earlier generation are lost.
     var generation: UInt64 = 0
+    /// The generation that an MTU black hole has stopped.
+    var blockedGeneration: UInt64?
     /// The arrival time of the last frame. Later frames do not arrive earlier.
     var lastDelivery = Instant.zero
     /// The frames that a network cut holds back. They arrive when the cut heals, as with TCP.
@@ -203,6 +205,19 @@ extension SimulatedCluster {
         }
         guard let link, link.state == .up else { return }
         note(bytes.count, on: link)
+        guard link.blockedGeneration != link.generation else { return }
+        if host.losesLongPackets, bytes.count > 1_400 {
+            link.blockedGeneration = link.generation
+            fail(link, link.generation, after: SimulatedCluster.silenceTimeout, isReset: false)
+        } else if let line = lines[host.id], line !== lines[link.to.id] {
+            line.send(bytes, on: link)
+        } else {
+            pass(bytes, link)
+        }
+    }
+
+    /// Carries a frame that has left its city, unless a cut holds it back.
+    func pass(_ bytes: [UInt8], _ link: SimulatedLink) {
         if cuts.contains(link.way) {
             link.held.append(bytes)
         } else {

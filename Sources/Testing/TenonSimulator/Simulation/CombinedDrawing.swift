@@ -36,6 +36,11 @@ struct CombinedDrawing {
     ]
     private static let workloads: [Choice] = Setting.workloads.map { ($0, 40, [1]) }
 
+    private static let lines: [Choice] = [
+        (.lineKilobits, 100, [2_000, 5_000]), (.bufferMilliseconds, 70, [5, 200, 1_000]),
+        (.importBytes, 60, [2_000, 6_000]),
+    ]
+
     private static let faults = [
         FaultMix.processes, FaultMix.network, FaultMix.disks,
         [(.clockLeap, 2), (.clockDrift, 2)], [(.split, 4)],
@@ -54,7 +59,11 @@ struct CombinedDrawing {
         }
         var scenario = base.with(drawing.draw(engine + surroundings + workloads + distances))
         drawing.addFaults(to: &scenario)
-        return drawing.file(of: scenario)
+        var file = drawing.file(of: scenario)
+        guard drawing.draws.happens(percent: 25) else { return file }
+        let lines = drawing.draw(lines)
+        for dimension in lines.dimensions { file.setting[dimension] = lines[dimension] }
+        return file
     }
 
     private mutating func draw(_ choices: [Choice]) -> Setting {

@@ -14,7 +14,7 @@ package enum ScenarioCatalogue {
     ]
 
     /// The scenarios that take no turns. A new scenario here leaves all seeds unchanged.
-    static let unswept: [Scenario] = [CombinedDrawing.base, mergedExports, far]
+    static let unswept: [Scenario] = [CombinedDrawing.base, mergedExports, far, fullLine]
 
     /// Returns the scenario with this name; nil if there is none.
     package static func scenario(named name: String) -> Scenario? {
@@ -477,7 +477,7 @@ package enum ScenarioCatalogue {
         return scenario
     }()
 
-    private static let quiet: FaultMix = {
+    static let quiet: FaultMix = {
         var mix = FaultMix([(.resetClients, 1)])
         mix.gapMax = .seconds(100_000)
         return mix

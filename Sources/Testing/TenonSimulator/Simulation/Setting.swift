@@ -51,6 +51,12 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case spanSeconds = "span-s"
     /// The threads of each lane. With more than one, the nodes also have workers.
     case threads
+    /// The bandwidth of the line from each city, in kbit/s. Without cities, from each node.
+    case lineKilobits = "line-kbit"
+    /// The time that such a line needs for its full buffer, in ms.
+    case bufferMilliseconds = "buffer-ms"
+    /// The length of the values of an import that fills these lines, in bytes.
+    case importBytes = "import-bytes"
     /// 1 if splits cut inside the keys of a workload. Padded keys are never cut in this way.
     case innerCuts = "inner-cuts"
     /// The founding nodes, with a digit for each city: 113 stands for cities of 1, 1 and 3 nodes.

@@ -163,6 +163,7 @@ package final class Simulation {
         }
         // Every fault ends with the load at the latest.
         cluster.faultsEnd = cluster.now + scenario.span
+        layLines(of: scenario)
         injector.begin()
         if let pause = scenario.setting[.mergeMilliseconds] {
             let cut = scenario.setting.hasInnerCuts ? rooms : []
@@ -170,6 +171,7 @@ package final class Simulation {
                 until: cluster.now + scenario.span)
         }
         pass(scenario.span + .milliseconds(1))
+        checkLeaders(of: scenario)
         injector.end()
         revoker?.end()
         cluster.areClientsPatient = true
