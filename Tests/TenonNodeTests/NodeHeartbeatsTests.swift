@@ -1,0 +1,59 @@
+import TenonCore
+import TenonRaft
+import Testing
+
+@testable import TenonNode
+
+/// The heartbeats of node 1, without a node.
+struct NodeHeartbeatsTests {
+    private let peer = NodeID(2)
+    private var own = NodeHeartbeats(boot: BootNumber(1), others: [NodeID(2)], timers: .init())
+    private var other = NodeHeartbeats(boot: BootNumber(5), others: [NodeID(1)], timers: .init())
+    private var waking = RestChecks()
+    private var now = Instant.zero + .seconds(1)
+
+    /// Sends a heartbeat. Returns whether its answer counts.
+    @discardableResult
+    private mutating func beat(taking milliseconds: Int) -> Bool {
+        let heartbeat = own.round(now: now)[0].heartbeat
+        let answer = other.answer(heartbeat, from: NodeID(1), now: now, waking: &waking)
+        now = now + .milliseconds(milliseconds)
+        let news = answer.flatMap { own.heard($0, from: peer, now: now, waking: &waking) }
+        own.sendSoon()
+        _ = own.beginRoundIfDue(now: now, wallTime: WallTime(milliseconds: 0))
+        return news != nil
+    }
+
+    @Test mutating func `a longer route lengthens the timers, and one late answer does not`() {
+        var lags: [Int] = []
+        for span in [30, 3_000, 30, 300, 300, 30, 9_000, 9_000] {
+            beat(taking: span)
+            lags.append(own.roundTrips.longestLag.wholeMilliseconds)
+        }
+        #expect(lags == [0, 0, 0, 0, 250, 0, 0, 0])
+    }
+
+    @Test(arguments: [50, 300])
+    mutating func `a peer is lost once, 450 ms after its last answer`(roundTrip: Int) {
+        beat(taking: roundTrip)
+        var lost: [[NodeID]] = []
+        for wait in [449, 450, 451] {
+            let time = now + .milliseconds(wait)
+            lost.append(
+                own.checkSilence(patience: .milliseconds(500), now: time, waking: &waking) { [] })
+        }
+        #expect(lost == [[], [peer], []])
+    }
+
+    @Test mutating func `a new boot of a peer wakes its groups, and an older boot is ignored`() {
+        beat(taking: 1)
+        let point = Raft.RestPoint(leader: ReplicaID(1), term: Term(1), commit: LogIndex(1))
+        own.announce(
+            QuietGroup(tablet: TabletID(7), receiver: ReplicaID(2), point: point), to: peer)
+        for (boot, counts, woken) in [(BootNumber(4), false, 0), (BootNumber(6), true, 1)] {
+            other = NodeHeartbeats(boot: boot, others: [NodeID(1)], timers: .init())
+            let hasCounted = beat(taking: 1)
+            #expect(hasCounted == counts && waking.count == woken)
+        }
+    }
+}
