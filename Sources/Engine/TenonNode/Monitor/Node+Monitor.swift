@@ -328,6 +328,8 @@ extension Node {
                 roundTripMicroseconds: roundTrip(to: link.node), problem: link.problem)
             peer.isAnswering = isFresh(link.node, now: now)
             peer.relay = heartbeats.via(link.node) ?? NodeID(0)
+            peer.bytesPerSecond = UInt64(clamping: link.rate)
+            (peer.queuedBytes, peer.isFull) = (UInt64(clamping: link.queuedBytes), link.isFull)
             return peer
         }
         for id in replicas.damaged.keys.sorted() {
