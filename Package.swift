@@ -217,7 +217,7 @@ let testing: [Target] = [
             "TenonKeys", "TenonDrills", "TenonServer", "TenonNode", "TenonStore",
             "TenonCompression", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
             "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
-            "TenonRecovery", "TenonWire", "TenonCore", "TenonReports", .nioCore,
+            "TenonRecovery", "TenonWire", "TenonCore", "TenonReports", "TenonPlacement", .nioCore,
         ]),
     // Whole clusters under virtual time, from seeds. No NIO in it.
     .executableTarget(

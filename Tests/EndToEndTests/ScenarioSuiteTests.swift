@@ -11,6 +11,7 @@ struct ScenarioSuiteTests {
         }
         var scenarios: [Verdict]
         var lost: Int
+        var failures: [String]
     }
 
     @Test("What a bank does goes on under a drill, and each has a verdict")
@@ -18,7 +19,7 @@ struct ScenarioSuiteTests {
         let run = try await Binary.run([
             "drill", "run", "scenario", "all", "--under", "leader-kill", "--injection", "kill",
             "--target", "leader", "--rounds", "1", "--json",
-            "--dir", "/nowhere/\(ProcessInfo.processInfo.processIdentifier)",
+            "--load", "tail -f /dev/null", "--check", #"test "$TENON_KEYSPACE" != default"#,
         ])
         let report = try JSONDecoder().decode(Report.self, from: Data(run.output.utf8))
         #expect(
@@ -26,6 +27,10 @@ struct ScenarioSuiteTests {
                 == ["transfer", "clearing", "journal", "queries", "burst", "end-of-day"])
         #expect(report.scenarios.allSatisfy { $0.passed && $0.done > 0 }, "\(run.output)")
         #expect(report.lost == 0)
+        #expect(run.exitCode == 1)
+        #expect(
+            report.failures.filter { $0.hasPrefix("--") } == ["--check has failed with exit code 1"]
+        )
     }
 
     @Test func `a drill on a cluster that stays deletes its own keys, and no others`() async throws

@@ -12,7 +12,7 @@ package struct DrillReport: Encodable, Sendable {
         case drill, layout, negativeControl, injection, commit, seed, configuration, rounds
         case gapSeconds, groups, lost, lostOutsideWindow, stale, counters, scenarios,
             linearizability
-        case historySha256, notes, failures, passed, verdict, discardedRounds
+        case historySha256, notes, failures, passed, verdict, discardedRounds, commands
     }
 
     var drill: String
@@ -43,6 +43,8 @@ package struct DrillReport: Encodable, Sendable {
     var counters: Counters
     /// The results of the bank workloads that ran beside the load; nil if there were none.
     var scenarios: [BusinessVerdict]?
+    /// The results of the user's load and check; nil if there were none.
+    var commands: [ShellJob.Outcome]?
     var linearizability: String
     var historySha256: String
     var notes: [String]
@@ -266,7 +268,7 @@ extension DrillReport {
         let repeated = discardedRounds.map {
             "round \($0.round) was repeated after attempt \($0.attempt): \($0.disturbance)"
         }
-        let head = gaps + details + repeated
+        let head = gaps + details + repeated + (commands ?? []).map(\.line)
         return head + [
             "load: \(configuration.operationsPerSecond) operations/s of at most "
                 + "\(configuration.maximumOperationsPerSecond), at a fault "

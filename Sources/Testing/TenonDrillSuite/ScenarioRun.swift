@@ -9,6 +9,8 @@ package struct ScenarioRun {
     package var rounds: [PlannedRound]
     /// Workloads of a bank that run beside the drill's own load.
     package var workloads: [BusinessScenario] = []
+    /// The programs of the user.
+    package var application = UserApplication()
     /// The seed of all random choices.
     package var seed = UInt64.random(in: 1...UInt64(UInt32.max))
     /// The path of the history file; nil for no file.
@@ -51,11 +53,20 @@ package struct ScenarioRun {
             let probe = try PauseProbe(in: cluster.directory)
             defer { probe.stop() }
             var runner = try DrillRunner(self, session: session, rate: rate, probe: probe)
-            let findings = try await runner.run()
+            var (findings, commands) = try await application.run {
+                UserApplication.variables(
+                    endpoints: session.cluster.endpoints,
+                    certificates: session.cluster.certificates.map(LocalFile.absolute),
+                    keyspace: session.homes.keyspace)
+            } around: { _ in
+                try await runner.run()
+            }
+            findings.failures += commands.compactMap(\.failure)
             var report = DrillReport(
                 plan, injections: injections, session: session, rate: rate, seed: seed,
                 findings: findings)
             report.cluster = facts
+            if !commands.isEmpty { report.commands = commands }
             if isNegativeControl { report.negativeControl = plan.control }
             return report
         }

@@ -2,7 +2,7 @@ internal import Dispatch
 internal import Glibc
 internal import TenonCore
 
-/// Runs `body`. If SIGINT, SIGTERM or SIGHUP arrives meanwhile, runs `cleanUp` and ends the
+/// Runs `body`. If SIGINT, SIGTERM, SIGHUP or SIGQUIT arrives, runs `cleanUp` and ends the
 /// process. The exit code is 128 plus the number of the signal, as shells expect.
 ///
 /// Processes that start nodes need this clean-up. Each node has a session of its own, so Ctrl-C in
@@ -27,7 +27,7 @@ private final class InterruptCleanUps: Sendable {
         var sources: [any DispatchSourceSignal] = []
     }
 
-    private static let signals = [SIGINT, SIGTERM, SIGHUP]
+    private static let signals = [SIGINT, SIGTERM, SIGHUP, SIGQUIT]
 
     private let state = Locked(State())
 

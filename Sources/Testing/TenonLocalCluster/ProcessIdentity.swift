@@ -34,14 +34,34 @@ package struct ProcessIdentity: Hashable, Sendable {
     /// Returns the living descendants of this process, parents first. The processes in `spared`
     /// and their descendants are left out.
     package static func descendants(except spared: Set<ProcessIdentity> = []) -> [ProcessIdentity] {
+        trees(except: spared) { $0.parent == getpid() }
+    }
+
+    /// Returns the living processes of the session that this process has begun, and their
+    /// descendants. This process comes first.
+    package func sessionMembers() -> [ProcessIdentity] {
+        // Linux reuses the ID only after the end of the session.
+        guard ProcessStat.read(of: pid)?.startTicks ?? startTicks == startTicks else { return [] }
+        let all = Self.trees(except: []) { $0.session == pid }
+        return all.filter { $0 == self } + all.filter { $0 != self }
+    }
+
+    private static func trees(except spared: Set<ProcessIdentity>, isRoot: (ProcessStat) -> Bool)
+        -> [ProcessIdentity]
+    {
+        var (found, place) = ([ProcessIdentity](), 0)
         let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
         var children: [Int32: [ProcessIdentity]] = [:]
         for pid in names.compactMap({ Int32($0) }) {
             guard let stat = ProcessStat.read(of: pid), stat.state != .ended else { continue }
             let process = ProcessIdentity(pid: pid, startTicks: stat.startTicks)
-            if !spared.contains(process) { children[stat.parent, default: []].append(process) }
+            if spared.contains(process) { continue }
+            if isRoot(stat) {
+                found.append(process)
+            } else {
+                children[stat.parent, default: []].append(process)
+            }
         }
-        var (found, place) = (children.removeValue(forKey: getpid()) ?? [], 0)
         while place < found.count {
             found += children.removeValue(forKey: found[place].pid) ?? []
             place += 1
@@ -99,6 +119,7 @@ package enum ProcessState: String, Codable, Sendable {
 struct ProcessStat: Hashable, Sendable {
     let state: ProcessState
     let parent: Int32
+    let session: Int32?
     let startTicks: UInt64
 
     /// - Parameter text: A line of the form `PID (NAME) STATE …`. The name can contain spaces and
@@ -113,6 +134,7 @@ struct ProcessStat: Hashable, Sendable {
         else { return nil }
         self.startTicks = startTicks
         self.parent = parent
+        session = Int32(fields[3])
         state =
             switch fields[0] {
             // A killed process becomes a zombie when its main thread ends. Another thread may still

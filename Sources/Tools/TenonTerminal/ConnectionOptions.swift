@@ -90,7 +90,7 @@ package struct ConnectionOptions: ParsableArguments {
     }
 
     /// The endpoints of `--endpoints`, of TENON_ENDPOINTS, or of the cluster in the current folder.
-    private func parsedEndpoints() throws -> [Endpoint] {
+    package func parsedEndpoints() throws -> [Endpoint] {
         // An empty list comes from an unset variable of a script, which means another cluster.
         guard let endpointText else { return try Self.localEndpoints() }
         do {

@@ -30,6 +30,9 @@ package enum BusinessScenario: String, CaseIterable, Sendable {
     /// The number of clients. Each client has one operation in flight.
     var clients: Int { self == .burst ? 20 : 4 }
 
+    /// The most operations that all clients together start in a second.
+    var perSecondMax: Int { clients * (self == .burst ? 100 : 50) }
+
     /// Returns the pause between two operations of a client. In every other second, the clients of
     /// `burst` are ten times as fast.
     func pause(at now: Instant) -> Duration {
@@ -95,6 +98,8 @@ final class BusinessTally: Sendable {
 final class BusinessSuite: Sendable {
     private let loads: [any BusinessLoad]
     private let seed: UInt64
+    /// The factor by which the pauses of the clients are longer.
+    private let slowdown: Int
     private let isStopped = Atomic(true)
 
     /// The timeout of each call. It is shorter than the timeout of the drill's own load, so that
@@ -104,10 +109,12 @@ final class BusinessSuite: Sendable {
     /// - Parameters:
     ///   - prefixes: The key prefix of each home; an empty prefix if there are no homes.
     ///   - starts: The first keys of the loaded tablets.
+    ///   - perSecondMax: The most operations of all scenarios together.
     init(
         _ scenarios: [BusinessScenario], on store: any BusinessStore, run: String,
-        prefixes: [String], starts: [Bytes], seed: UInt64
+        prefixes: [String], starts: [Bytes], seed: UInt64, perSecondMax: Int = .max
     ) {
+        slowdown = 1 + (scenarios.reduce(0) { $0 + $1.perSecondMax } - 1) / perSecondMax
         self.seed = seed
         loads = scenarios.map { scenario in
             // A scan shows one version only within a tablet. The initial tablets begin at two-byte
@@ -157,7 +164,7 @@ final class BusinessSuite: Sendable {
                 load.tally.note(error)
             }
             // This sleep sets the pace of the client.
-            _ = try? await Task.sleep(for: load.scenario.pause(at: DrillClock.now))
+            _ = try? await Task.sleep(for: load.scenario.pause(at: DrillClock.now) * slowdown)
         }
     }
 

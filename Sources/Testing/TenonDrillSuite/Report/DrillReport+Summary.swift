@@ -26,6 +26,7 @@ extension DrillReport {
             .init("Load", "\(configuration.operationsPerSecond) operations/s"),
             .init("Linearizability", linearizability), .init("History SHA-256", historySha256),
         ]
+        summary.commands = (commands ?? []).map(\.summary)
         summary.rounds = roundsTable
         summary.notes = notes
         if rounds.count > 1 {

@@ -14,7 +14,8 @@ struct DrillCommand: AsyncParsableCommand {
               tenon drill run leader-kill --rounds 10 --report leader-kill.json
             """,
         subcommands: [
-            DrillList.self, DrillRun.self, DrillCheck.self, DrillInject.self, DrillClear.self,
+            DrillList.self, DrillRun.self, DrillFinish.self, DrillCheck.self, DrillInject.self,
+            DrillClear.self,
         ])
 }
 
@@ -41,6 +42,7 @@ struct DrillList: ParsableCommand {
         } else {
             let rows = DrillPlan.all.map { [$0.name, $0.summary] }
             print(TextTable(header: ["drill", "fault"], rows: rows))
+            print("To drill a deployed cluster with your own fault, use `tenon drill run custom`.")
         }
     }
 }

@@ -46,10 +46,18 @@ struct FaultOptions: ParsableArguments {
             let directory = try await client.describe()
             let order = FaultOrder(
                 try fault(directory), milliseconds: try lasting.milliseconds("--for"))
+            var failure: TenonError?
             for target in try nodes(in: directory) {
-                try await client.injectFault(order, on: target.id)
-                print("\(target.name) is faulty now")
+                do throws(TenonError) {
+                    try await client.injectFault(order, on: target.id)
+                    print("\(target.name) is faulty now")
+                } catch {
+                    guard node == "all" else { throw error }
+                    Console.error("cannot inject the fault into \(target.name): \(error)")
+                    failure = error
+                }
             }
+            if let failure { throw failure.exitCode }
         }
     }
 

@@ -12,7 +12,7 @@ struct DrillRun: AsyncParsableCommand {
         commandName: "run",
         abstract: "Run a drill and report lost writes and interruptions.",
         discussion: """
-            The drill uses the cluster of --dir if it runs. Otherwise, the drill starts a temporary \
+            A built-in drill uses the local cluster of --dir or ./.tenon, or else a temporary \
             cluster. All nodes share one machine, so a drill shows nothing about the loss of its \
             power or kernel. The exit code is 1 if an acknowledged write is lost, or if an \
             interruption exceeds its bound.
@@ -23,6 +23,12 @@ struct DrillRun: AsyncParsableCommand {
             With `scenario NAME`, workloads of a bank run beside the load of the drill that --under \
             names: transfer, clearing, journal, queries, burst, end-of-day, or all of them.
 
+            The drill `custom` strikes the deployed cluster of --endpoints with your own commands. \
+            It refuses a loss that would stop a keyspace, and writes only to a temporary keyspace. \
+            The commands find the nodes in TENON_DRILL_NODES and TENON_DRILL_HOSTS.
+
+            --load and --check get TENON_ENDPOINTS, TENON_CERTS and TENON_KEYSPACE.
+
             With --negative-control, the nodes break one rule on purpose. The drill must then fail, \
             and the exit code is 0 if it does. This needs a special build, which \
             `deploy/drills/NAME --negative-control` makes.
@@ -31,9 +37,11 @@ struct DrillRun: AsyncParsableCommand {
               tenon drill run leader-kill --rounds 10 --report leader-kill.json
               tenon drill run city-loss --report city-loss.json
               tenon drill run scenario transfer --under city-loss
+              tenon drill run leader-kill --load ./my-app --check ./my-balances
+              tenon drill run custom --lose city=shanghai --fault ./cut.sh --heal ./mend.sh
             """)
 
-    @Argument(help: "The name of the drill: see `tenon drill list`.")
+    @Argument(help: "The name of the drill: custom, or see `tenon drill list`.")
     var name: String
 
     @Argument(
@@ -43,8 +51,8 @@ struct DrillRun: AsyncParsableCommand {
     @Option(help: "The drill that runs beside a scenario.")
     var under = "leader-kill"
 
-    @Option(help: "The number of rounds for each fault.")
-    var rounds = 3
+    @Option(name: .customLong("rounds"), help: "The number of rounds for each fault (default: 3).")
+    var givenRounds: Int?
 
     @Option(help: "Run only this fault, for example kill. A wrong name lists the faults.")
     var injection: String?
@@ -87,82 +95,32 @@ struct DrillRun: AsyncParsableCommand {
     @Option(help: "For `restore`: the size of the data (default: 256MiB).")
     var size: SizeOption?
 
-    @OptionGroup var folder: ClusterFolder
+    @Option(help: "The folder of a running local cluster (default: ./.tenon, if it runs).")
+    var dir: String?
+
     @OptionGroup var options: ClusterServeOptions
+    @OptionGroup(title: "Your application") var application: ApplicationOptions
+    @OptionGroup(title: "The drill custom") var custom: CustomDrillOptions
 
     @Flag(help: "Print JSON.")
     var json = false
 
-    func validate() throws {
-        guard let plan = DrillPlan.named(drill) else {
-            let known = DrillPlan.all.map(\.name).joined(separator: ", ")
-            throw ValidationError("drill \(drill) does not exist; the drills are: \(known)")
-        }
-        if name == DrillRun.suite, scenarios.isEmpty {
-            let known = BusinessScenario.allCases.map { "\($0.rawValue) (\($0.summary))" }
-            throw ValidationError("Name a scenario, or all: \(known.joined(separator: "; "))")
-        }
-        if name != DrillRun.suite, let extra = scenario {
-            throw ValidationError(
-                "\(extra) is not an argument of `run \(name)`. To run a scenario, use "
-                    + "`run scenario \(extra) --under \(name)`.")
-        }
-        guard (drill == DrillPlan.upgrade.name) == (previous != nil) else {
-            throw ValidationError(
-                "The drill upgrade, and no other, needs --previous. deploy/drills/upgrade builds "
-                    + "the program of the previous release.")
-        }
-        guard
-            name != DrillRun.suite
-                || ![DrillPlan.restore, .hotRange, .burst, .everything].map(\.name).contains(under)
-        else {
-            throw ValidationError("The drill \(under) has a load of its own.")
-        }
-        guard rounds > 0 else { throw ValidationError("--rounds must be at least 1.") }
-        if let injection, !plan.injections.map(\.rawValue).contains(injection) {
-            let known = plan.injections.map(\.rawValue).joined(separator: ", ")
-            throw ValidationError("\(drill) has no fault \(injection); its faults are: \(known)")
-        }
-        if let target, FaultTarget(rawValue: target) == nil {
-            throw ValidationError("--target must be leader, follower, all, dc or city.")
-        }
-        guard (seconds ?? 1) > 0, (minutes ?? 1) > 0, (minutes ?? 1) <= 600 else {
-            throw ValidationError("A fault must last from 1 s to 600 minutes.")
-        }
-        if planned(plan).isEmpty {
-            throw ValidationError("\(drill) has no rounds with this fault and target.")
-        }
-        if drill == DrillPlan.burst.name, minutes.map({ $0 * 60 }) ?? seconds ?? 0 > 600 {
-            throw ValidationError("A burst lasts at most 10 minutes: the drill keeps every answer.")
-        }
-        if drill == DrillPlan.everything.name,
-            (seconds ?? minutes ?? tablets) != nil || history != nil
-        {
-            throw ValidationError(
-                "everything takes no --seconds, --minutes, --tablets or --history: use --rounds.")
-        }
-        if negativeControl, !NegativeControl.isPossible {
-            throw ValidationError(
-                "--negative-control: this program cannot break its rules; build one with `swift "
-                    + "build -c release --product tenon --traits PlantedFaults --scratch-path "
-                    + ".build-planted`, as deploy/drills/NAME --negative-control does")
-        }
-    }
-
     /// The argument that replaces the name of a drill, as in `tenon drill run scenario transfer`.
-    private static let suite = "scenario"
+    static let suite = "scenario"
 
-    private var drill: String { name == DrillRun.suite ? under : name }
+    var rounds: Int { givenRounds ?? 3 }
+    var directory: String { dir ?? "./.tenon" }
+    var drill: String { name == DrillRun.suite ? under : name }
 
     /// The scenarios that run beside the load of the drill.
-    private var scenarios: [BusinessScenario] {
+    var scenarios: [BusinessScenario] {
         guard name == DrillRun.suite, let scenario else { return [] }
         if scenario == "all" { return BusinessScenario.allCases }
         return BusinessScenario(rawValue: scenario).map { [$0] } ?? []
     }
 
     /// The rounds that the options select.
-    private func planned(_ plan: DrillPlan) -> [PlannedRound] {
+    func planned(_ plan: DrillPlan) -> [PlannedRound] {
         let injections = plan.injections.filter {
             injection == nil || $0.rawValue == injection
         }
@@ -177,16 +135,16 @@ struct DrillRun: AsyncParsableCommand {
     }
 
     func run() async throws {
-        guard let plan = DrillPlan.named(drill) else { return }
-        if negativeControl { NegativeControl.plant(plan.control) }
+        try refuseExtraArgument()
         try await reportingClusterErrors {
+            guard !custom.dryRun else { return try await planCustom() }
             // If a signal ends the drill, the file must not show the result of an earlier run.
             var result = JUnitReport(name: title)
             try write(result)
             let start = ContinuousClock.now
             do {
                 try checkReportPath()
-                let outcome = try await outcome(of: plan)
+                let outcome = try await outcome()
                 result.verdict = outcome.verdict
                 (result.message, result.output) = (outcome.reason, outcome.text)
             } catch {
@@ -205,7 +163,7 @@ struct DrillRun: AsyncParsableCommand {
     }
 
     /// The verdict of a run, its reason, and the report for a person.
-    private typealias Outcome = (verdict: DrillVerdict, reason: String, text: String)
+    typealias Outcome = (verdict: DrillVerdict, reason: String, text: String)
 
     /// The name of the run in a JUnit file.
     private var title: String {
@@ -214,6 +172,13 @@ struct DrillRun: AsyncParsableCommand {
 
     private func write(_ result: JUnitReport) throws(ClusterError) {
         if let junit { try LocalFile.write(result.xml, to: junit) }
+    }
+
+    private func outcome() async throws -> Outcome {
+        guard let plan = DrillPlan.named(drill) else { return try await runCustom() }
+        if negativeControl { NegativeControl.plant(plan.control) }
+        try await claimCluster()
+        return try await outcome(of: plan)
     }
 
     /// Runs the drill. A negative control passes if its drill fails.
@@ -319,17 +284,17 @@ struct DrillRun: AsyncParsableCommand {
         of plan: DrillPlan, _ body: (LocalCluster) async throws -> DrillReport
     ) async throws -> DrillReport {
         if usesRunningCluster {
-            let cluster = try await LocalCluster.open(directory: folder.directory)
+            let cluster = try await LocalCluster.open(directory: directory)
                 .findingMissingNumbers()
             guard plan.topology == nil || cluster.layout.cities.count >= 1 else {
                 throw ClusterError.badSetting(
                     "\(plan.name) needs nodes that know where they stand: stop the cluster in "
-                        + "\(folder.directory) and start one with --topology FILE")
+                        + "\(directory) and start one with --topology FILE")
             }
             guard cluster.layout.takesFaults || !plan.needsOrders else {
                 throw ClusterError.badSetting(
                     "\(plan.name) needs nodes that accept faults: stop the cluster in "
-                        + "\(folder.directory), and start it with --enable-fault-injection")
+                        + "\(directory), and start it with --enable-fault-injection")
             }
             return try await withInterruptCleanUp {
                 cluster.resumeAll()
@@ -344,11 +309,7 @@ struct DrillRun: AsyncParsableCommand {
         return report
     }
 
-    private var usesRunningCluster: Bool {
-        // Neither an upgrade nor encryption can be undone.
-        previous == nil && drill != DrillPlan.keyRotation.name
-            && LocalCluster.runs(in: folder.directory)
-    }
+    private var usesRunningCluster: Bool { !needsOwnCluster && LocalCluster.runs(in: directory) }
 
     /// The folder of a temporary cluster.
     private var temporary: String {
@@ -390,6 +351,7 @@ struct DrillRun: AsyncParsableCommand {
     {
         var run = ScenarioRun(plan, rounds: planned(plan))
         run.workloads = scenarios
+        run.application = application.value
         run.earlier = earlier
         if let seed { run.seed = seed }
         run.historyPath = history
@@ -424,7 +386,7 @@ struct DrillRun: AsyncParsableCommand {
         }
         do {
             // The drill may have replaced nodes and certificates.
-            try await LocalCluster.open(directory: folder.directory).withClient {
+            try await LocalCluster.open(directory: directory).withClient {
                 try await filing.file(at: report, recordingWith: $0, note: Console.note)
             }
         } catch let error as TenonError {

@@ -1,0 +1,172 @@
+package import TenonClient
+import TenonCore
+import TenonOperations
+import TenonText
+package import TenonWire
+
+/// A drill of a deployed cluster, whose fault and repair are commands of the user.
+///
+///     check ─▶ claim the keyspace ─▶ load ─▶ check again ─▶ fault ─▶ repair ─▶ judge ─▶ drop
+///
+/// The drill is only a client. A cancellation skips to the repair and the drop.
+package struct DeployedDrill: Sendable {
+    /// The name on the command line.
+    package static let name = "custom"
+    /// The name of the temporary keyspace.
+    package static let keyspace = TemporaryKeyspace.name
+    /// The longest wait for a whole cluster before the fault.
+    static let healthPatience = Duration.seconds(10)
+
+    /// The places to lose, as `LEVEL=NAME`.
+    package var lose: [String] = []
+    /// The command of the fault; nil if a person causes it.
+    package var fault: String?
+    /// The command of the repair; nil if a person repairs.
+    package var heal: String?
+    /// The keyspace whose policy the drill copies.
+    package var like = "default"
+    /// The duration of the fault, from its confirmation.
+    package var seconds = 30
+    /// Operations per second. The scenarios together start at most as many again.
+    package var rate = 200
+    package var scenarios: [BusinessScenario] = []
+    /// The user's programs. Their timeout also holds for the fault and the repair.
+    package var application = UserApplication()
+    /// The longest wait for the loss.
+    package var detectTimeout = Duration.seconds(60)
+    /// The longest wait for a whole cluster after the repair.
+    package var recoveryTimeout = Duration.seconds(300)
+    package var seed = UInt64.random(in: 1...1 << 32)
+    package var historyPath: String?
+    /// The variables with which commands find the cluster.
+    package var variables: [String: String] = [:]
+    /// Receives the steps of the drill.
+    package var progress: @Sendable (String) -> Void = { _ in }
+
+    package init() {}
+
+    /// Receives requests to a person, warnings, and the output of commands.
+    var say: @Sendable (String) -> Void { application.say }
+
+    /// Returns whether all replicas of a tablet have the same data.
+    package typealias Comparison = @Sendable (TabletDescriptor, Directory) async throws -> Bool
+
+    /// The result of the checks before a drill.
+    package struct Plan: Encodable, Sendable {
+        private enum CodingKeys: String, CodingKey { case steps, warnings, variables }
+
+        let loss: PlannedLoss
+        let shape: TemporaryKeyspace
+        let steps: [String]
+        let warnings: [String]
+        let variables: [String: String]
+
+        /// The plan for a person.
+        package var text: String {
+            (steps + variables.map { "\($0)=\($1)" }.sorted() + warnings).joined(separator: "\n")
+        }
+    }
+
+    /// Throws if a drill of the cluster is running or unfinished.
+    package static func requireNone(on client: TenonClient) async throws {
+        try await DrillClaim.requireNone(client)
+    }
+
+    /// Checks that the drill is safe now, and changes nothing.
+    package func plan(on client: TenonClient) async throws -> Plan {
+        try await DrillClaim.requireNone(client)
+        let directory = try await ClusterHealth.awaitWhole(client, within: Self.healthPatience)
+            .directory
+        let loss = try PlannedLoss(lose, in: directory)
+        guard let model = directory.keyspace(named: like), !model.id.isSystem, !model.isDropped
+        else { throw InputError("--like \(like): name a keyspace of `tenon keyspace list`") }
+        try loss.requireSurvival(in: directory)
+        let shape = TemporaryKeyspace(like: model, logic: directory.logic.inForce)
+        let least = shape.starts.count * DeployedLoad.tabletRateMin
+        guard rate >= least else {
+            throw InputError("--rate \(rate) is too low to measure a gap: give at least \(least)")
+        }
+        do {
+            _ = try await client.keyspace(like).get(DrillClaim.key)
+        } catch let error as TenonError where error.kind == .denied {
+            throw InputError(
+                "a drill needs the role operator, and a role with "
+                    + "--allow '*:\(TemporaryKeyspace.prefix) read,write,scan'")
+        }
+        let steps = [
+            "cluster \(directory.cluster): all keyspaces survive the loss of \(loss.text)",
+            "load: \(rate) operations/s on \(Self.keyspace), like \(like)"
+                + (scenarios.isEmpty ? "" : "; the scenarios start at most as many again"),
+            "fault: \(fault ?? "by hand"), against \(loss.names) for \(seconds) s",
+            "repair: \(heal ?? "by hand")",
+        ]
+        return Plan(
+            loss: loss, shape: shape, steps: steps, warnings: Self.warnings(about: directory),
+            variables: variables.merging(loss.variables) { $1 })
+    }
+
+    private static func warnings(about directory: Directory) -> [String] {
+        var warnings: [String] = []
+        if !directory.safeguards.persons.isEmpty {
+            warnings.append(
+                "note: the two-person rule is on, so \(keyspace) stays until a second person "
+                    + "approves its drop")
+        }
+        if directory.encryption != nil, !directory.backups.isEmpty {
+            warnings.append(
+                "note: backups include \(keyspace) under a new key: run `tenon key export` again")
+        }
+        return warnings
+    }
+
+    /// Runs the drill. An error means that the drill has no verdict.
+    package func run(on client: TenonClient, comparing compare: @escaping Comparison) async throws
+        -> DeployedReport
+    {
+        let plan = try await plan(on: client)
+        plan.steps.forEach(progress)
+        plan.warnings.forEach(say)
+        var run = try DeployedRun(self, plan, client, compare)
+        return try await run.perform()
+    }
+
+    /// Ends an unfinished drill: runs ``heal`` if given, waits for a whole cluster, and drops the
+    /// keyspace. Returns false if there was no such drill.
+    package func finish(on client: TenonClient) async throws -> Bool {
+        guard let (record, version) = try await DrillClaim.find(client) else { return false }
+        progress("making sure that the drill has ended")
+        let claim = try await DrillClaim.inherit(record, at: version, client)
+        let renewal = claim.startRenewing()
+        defer { renewal.cancel() }
+        if record.needsRepair {
+            if heal != nil {
+                // The names come from the directory, because the record is not trusted.
+                let loss = try PlannedLoss(record.lose, in: try await client.describeAtLeader())
+                var variables = variables.merging(loss.variables) { $1 }
+                variables["TENON_DRILL_ID"] = record.id.filter { $0.isHexDigit || $0 == "-" }
+                let outcome = try await repair(loss, variables)
+                if let failure = outcome?.failure { throw InputError(failure) }
+            }
+            do {
+                _ = try await ClusterHealth.awaitWhole(client, within: recoveryTimeout)
+            } catch let error as ClusterHealth.Degraded {
+                throw InputError("\(error)\n\(record.advice)")
+            }
+        }
+        if try await !claim.release() { say("note: \(Self.keyspace) is still being dropped") }
+        return true
+    }
+
+    /// Runs the repair, or asks a person for it.
+    func repair(_ loss: PlannedLoss, _ variables: [String: String]) async throws -> ShellJob
+        .Outcome?
+    {
+        guard let heal else {
+            say("reconnect \(loss.names) now; the drill waits until all replicas have caught up")
+            return nil
+        }
+        let job = try ShellJob("heal", heal, variables: variables, outlivesDrill: true, say: say)
+        progress("running --heal, and waiting until all replicas have caught up")
+        return await job.finish(within: application.timeout)
+    }
+}

@@ -1,0 +1,183 @@
+import Foundation
+import TenonChecker
+import TenonCore
+package import TenonDrills
+import TenonOperations
+import TenonReports
+import TenonText
+import TenonWire
+
+/// The result of a ``DeployedDrill``, as the JSON of `--report`. Later versions only add fields.
+package struct DeployedReport: Encodable, Sendable {
+    private enum CodingKeys: String, CodingKey {
+        case drill, id, seed, operationsPerSecond, lose, lostNodes, modes, faultSeconds, gapSeconds
+        case writeRtoSeconds, acknowledged, refused, unknown, lost, stale, linearizability
+        case scenarios, commands, historySha256, notes, failures, passed, verdict
+    }
+
+    private let drill = DeployedDrill.name
+    private let id: String
+    private let seed: UInt64
+    private let operationsPerSecond: Int
+    private let lose: [String]
+    private var lostNodes: [String] = []
+    private var modes: [String] = []
+    private var faultSeconds = 0.0
+    private var gapSeconds = 0.0
+    private var writeRtoSeconds: Double?
+    private var acknowledged = 0
+    private var refused = 0
+    private var unknown = 0
+    /// Nil if the keys could not be read back.
+    private var lost: Int?
+    private var stale = 0
+    private var linearizability = ""
+    private var scenarios: [BusinessVerdict] = []
+    private var commands: [ShellJob.Outcome] = []
+    private var passed = true
+    /// The parts of the page that the fields above do not contain.
+    private var page: DrillSummary
+    var historySha256 = ""
+    var notes: [String] = []
+    /// The reasons for which the drill did not pass.
+    package private(set) var failures: [String] = []
+    package private(set) var verdict = DrillVerdict.passed {
+        didSet { passed = verdict == .passed }
+    }
+
+    init(_ drill: DeployedDrill, id: String, of loss: PlannedLoss, _ cluster: ClusterFacts) {
+        (self.id, seed, operationsPerSecond, lose) = (id, drill.seed, drill.rate, drill.lose)
+        page = DrillSummary(
+            drill: "\(DeployedDrill.name)-\(loss.level.name)", subject: "Loss of \(loss.text)",
+            verdict: .passed, failures: [])
+        (page.level, page.startedAt, page.cluster) = (loss.level, Date(), cluster)
+        if drill.fault == nil { notes.append("note: a person has caused and repaired the fault") }
+    }
+
+    /// Adds a check, which fails the drill if it has problems.
+    mutating func check(_ name: String, _ problems: [String], else detail: String = "") {
+        page.checks.append(
+            .init(
+                name: name, passed: problems.isEmpty,
+                detail: problems.isEmpty ? detail : problems.joined(separator: "; ")))
+        failures += problems
+        if !problems.isEmpty { verdict = .failed }
+    }
+
+    /// Judges the fault, and the commands of the user.
+    mutating func add(_ outage: Outage, _ application: [ShellJob.Outcome]) {
+        (lostNodes, modes, commands) = (
+            outage.lostNodes, outage.modes, outage.commands + application
+        )
+        faultSeconds = outage.period.length.seconds
+        check(
+            "Exactly the named nodes were lost, and the others served",
+            [outage.deviation].compactMap(\.self))
+        check("The cluster is whole again", [outage.damage].compactMap(\.self))
+        if !commands.isEmpty { check("All commands succeed", commands.compactMap(\.failure)) }
+    }
+
+    /// Judges the history of the load.
+    mutating func add(
+        _ recording: Recording, span: Range<Instant>, _ outage: Outage, _ plan: DeployedDrill.Plan
+    ) {
+        let directory = outage.before.directory.led(as: outage.before.statuses)
+        let (operations, tablets) = (recording.operations, plan.shape.tablets(in: directory))
+        (acknowledged, unknown) = (recording.writes(.ok), recording.writes(.unknown))
+        refused = recording.writes(.fail) + recording.unsent
+        stale = DrillMeasures.staleReads(in: operations).count
+        linearizability = RegisterCheck().verdict(of: operations).text
+        check(
+            "Reads are linearizable",
+            (stale > 0 ? ["\(stale) stale reads"] : [])
+                + (linearizability.hasPrefix("violated") ? [linearizability] : []),
+            else: linearizability)
+        addTimes(operations, Set(tablets.map(\.id)), span: span, fault: outage.period.lowerBound)
+        let led = tablets.count { plan.loss.ids.contains($0.leader) }
+        notes.append("note: \(plan.loss.names) led \(led) of the \(tablets.count) loaded tablets")
+        if verdict == .passed, plan.shape.isMissed(by: plan.loss.ids, in: directory) {
+            verdict = .inconclusive
+            failures.append("no loaded tablet had a voter on \(plan.loss.names)")
+        }
+        var homes: [TabletID: String] = [:]
+        for tablet in tablets {
+            homes[tablet.id] = directory.node(tablet.leader).map { $0.cityName ?? $0.name }
+        }
+        page.timeLine = TimeLine(
+            operations: operations, homes: homes,
+            claims: outage.claims.filter { homes[$0.key] != nil },
+            names: Dictionary(directory.nodes.map { ($0.id, $0.name) }) { one, _ in one },
+            span: span, fault: outage.period)
+    }
+
+    private mutating func addTimes(
+        _ operations: [HistoryOperation], _ tablets: Set<TabletID>, span: Range<Instant>,
+        fault: Instant
+    ) {
+        let gaps = RoundGaps(operations, tablets: tablets, load: span)
+        let (gap, bound) = (
+            gaps.longest(overlapping: fault..<span.upperBound).seconds, DeployedLoad.boundSeconds
+        )
+        gapSeconds = gap
+        // At a low rate, a short gap can pass for a flow of writes.
+        writeRtoSeconds = RecoveryTime.afterFault(
+            at: fault, until: span.upperBound, in: operations, tablets: tablets
+        ).map { max($0.seconds, gap) }
+        let problems = writeRtoSeconds.map {
+            $0 < bound ? [] : ["writes flowed again after \($0) s; the bound is \(bound) s"]
+        }
+        check("Writes flow again in time", problems ?? ["writes did not flow again"])
+    }
+
+    /// Judges the result of reading back.
+    mutating func add(lost writes: [HistoryOperation], at fault: Instant) {
+        lost = writes.count
+        page.rpoSeconds = DrillSummary.rpoSeconds(lost: writes, faultAt: fault)
+        check(
+            "No acknowledged write is lost",
+            writes.isEmpty ? [] : ["\(writes.count) acknowledged writes lost"])
+    }
+
+    /// Judges the scenarios.
+    mutating func add(_ verdicts: [BusinessVerdict]) {
+        scenarios = verdicts
+        for verdict in verdicts {
+            check(
+                "Scenario \(verdict.scenario)",
+                verdict.problems.map { "\(verdict.scenario): \($0)" },
+                else: "\(verdict.done) operations, \(verdict.checked) checks")
+        }
+    }
+
+    /// The content of the page and of the cluster's record.
+    package var summary: DrillSummary {
+        var page = page
+        (page.verdict, page.failures, page.notes) = (verdict, failures, notes)
+        (page.rtoSeconds, page.gapSeconds) = (writeRtoSeconds, gapSeconds)
+        page.gapBoundSeconds = DeployedLoad.boundSeconds
+        // Without the reading back, the page must claim no RPO.
+        if let lost { (page.acknowledged, page.lost) = (acknowledged, lost) }
+        page.stale = stale
+        (page.lostNodes, page.commands) = (lostNodes, commands.map(\.summary))
+        page.facts = [
+            .init("Load", "\(operationsPerSecond) operations/s on \(TemporaryKeyspace.name)"),
+            .init("Observed modes", modes.joined(separator: ", then ")), .init("Run", id),
+        ]
+        return page
+    }
+
+    /// The result for the terminal.
+    package var text: String {
+        let figures = [
+            "lost nodes: \(lostNodes.isEmpty ? "none" : lostNodes.joined(separator: ", "))",
+            "modes: \(modes.joined(separator: ", "))",
+            "gap \(gapSeconds) s, write RTO \(writeRtoSeconds.map { "\($0) s" } ?? "none")",
+            "writes: \(acknowledged) acknowledged, \(refused) refused, \(unknown) unknown",
+            "linearizability: \(linearizability)",
+        ]
+        let reason = passed ? "lost \(lost ?? 0), stale \(stale)" : failures.joined(separator: "; ")
+        let parts = [figures, scenarios.map(\.line), commands.map(\.line), notes]
+        return (parts.joined() + ["\(verdict.rawValue.uppercased()): \(reason)"])
+            .joined(separator: "\n")
+    }
+}

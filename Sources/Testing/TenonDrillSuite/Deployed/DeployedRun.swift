@@ -1,0 +1,147 @@
+import Foundation
+import TenonChecker
+import TenonClient
+import TenonCore
+import TenonDrills
+import TenonOperations
+import TenonReports
+import TenonText
+import TenonWire
+
+/// One run of a ``DeployedDrill``, from the claim of its keyspace to the drop.
+struct DeployedRun {
+    /// The longest wait for the replicas of the new keyspace.
+    private static let startPatience = Duration.seconds(60)
+
+    private let drill: DeployedDrill
+    private let plan: DeployedDrill.Plan
+    private let client: TenonClient
+    private let compare: DeployedDrill.Comparison
+    private let load: DeployedLoad
+    private let record: DrillClaim.Record
+    private var history: HistoryLog
+    /// The reason why the record must stay: the cluster has not recovered.
+    private var damage: String?
+
+    init(
+        _ drill: DeployedDrill, _ plan: DeployedDrill.Plan, _ client: TenonClient,
+        _ compare: @escaping DeployedDrill.Comparison
+    ) throws {
+        (self.drill, self.plan, self.client, self.compare) = (drill, plan, client, compare)
+        load = DeployedLoad(drill, in: plan.shape, client)
+        record = DrillClaim.Record(lose: drill.lose, heal: drill.heal)
+        history = try HistoryLog(path: drill.historyPath)
+    }
+
+    private var variables: [String: String] {
+        plan.variables.merging(["TENON_DRILL_ID": record.id]) { $1 }
+    }
+
+    /// Runs the drill, and cleans up in any case.
+    mutating func perform() async throws -> DeployedReport {
+        try Task.checkCancellation()
+        // A cancellation must not fall between the keyspace and its record.
+        let claim = try await Task { [record, plan, client] in
+            try await DrillClaim.make(record, plan.shape.settings, client)
+        }.value
+        let renewal = claim.startRenewing()
+        defer { renewal.cancel() }
+        do {
+            var report = try await measure(claim)
+            if let note = await cleanUp(claim) { report.notes.append(note) }
+            return report
+        } catch {
+            if let note = await cleanUp(claim) { drill.say(note) }
+            throw error
+        }
+    }
+
+    /// Drops the keyspace, also after a cancellation. Returns a note if the keyspace stays.
+    private func cleanUp(_ claim: DrillClaim) async -> String? {
+        let name = TemporaryKeyspace.name
+        if let damage {
+            return "note: \(name) stays, because \(damage); repair it, and run `tenon drill finish`"
+        }
+        do {
+            let isGone = try await Task { try await claim.release() }.value
+            return isGone ? nil : "note: \(name) is still being dropped"
+        } catch {
+            return "note: \(name) stays: \(error); then run `tenon drill finish`"
+        }
+    }
+
+    private mutating func measure(_ claim: DrillClaim) async throws -> DeployedReport {
+        try await plan.shape.split(client)
+        try await plan.shape.placeVoter(on: plan.loss, client)
+        _ = try await ClusterHealth.awaitWhole(client, within: Self.startPatience)
+        let facts = try await ClusterFacts(asking: client, keyspaces: [drill.like])
+        var report = DeployedReport(drill, id: record.id, of: plan.loss, facts)
+        let (variables, load, application) = (variables, load, drill.application)
+        let ((outage, span), outcomes) = try await application.run(variables: { variables }) {
+            job in
+            try await load.run { try await strike(claim, beside: job) }
+        }
+        let recording = load.takeRecording()
+        try history.append(recording.operations)
+        report.historySha256 = history.digest()
+        report.add(outage, outcomes)
+        report.add(recording, span: span, outage, plan)
+        drill.progress("reading everything back")
+        do {
+            try await checkData(recording.operations, outage, &report)
+        } catch {
+            // An error of a damaged cluster must not hide the failure that came first.
+            guard report.verdict == .failed else { throw error }
+            report.check("Reading back", ["the data could not be checked: \(error)"])
+        }
+        try Task.checkCancellation()
+        return report
+    }
+
+    /// Repeats the checks under load, and then runs the fault.
+    private mutating func strike(_ claim: DrillClaim, beside job: ShellJob?) async throws -> Outage
+    {
+        try await Task.sleep(for: load.calmTime)
+        try await load.requireWrites()
+        if let code = job?.poll() {
+            throw InputError(
+                "--load has ended with exit code \(code), so the drill causes no fault; the "
+                    + "command must run until its SIGTERM")
+        }
+        let patience = DeployedDrill.healthPatience
+        await plan.shape.placeLeader(
+            on: plan.loss, try await ClusterHealth.awaitWhole(client, within: patience), client)
+        let before = try await ClusterHealth.awaitWhole(client, within: patience)
+        guard try PlannedLoss(drill.lose, in: before.directory).variables == plan.loss.variables
+        else { throw InputError("the nodes of \(plan.loss.text) have changed: start again") }
+        try plan.loss.requireSurvival(in: before.directory)
+        try await claim.renew(needsRepair: true)
+        var outage = Outage(drill, of: plan.loss, before: before, variables: variables, client)
+        await outage.run(under: load, claim)
+        damage = outage.damage
+        if damage == nil { try? await claim.renew(needsRepair: false) }
+        try await Task.sleep(for: load.calmTime)
+        return outage
+    }
+
+    private func checkData(
+        _ operations: [HistoryOperation], _ outage: Outage, _ report: inout DeployedReport
+    ) async throws {
+        report.add(lost: try await load.lostWrites(in: operations), at: outage.period.lowerBound)
+        report.check("Each increment counts once", try await load.checkCounters())
+        report.add(try await load.checkScenarios())
+        guard damage == nil else { return }
+        var problems: [String] = []
+        let directory = try await client.describeAtLeader()
+        for tablet in plan.shape.tablets(in: directory) where try await !compare(tablet, directory)
+        {
+            // A replica may have moved meanwhile.
+            let newer = try await client.describeAtLeader()
+            if try await compare(newer.tablets.first { $0.id == tablet.id } ?? tablet, newer) {
+                continue
+            }
+            problems.append("the replicas of tablet \(tablet.id) differ")
+        }
+        report.check("All replicas have the same data", problems)
+    }
+}

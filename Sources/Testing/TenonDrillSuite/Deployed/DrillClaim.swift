@@ -1,0 +1,184 @@
+import Foundation
+import TenonClient
+import TenonCore
+import TenonText
+import TenonWire
+
+/// The ownership of the temporary keyspace, which excludes other drills on all machines.
+///
+/// Only one creation of the keyspace can succeed. Its creator stores a record there before any
+/// fault, and renews the record while it lives. The record never expires, because a killed drill
+/// may have left its fault. Only a conditional write passes the record to another owner.
+final class DrillClaim: Sendable {
+    /// The description of a drill for a later run. Anybody who may write the keyspace can change
+    /// it, so no text of it is ever run.
+    struct Record: Codable, Sendable {
+        var id = UUID().uuidString.lowercased()
+        /// The user, host and process that has started the drill.
+        var owner = "\(NSUserName())@\(ProcessInfo.processInfo.hostName), process \(getpid())"
+        var startedAt = Date().formatted(.iso8601)
+        var lose: [String]
+        var heal: String?
+        /// Whether the fault may be in force.
+        var needsRepair = false
+        /// A text that changes with each owner.
+        var token = ""
+
+        /// The message for a run that finds this record.
+        var advice: String {
+            var lines = [
+                "another drill is running or unfinished: the loss of "
+                    + "\(lose.joined(separator: " ")), started at \(startedAt) by \(owner)"
+            ]
+            if !needsRepair {
+                lines.append("it needs no repair; if it has ended, run `tenon drill finish`")
+            } else if let heal {
+                lines.append("its repair is: \(heal)")
+                lines.append(
+                    "if it has ended, check this command, and give it to "
+                        + "`tenon drill finish --heal COMMAND`")
+            } else {
+                lines.append("if it has ended, reconnect the nodes, and run `tenon drill finish`")
+            }
+            return lines.map(Self.printable).joined(separator: "\n")
+        }
+
+        /// Escapes the characters with which a command could hide a part of itself.
+        private static func printable(_ text: String) -> String {
+            text.unicodeScalars.map {
+                [.control, .format].contains($0.properties.generalCategory)
+                    ? $0.escaped(asASCII: true) : String($0)
+            }.joined()
+        }
+    }
+
+    /// The key of the record.
+    static let key = Bytes(TemporaryKeyspace.prefix + "record")
+    private static let renewalPause = Duration.seconds(1)
+    /// The time without a renewal after which a drill counts as ended. It outlasts an election.
+    private static let silence = Duration.seconds(10)
+    /// The longest wait for the end of a drop.
+    private static let dropTime = Duration.seconds(60)
+
+    private let client: TenonClient
+    private let record: Record
+    private let isTaken = Locked(false)
+
+    private var keyspace: Keyspace { client.keyspace(TemporaryKeyspace.name) }
+
+    private init(_ record: Record, _ client: TenonClient) {
+        var record = record
+        record.token = UUID().uuidString
+        (self.record, self.client) = (record, client)
+    }
+
+    /// Whether `tenon drill finish` has taken the record away.
+    var isLost: Bool { isTaken.withLock { $0 } }
+
+    /// Returns the record of a running or unfinished drill; nil if there is none.
+    static func find(_ client: TenonClient) async throws -> (record: Record, version: Version)? {
+        let name = TemporaryKeyspace.name
+        guard try await client.describeAtLeader().keyspace(named: name)?.isDropped == false else {
+            return nil
+        }
+        guard let value = try await client.keyspace(name).get(key),
+            let record = try? JSONDecoder().decode(Record.self, from: Data(value.bytes.array))
+        else {
+            throw InputError(
+                "the keyspace \(name) has no record of a drill: another drill is starting, or was "
+                    + "killed before its fault; if it stays so, and the data is not yours, run "
+                    + "`tenon keyspace drop \(name) --yes`")
+        }
+        return (record, value.version)
+    }
+
+    /// Throws if a drill is running or unfinished.
+    static func requireNone(_ client: TenonClient) async throws {
+        if let found = try await find(client) { throw InputError(found.record.advice) }
+    }
+
+    /// Creates the keyspace and the record.
+    static func make(_ record: Record, _ settings: KeyspaceSettings, _ client: TenonClient)
+        async throws -> DrillClaim
+    {
+        let version: Timestamp
+        do {
+            version = try await client.direct(
+                .createKeyspace(name: TemporaryKeyspace.name, settings))
+        } catch {
+            try await requireNone(client)
+            throw error
+        }
+        let claim = DrillClaim(record, client)
+        do {
+            await client.awaitDirectory(version, on: try await client.describeAtLeader().nodes)
+            try await claim.store(claim.record, if: .absent)
+        } catch {
+            _ = try? await client.direct(.dropKeyspace(name: TemporaryKeyspace.name))
+            throw error
+        }
+        return claim
+    }
+
+    /// Takes a record over, unless its drill still renews it.
+    static func inherit(_ record: Record, at version: Version, _ client: TenonClient) async throws
+        -> DrillClaim
+    {
+        let isRenewed = try await Polling.holds(within: silence, every: renewalPause) {
+            try await find(client)?.version != version
+        }
+        guard !isRenewed else {
+            throw InputError("the drill still runs: wait for its end, or send it SIGTERM")
+        }
+        let claim = DrillClaim(record, client)
+        try await claim.store(claim.record, if: .version(version))
+        return claim
+    }
+
+    /// Renews the record until the returned task is cancelled.
+    func startRenewing() -> Task<Void, any Error> {
+        Task {
+            while !isLost {
+                try await Task.sleep(for: Self.renewalPause)
+                try? await renew()
+            }
+        }
+    }
+
+    /// Writes the record again, with a new `needsRepair` if given. Throws unless this process
+    /// still owns the record.
+    func renew(needsRepair: Bool? = nil) async throws {
+        while true {
+            guard let value = try await keyspace.get(Self.key),
+                var stored = try? JSONDecoder().decode(Record.self, from: Data(value.bytes.array)),
+                stored.token == record.token
+            else {
+                isTaken.withLock { $0 = true }
+                throw InputError("another process has changed or deleted the drill's record")
+            }
+            stored.needsRepair = needsRepair ?? stored.needsRepair
+            do {
+                return try await store(stored, if: .version(value.version))
+            } catch let error as TenonError where error.kind == .conditionFailed {
+                continue
+            }
+        }
+    }
+
+    /// Drops the keyspace with the record. Returns false if the nodes or a backup still keep it.
+    ///
+    /// - Throws: the refusal of the directory, for example under a hold or the two-person rule.
+    func release() async throws -> Bool {
+        try await renew(needsRepair: false)
+        try await client.direct(.dropKeyspace(name: TemporaryKeyspace.name))
+        return try await Polling.holds(within: Self.dropTime, every: ClusterHealth.pause) {
+            try await client.describeAtLeader().keyspace(named: TemporaryKeyspace.name)?.isDropped
+                != true
+        }
+    }
+
+    private func store(_ record: Record, if condition: Condition) async throws {
+        let value = Bytes(Array(try JSONEncoder().encode(record)))
+        _ = try await keyspace.put(Self.key, value, if: condition)
+    }
+}

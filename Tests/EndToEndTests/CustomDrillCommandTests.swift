@@ -1,0 +1,96 @@
+import Foundation
+import Testing
+
+@Suite("The drill custom", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+struct CustomDrillCommandTests {
+    private struct Report: Decodable {
+        var lostNodes: [String]
+        var modes: [String]
+        var lost: Int
+        var failures: [String]
+    }
+
+    private let drill = ["drill", "run", "custom", "--lose", "node=n2"]
+
+    /// Returns the command that sends a signal to the node of the drill.
+    private func sending(_ signal: String, _ cluster: TestCluster) -> String {
+        #"read pid rest < "\#(cluster.folder)/$TENON_DRILL_NODES/pid" && kill -\#(signal) $pid"#
+    }
+
+    private func freezing(_ cluster: TestCluster) -> [String] {
+        drill + ["--fault", sending("STOP", cluster), "--heal", sending("CONT", cluster)]
+    }
+
+    private func hasKeyspace(_ cluster: TestCluster) async throws -> Bool {
+        try await cluster.succeed("keyspace", "list").contains("drill-temporary")
+    }
+
+    @Test func `an operator without real data drills a node, and only the check fails`()
+        async throws
+    {
+        try await TestCluster.with { cluster in
+            try await cluster.succeed(
+                "access", "role", "create", "drills", "--allow", "*:tenon-drill/ read,write,scan")
+            let run = try await cluster.client("olga", roles: "operator", "drills").tenon(
+                arguments: freezing(cluster) + [
+                    "--seconds", "1", "--scenario", "all", "--json", "--check", "echo no; exit 3",
+                ])
+            try #require(run.exitCode == 1, "\(run.errors)")
+            let report = try JSONDecoder().decode(Report.self, from: Data(run.output.utf8))
+            #expect(report.lostNodes == ["n2"] && report.lost == 0)
+            #expect(report.modes == ["normal", "node-lost", "normal"])
+            // Times depend on the machine.
+            let failures = report.failures.filter { !$0.hasPrefix("writes ") }
+            #expect(failures == ["--check has failed with exit code 3"])
+            #expect(try await !hasKeyspace(cluster))
+            #expect(try await cluster.succeed("scan") == "")
+        }
+    }
+
+    @Test func `a signal leads to the repair, and after SIGKILL the next run names it`()
+        async throws
+    {
+        try await TestCluster.with { cluster in
+            let fatal = try await cluster.tenon(arguments: drill + ["--lose", "node=n1"])
+            #expect(fatal.exitCode == 2 && fatal.errors.contains("would stop"))
+            for signal in [SIGINT, SIGKILL] {
+                let run = try RunningProcess(
+                    freezing(cluster) + ["--seconds", "600"], environment: cluster.environment)
+                defer { run.kill() }
+                try #require(await run.comesToSay("running --fault"))
+                #expect(try await cluster.failure("drill", "finish").contains("still runs"))
+                kill(run.pid, signal)
+                let result = await run.finish()
+                #expect((result.exitCode == 130) == (signal == SIGINT), "\(result.errors)")
+                #expect(try await hasKeyspace(cluster) == (signal == SIGKILL))
+            }
+            let next = try await cluster.tenon(arguments: drill)
+            #expect(next.exitCode == 2 && next.errors.contains(sending("CONT", cluster)))
+            #expect(try await cluster.cluster("status").contains("paused"))
+            try await cluster.succeed("drill", "finish", "--heal", sending("CONT", cluster))
+            #expect(try await cluster.tenon(arguments: drill + ["--dry-run"]).exitCode == 0)
+            #expect(try await !hasKeyspace(cluster))
+        }
+    }
+
+    @Test func `an injection reaches all nodes behind a dead one`() async throws {
+        try await TestCluster.with(options: ["enable-fault-injection"]) { cluster in
+            try await cluster.cluster("kill", "n1")
+            let run = try await cluster.tenon(
+                "drill", "inject", "disk", "--node", "all", "--for", "1s", "--stall", "1ms")
+            #expect(run.output == "n2 is faulty now\nn3 is faulty now\n" && run.exitCode != 0)
+        }
+    }
+
+    @Test(arguments: [
+        ("leader-kill --endpoints x", "takes no --endpoints"), ("leader-kill --nods 3", "--nods"),
+        ("leader-kill --dir /nowhere", "runs in /nowhere"), ("burst --dir /nowhere", "omit --dir"),
+        ("restore --load x", "of its own"), ("custom --lose node=n1 --fault x", "Give both"),
+        ("custom --lose node=n1 --dir x", "takes no --dir"),
+    ])
+    func `an option that the drill would ignore is refused`(line: String, hint: String) async throws
+    {
+        let run = try await Binary.run(["drill", "run"] + line.components(separatedBy: " "))
+        #expect(run.exitCode != 0 && run.errors.contains(hint), "\(run.errors)")
+    }
+}
