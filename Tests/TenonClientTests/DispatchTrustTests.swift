@@ -30,7 +30,8 @@ import Testing
         let credential = Credential(
             try #require(Holder(name)), serial: "01", issuedAt: WallTime(milliseconds: issuedAt))
         _ = stage.dispatch.identified(
-            link, incarnation: stage.dispatch.links[link].incarnation, as: credential)
+            link, incarnation: stage.dispatch.links[link].incarnation, as: credential, at: stage.now
+        )
         try stage.answer(question, .directory(directory))
         #expect(stage.closed.contains(link) != isAccepted)
     }

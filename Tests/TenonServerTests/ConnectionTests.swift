@@ -73,6 +73,32 @@ import Testing
     }
 
     @Test(arguments: [0, 2])
+    func `a tunnel leads only to a member, and counts as two clients`(ioThreads: Int) async throws {
+        try await withNode(ioThreads: ioThreads, clientsMax: 4) { port in
+            let first = try LoopbackClient(port: port)
+            let opening = TunnelRequest(to: NodeID(2)).opening()
+            let refused = try LoopbackClient(port: port, preface: opening) { _ in }
+            #expect(try Goodbye(from: refused.nextFrame().body).reason.contains("no member"))
+            let tunnelled = try LoopbackClient(port: port, tunnelTo: NodeID(1))
+            try put("big", Bytes([UInt8](repeating: 7, count: 1 << 20)), tunnelled)
+            #expect(throws: LoopbackClient.Failure.self) { try LoopbackClient(port: port) }
+            for client in [first, tunnelled] { _ = try client.ask(.status, tablet: .directory) }
+        }
+    }
+
+    @Test func `only a request that arrives slowly gets receipts`() {
+        var receipts = UploadReceipts()
+        let reads = [
+            (0, false), (60, false), (120, false), (180, false), (240, true), (360, false),
+        ]
+        let due = reads.filter { time, hadFrames in
+            receipts.noteRead(
+                hadFrames: hadFrames, incompleteBytes: 9, at: .zero + .milliseconds(time))
+        }
+        #expect(due.map(\.0) == [120, 360])
+    }
+
+    @Test(arguments: [0, 2])
     func `a peer is let in when there is no place for another client`(ioThreads: Int) async throws {
         try await withNode(ioThreads: ioThreads, clientsMax: 1) { port in
             let first = try LoopbackClient(port: port)
@@ -92,9 +118,9 @@ import Testing
         }
     }
 
-    @Test(arguments: [0, 2])
+    @Test(arguments: [(0, nil), (2, nil), (2, NodeID(1))])
     func `a client that reads nothing fills no memory, and gets every answer in the end`(
-        ioThreads: Int
+        ioThreads: Int, tunnelTo target: NodeID?
     )
         async throws
     {
@@ -103,7 +129,7 @@ import Testing
         try await withNode(ioThreads: ioThreads) { port in
             let writer = try LoopbackClient(port: port)
             try put("big", value, writer)
-            let reader = try LoopbackClient(port: port)
+            let reader = try LoopbackClient(port: port, tunnelTo: target)
             try reader.send(
                 Array(repeating: .get(key: "big", at: nil), count: readCount),
                 tablet: InitialDirectory.firstTablet)

@@ -21,14 +21,19 @@ final class LoopbackClient {
 
     private let descriptor: Int32
     private var decoder = FrameDecoder()
+    /// Cuts the bytes inside a tunnel into frames; nil without a tunnel.
+    private var inner: FrameDecoder?
     private var lastRequest: UInt64 = 0
     private(set) var clusterTime = Timestamp.zero
 
     /// Connects to a port of 127.0.0.1 and says hello as a client.
-    convenience init(port: Int) throws {
-        try self.init(port: port, preface: Preface.client) {
-            $0.frame(.clientHello) { ClientHello(cluster: .none, epoch: .first).encode(to: &$0) }
-        }
+    convenience init(port: Int, tunnelTo target: NodeID? = nil) throws {
+        let opening = target.map { TunnelRequest(to: $0).opening() } ?? []
+        try self.init(port: port, preface: opening) { _ in }
+        if target != nil { inner = FrameDecoder() }
+        var hello = ByteWriter()
+        hello.frame(.clientHello) { ClientHello(cluster: .none, epoch: .first).encode(to: &$0) }
+        try send(Preface.client + hello.take())
         while clusterTime == .zero { try take(welcome: try nextFrame()) }
     }
 
@@ -61,6 +66,7 @@ final class LoopbackClient {
 
     /// Sends bytes as they are.
     func send(_ bytes: [UInt8]) throws {
+        let bytes = inner == nil ? bytes : TunnelRequest.frames(carrying: bytes)
         var sent = 0
         while sent < bytes.count {
             let count = unsafe bytes.withUnsafeBytes { raw in
@@ -100,7 +106,12 @@ final class LoopbackClient {
     func nextFrame() throws -> Frame {
         var buffer = [UInt8](repeating: 0, count: 1 << 20)
         while true {
-            if let frame = try decoder.next() { return frame }
+            if let frame = try inner?.next() { return frame }
+            if let frame = try decoder.next() {
+                guard frame.kind == .tunnelData else { return frame }
+                inner?.append(frame.body.array)
+                continue
+            }
             let count = unsafe recv(descriptor, &buffer, buffer.count, 0)
             guard count > 0 else { throw Failure(reason: "nothing came: errno \(errno)") }
             decoder.append(Array(buffer[..<count]))

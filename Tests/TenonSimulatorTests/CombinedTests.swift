@@ -43,8 +43,14 @@ import Testing
         #expect(report.failure == nil)
         #expect(
             Set(Feature.allCases).subtracting(report.features) == [
-                .load, .quotas, .unevenCities, .nodeChanges,
+                .load, .quotas, .unevenCities, .nodeChanges, .tunnels,
             ])
+    }
+
+    @Test func `clients behind a load balancer pass all checks through tunnels`() throws {
+        let report = try run([.oneAddress: 1, .ledger: 1, .spanSeconds: 2])
+        #expect(report.failure == nil)
+        #expect(report.features.contains(.tunnels))
     }
 
     @Test func `cities of different sizes count as uneven`() throws {

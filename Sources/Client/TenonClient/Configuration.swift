@@ -5,14 +5,15 @@ internal import TenonWire
 package import TenonCore
 
 extension TenonClient {
-    /// Certificates, timeouts and limits of a client. The defaults suit clusters within one region.
+    /// Certificates, timeouts and limits of a client. The defaults suit round trips up to 300 ms.
     public struct Configuration: Sendable {
         /// The longest time for a call, including retries, unless the call has its own timeout.
         public var timeout: Duration = .seconds(5)
         /// The longest time to open a connection.
         public var connectTimeout: Duration = .seconds(1)
         /// The time without an answer after which the client asks whether a node is alive. After
-        /// twice this time, the client uses another node. Choose at least ten round trips.
+        /// twice this time, the client uses another node. A far node gets more time, by its
+        /// measured round trip. A long request or answer that still moves is no silence.
         public var silenceBound: Duration = .milliseconds(200)
         /// The pause before the first retry. Each further pause is about twice as long.
         public var retryPauseMin: Duration = .milliseconds(10)

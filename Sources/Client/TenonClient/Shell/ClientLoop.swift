@@ -201,7 +201,7 @@ final class ClientLoop: @unchecked Sendable {
     /// Performs the actions that ``Dispatch`` has decided.
     private func act(_ now: Instant) {
         if nextReload <= now { reloadCertificates() }
-        if dispatch.nextWake <= now, !isShutDown { dispatch.wake(at: now) }
+        if dispatch.nextWake <= now, !isShutDown { wake(now) }
         // A channel that closes calls this method again, so the effects are local.
         var effects = exchange(&spareEffects, with: Dispatch.Effects())
         dispatch.takeEffects(into: &effects)
@@ -222,6 +222,14 @@ final class ClientLoop: @unchecked Sendable {
             }
         }
         spareEffects = effects
+    }
+
+    private func wake(_ now: Instant) {
+        for link in channels.indices where dispatch.links[link].needsSocketReport {
+            guard let bytes = channels[link]?.unconfirmedBytes else { continue }
+            dispatch.socketHolds(bytes, on: link, at: now)
+        }
+        dispatch.wake(at: now)
     }
 
     private func flush(_ link: Int) {
@@ -265,9 +273,7 @@ final class ClientLoop: @unchecked Sendable {
             )
             .channelInitializer { channel in
                 channel.eventLoop.makeCompletedFuture {
-                    try self.addTLS(to: channel, link, incarnation)
-                    try channel.pipeline.syncOperations.addHandler(
-                        LinkHandler(loop: self, link: link, incarnation: incarnation))
+                    try self.addHandlers(to: channel, link, incarnation)
                 }
             }
             .connect(to: endpoint.host, port: endpoint.port, within: timeout, on: eventLoop)
@@ -275,15 +281,25 @@ final class ClientLoop: @unchecked Sendable {
             .whenComplete { self.connected(link, incarnation, $0) }
     }
 
-    private func addTLS(to channel: any Channel, _ link: Int, _ incarnation: Int) throws {
+    private func addHandlers(to channel: any Channel, _ link: Int, _ incarnation: Int) throws {
+        let pipeline = channel.pipeline.syncOperations
+        if let target = dispatch.links[link].tunnelTarget {
+            try addTLS(to: channel) { self.dispatch.distrust(of: $0) }
+            try pipeline.addHandler(TunnelHandler(to: target))
+        }
+        try addTLS(to: channel) {
+            self.dispatch.identified(link, incarnation: incarnation, as: $0, at: ClientLoop.now)
+        }
+        try pipeline.addHandler(LinkHandler(loop: self, link: link, incarnation: incarnation))
+    }
+
+    /// - Parameter distrust: returns the reason to refuse a certificate; nil to accept it.
+    private func addTLS(to channel: any Channel, distrust: @escaping (Credential) -> String?) throws
+    {
         guard let credentials = certificates?.credentials else { return }
         let session = try TLSSession(.client, credentials, at: certificateTime())
         let handler = TLSHandler(connecting: session) { peer throws(SecurityError) in
-            if let problem = self.dispatch.identified(
-                link, incarnation: incarnation, as: peer.credential)
-            {
-                throw SecurityError(problem)
-            }
+            if let problem = distrust(peer.credential) { throw SecurityError(problem) }
         }
         try channel.pipeline.syncOperations.addHandler(handler)
     }

@@ -22,6 +22,8 @@ struct Attempts {
     /// The largest number of redirections in a row without a pause. The bound prevents a busy loop
     /// between two nodes that name each other as leader.
     static let redirectionsMax = 3
+    /// The number of short pauses while no leader is known. They cover a normal election.
+    private static let pausesOfElection = 16
 
     let isWrite: Bool
     /// Whether an attempt of a write may have run. This value never returns to false, because a
@@ -85,6 +87,8 @@ struct Attempts {
         case .notLeader where isLeaderKnown && redirections < Attempts.redirectionsMax:
             redirections += 1
             return .again
+        case .notLeader where pauses < Attempts.pausesOfElection:
+            return .pause(min(nextPause(policy, &random), max(policy.shortest, policy.longest / 2)))
         case .notLeader, .unavailable:
             return .pause(nextPause(policy, &random))
         case .overloaded:

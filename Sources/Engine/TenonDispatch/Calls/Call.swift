@@ -220,6 +220,9 @@ struct PendingCall {
     /// after this request, the call fails. Nil while nothing is missing.
     var neededDirectory: Int?
     var attempts: Attempts
+    /// The silent connections that still carry an unanswered attempt. A second copy on one of them
+    /// could only arrive after the first.
+    var carriers: [(link: Int, incarnation: Int)] = []
 
     /// Fills an unused slot with `call`, and leaves an empty call behind.
     mutating func begin(_ call: inout Call, for owner: Owner) {
@@ -247,6 +250,7 @@ struct PendingCall {
         call.vacate()
         (session, stage, isScout, neededDirectory) = (nil, .unrouted, false, nil)
         if !asked.isEmpty { asked = [] }
+        if !carriers.isEmpty { carriers = [] }
     }
 }
 

@@ -36,13 +36,21 @@ extension Dispatch {
         _ chunk: [UInt8], on link: Int, incarnation: Int, at now: Instant
     ) {
         guard links[link].incarnation == incarnation else { return }
-        links[link].heard(at: now)
+        let wasSuspected = links[link].isSuspected
+        links[link].watch.heard(at: now)
+        if wasSuspected {
+            chooseLink(of: links[link].node)
+            routeQueuedCalls(after: link, at: now)
+        }
         links[link].decoder.append(chunk)
         do {
             while links[link].incarnation == incarnation,
                 let frame = try links[link].decoder.next()
             {
                 try handle(frame, on: link, at: now)
+            }
+            if links[link].decoder.pendingBytes >= Dispatch.longFrameBytes {
+                links[link].watch.downloaded(at: now)
             }
         } catch let breach as Breach {
             switch breach {
@@ -62,9 +70,23 @@ extension Dispatch {
 
     /// Marks a link as failed, and takes away its calls.
     private mutating func fail(_ link: Int, _ problem: String, at now: Instant) {
+        let (node, wasDoubtful) = (links[link].node, links[link].isDoubtful)
+        let isAwaited = (0..<pending.capacity).contains { pending[$0].stage == .queued(link: link) }
         links[link].failed(problem, at: now, pausing: settings.reconnects, &random)
-        if let node = links[link].node { routes.forget(leader: node) }
+        chooseLink(of: node)
+        if links[link].node != node { chooseLink(of: links[link].node) }
+        // The calls of a doubtful link have already tried the other paths.
+        if isAwaited, !wasDoubtful { reach(node, at: now) }
+        if let node, otherPath(to: node, than: link) == nil { routes.forget(leader: node) }
         moveCalls(from: link, at: now)
+    }
+
+    /// Returns a link to a node that answers or may soon answer.
+    private func otherPath(to node: NodeID, than link: Int) -> Int? {
+        links.indices.first {
+            $0 != link && links[$0].node == node && !links[$0].isSuspected
+                && (links[$0].isOpening || links[$0].isAnswering)
+        }
     }
 
     /// Moves the calls of a link to other nodes, because the link's node is gone or silent. A call
@@ -72,11 +94,22 @@ extension Dispatch {
     mutating func moveCalls(from link: Int, keepsCallsToNode: Bool = false, at now: Instant) {
         let complaint =
             links[link].isSuspected
-            ? "\(links[link].endpoint) does not answer" : links[link].complaint
+            ? "\(links[link].endpoint) does not answer" : links.complaint(about: link)
         for slot in 0..<pending.capacity where pending.isUsed(slot) {
             guard pending[slot].stage.link == link else { continue }
             let isForNode = if case .node = pending[slot].call.route { true } else { false }
             if isForNode, keepsCallsToNode { continue }
+            if pending[slot].isSent {
+                if links[link].state == .ready {
+                    pending[slot].carriers.append((link, links[link].incarnation))
+                }
+            } else if case .node(let node) = pending[slot].call.route,
+                let other = otherPath(to: node, than: link)
+            {
+                pending[slot].stage = .queued(link: other)
+                if links[other].isAnswering { route(slot, at: now) }
+                continue
+            }
             let delay =
                 pending[slot].isSent
                 ? pending[slot].attempts.lost(complaint, pausing: settings.pauses, &random)
@@ -123,13 +156,19 @@ extension Dispatch {
         if let holder = links[link].credential?.holder, holder != .node(welcome.node) {
             throw .refused("\(holder) may not act as node \(welcome.node)")
         }
+        if let target = links[link].tunnelTarget, target != welcome.node {
+            throw .refused("its tunnel leads to node \(welcome.node), not to node \(target)")
+        }
         cluster = welcome.cluster
         epoch = welcome.epoch
         clock.welcome(welcome.clusterTime, at: now)
-        links[link].welcomed(by: welcome.node)
-        for slot in 0..<pending.capacity where pending.isUsed(slot) {
-            if pending[slot].stage == .queued(link: link) { route(slot, at: now) }
-        }
+        let expected = links[link].node
+        links[link].welcomed(welcome, at: now)
+        chooseLink(of: welcome.node)
+        if expected != welcome.node { chooseLink(of: expected) }
+        routeQueuedCalls(after: link, at: now)
+        // The leaders are probably among the other endpoints, and so is a later epoch (Rule C10).
+        if !routes.hasDirectory { openUntriedLinks(at: now) }
     }
 
     private mutating func answered(
@@ -137,7 +176,11 @@ extension Dispatch {
     ) throws(Breach) {
         if case .directory(let directory) = answer { install(directory, at: now) }
         // The answer can be late: the call may have ended.
-        guard let slot = pending.find(id) else { return }
+        guard let slot = pending.find(id) else {
+            if id == Dispatch.pingID { links[link].watch.answered(at: now) }
+            if id == Frame.receiptID { links[link].watch.uploaded(at: now) }
+            return
+        }
         guard pending[slot].call.accepts(answer) else {
             throw .garbage("an answer of the wrong kind")
         }
@@ -145,6 +188,8 @@ extension Dispatch {
             // A late refusal of an earlier attempt says nothing about the current attempt.
             if pending[slot].stage == .sent(link: link) {
                 refused(slot, refusal, by: link, at: now)
+            } else {
+                pending[slot].carriers.removeAll { $0.link == link }
             }
             return
         }
@@ -189,6 +234,7 @@ extension Dispatch {
         switch refusal.reason {
         case .notLeader:
             isLeaderKnown = learn(refusal.leader, of: pending[slot].call.route, from: link)
+            if !isLeaderKnown { reach(refusal.leader, at: now) }
             // The leader may have joined the cluster after the client received the directory.
             if refusal.leader != NodeID(0), self.link(of: refusal.leader) == nil,
                 now >= nextLookUp
@@ -228,6 +274,10 @@ extension Dispatch {
             // The refusal names no usable leader. The refusing node does not serve the call, so the
             // client forgets it as leader. If other answers named a third node, keep that node.
             if let known = links[asked].node { forget(known, of: tablet) }
+            return false
+        }
+        guard !links[link].isDoubtful else {
+            routes.learn(leader: leader, of: tablet)
             return false
         }
         found(leader: leader, of: tablet)

@@ -17,7 +17,9 @@ extension Dispatch {
             else { continue }
             let isLeader = routes.leader(at: tabletIndex) == replica.node
             let isAvoided = pending[slot].call.avoided.contains(replica.node)
-            let doubt = (links[link].isSuspected ? 2 : 0) + (isAvoided ? 1 : 0)
+            let doubt =
+                (links[link].isDoubtful ? 4 : 0) + (isAvoided ? 2 : 0)
+                + (links[link].isTunnel ? 1 : 0)
             let rank = (doubt, replica.distance, isLeader ? 1 : 0, random.next())
             if best.map({ rank < $0.rank }) ?? true { best = (link, rank) }
         }

@@ -80,6 +80,7 @@ extension Dispatch {
         } else {
             pending[slot].stage = .queued(link: link)
             open(link, at: now)
+            if links[link].isDoubtful { reach(links[link].node, at: now) }
         }
     }
 
@@ -149,6 +150,7 @@ extension Dispatch {
         adopt(directory)
         closeDistrustedLinks(at: now)
         openLinksToNewNodes(at: now)
+        retryDirectPaths(at: now)
         setRefresh(at: now)
     }
 
@@ -156,54 +158,31 @@ extension Dispatch {
     /// for a handshake then (Docs/Design/Tablets.md). After a failure, the next directory causes
     /// another attempt.
     private mutating func openLinksToNewNodes(at now: Instant) {
-        for link in links.indices where links[link].isNew && links[link].isMember {
+        for link in links.indices where links[link].isNew && links[link].isChosen {
             open(link, at: now)
         }
     }
 
     /// Routes by `directory` from now on, even if it is older than the known directory.
     package mutating func adopt(_ directory: Directory) {
-        forgetOldAddresses(before: directory)
         let highestKnown = routes.directory == nil ? nil : routes.highestNode
         routes.install(directory, near: settings.locality)
         effects.hasNewDirectory = true
-        for link in links.indices { links[link].isMember = false }
-        for node in directory.nodes {
-            // Without a valid address, the client cannot connect to the node.
-            guard let endpoint = HostAndPort(node.address) else { continue }
-            let known =
-                links.firstIndex { $0.node == node.id }
-                ?? links.firstIndex { $0.node == nil && $0.endpoint == endpoint }
-            let link = known ?? links.count
-            if known == nil { links.append(Link(endpoint: endpoint)) }
-            links[link].node = node.id
-            links[link].isMember = true
-            if let highestKnown, node.id > highestKnown { links[link].isNew = !node.isWitness }
+        links.assignAddresses(of: directory.nodes)
+        for link in links.indices where links[link].node.flatMap({ directory.node($0) }) == nil {
+            links[link].isChosen = false
         }
-    }
-
-    /// Separates each node that has moved from its old links, so that it gets a link to its new
-    /// address.
-    private mutating func forgetOldAddresses(before directory: Directory) {
-        for link in links.indices {
-            guard let id = links[link].node, let old = routes.directory?.node(id),
-                let new = directory.node(id), old.address != new.address,
-                links[link].endpoint != HostAndPort(new.address)
-            else { continue }
-            links[link].node = nil
+        for node in directory.nodes {
+            links.choose(for: node.id)
+            if let highestKnown, node.id > highestKnown, let link = link(of: node.id) {
+                links[link].isNew = !node.isWitness
+            }
         }
     }
 
     /// Returns the slots of the calls that wait for a directory.
     func unroutedCalls() -> [Int] {
         (0..<pending.capacity).filter { pending.isUsed($0) && pending[$0].stage == .unrouted }
-    }
-
-    /// Opens a link, unless the link is open, is being opened, or pauses after a failure.
-    private mutating func open(_ link: Int, at now: Instant) {
-        guard links[link].openIfNeeded(at: now) else { return }
-        effects.connects.append(link)
-        wakeNoLater(than: now + Dispatch.watchInterval)
     }
 
     private mutating func target(
@@ -225,7 +204,7 @@ extension Dispatch {
                 return .unknown(CallError(.invalid, .notApplied, "there is no tablet \(tablet)"))
             }
             return firstTarget(of: slot, tablet: tabletIndex, now)
-                ?? chooseLeader(at: tabletIndex, deadline, now)
+                ?? chooseLeader(at: tabletIndex, for: slot, deadline, now)
         case .part(let tablet, let generation):
             guard routes.hasDirectory else { return .directory }
             guard let tabletIndex = routes.index(of: tablet),
@@ -265,7 +244,7 @@ extension Dispatch {
         if pending[slot].call.mayBeStale, let link = nearest(at: tabletIndex, for: slot, at: now) {
             return .link(link, header(deadline, tablet: tabletIndex, now))
         }
-        return chooseLeader(at: tabletIndex, deadline, now)
+        return chooseLeader(at: tabletIndex, for: slot, deadline, now)
     }
 
     /// Returns the next step of a call to the tablet's leader. If the leader is unknown or does not
@@ -273,12 +252,18 @@ extension Dispatch {
     /// the request and names the leader. Each ``RouteTable/scoutInterval``, one call becomes a
     /// scout, and the others wait.
     private mutating func chooseLeader(
-        at tabletIndex: Int, _ deadline: Instant, _ now: Instant
+        at tabletIndex: Int, for slot: Int, _ deadline: Instant, _ now: Instant
     ) -> Target {
-        if let node = routes.leader(at: tabletIndex), let link = link(of: node),
-            links[link].isUsable(at: now), !links[link].isSuspected
-        {
-            return .link(link, header(deadline, tablet: tabletIndex, now))
+        if let node = routes.leader(at: tabletIndex), let link = link(of: node) {
+            if links[link].isUsable(at: now), !links[link].isDoubtful {
+                return .link(link, header(deadline, tablet: tabletIndex, now))
+            }
+            // As a scout, a long request would cross the line twice.
+            if pending[slot].call.byteCount >= Dispatch.longFrameBytes, links[link].isOpening,
+                !links[link].isSuspected
+            {
+                return .link(link, header(deadline, tablet: tabletIndex, now))
+            }
         }
         guard routes.takeScout(at: tabletIndex, now) else {
             return .leaderless(tablet: tabletIndex)
@@ -291,43 +276,15 @@ extension Dispatch {
         return .scout(link, header(deadline, tablet: tabletIndex, now))
     }
 
-    private func only(_ node: NodeID, _ deadline: Instant, _ now: Instant) -> Target {
+    private mutating func only(_ node: NodeID, _ deadline: Instant, _ now: Instant) -> Target {
+        if let link = link(of: node), !links[link].isPromising { reach(node, at: now) }
         guard let link = link(of: node) else {
             return .unknown(CallError(.invalid, .notApplied, "there is no node \(node)"))
         }
         guard links[link].isUsable(at: now) else {
-            return .failure(CallError(.unavailable, .notApplied, links[link].complaint))
+            return .failure(CallError(.unavailable, .notApplied, links.complaint(about: link)))
         }
         return .link(link, header(deadline, tablet: nil, now))
-    }
-
-    /// Returns the link to a node. A link to a member of the newest directory comes first.
-    func link(of node: NodeID) -> Int? {
-        links.firstIndex { $0.node == node && $0.isMember } ?? links.firstIndex { $0.node == node }
-    }
-
-    /// Returns a usable link. Members of the directory come first, then nodes that answer, then
-    /// the nodes in `preferred`. Between equal links, the client takes turns.
-    private mutating func anyLink(preferring preferred: [NodeID] = [], at now: Instant) -> Int? {
-        // If most members are gone, the directory may be old, and its last member may be removed.
-        let failed = links.count { $0.isMember && (!$0.problem.isEmpty || $0.isSuspected) }
-        let memberRank = failed * 2 > links.count(where: \.isMember) ? 0 : 4
-        var best: Int?
-        var bestRank = 0
-        for step in 1...links.count {
-            let index = (cursor + step) % links.count
-            guard links[index].isUsable(at: now) else { continue }
-            let health =
-                1 + (links[index].isMember ? memberRank : 0) + (links[index].isSuspected ? 0 : 2)
-                + (links[index].isOpening ? 0 : 1)
-            let rank = 2 * health + (preferred.contains { $0 == links[index].node } ? 1 : 0)
-            if rank > bestRank {
-                best = index
-                bestRank = rank
-            }
-        }
-        if let best { cursor = best }
-        return best
     }
 
     private func header(
@@ -348,7 +305,7 @@ extension Dispatch {
 
     /// The reasons why no node can be reached, for an error message.
     var reachingNobody: String {
-        let complaints = links.prefix(5).map(\.complaint)
+        let complaints = links.filter { !$0.isTunnel }.prefix(5).map(\.complaint)
         return "no node answers: " + complaints.joined(separator: "; ")
     }
 }

@@ -5,6 +5,7 @@ extension Dispatch {
     /// Writes a call's request into the outbox of its link. A write gets its session with the first
     /// attempt, because the client may not know the cluster's time earlier.
     mutating func send(_ slot: Int, _ header: RequestHeader, on link: Int, at now: Instant) {
+        if !pending[slot].carriers.isEmpty, awaitEarlierAttempt(slot, on: link, at: now) { return }
         let id = pending.id(at: slot)
         var header = header
         if let context = pending[slot].call.context { header.trace = context.trace }
@@ -26,6 +27,16 @@ extension Dispatch {
         pending[slot].stage = .sent(link: link)
         pending[slot].call.firstLink = nil
         hasSent(on: link, at: now)
+    }
+
+    /// Lets a call wait for the attempt that a connection still carries. Returns false without one.
+    private mutating func awaitEarlierAttempt(_ slot: Int, on link: Int, at now: Instant) -> Bool {
+        guard let place = pending[slot].carriers.firstIndex(where: { $0.link == link }),
+            pending[slot].carriers.remove(at: place).incarnation == links[link].incarnation
+        else { return false }
+        pending[slot].stage = .sent(link: link)
+        hasSent(on: link, at: now)
+        return true
     }
 
     /// Returns the session of a write. Without a session, the write pauses or fails.
@@ -64,7 +75,7 @@ extension Dispatch {
     }
 
     private mutating func hasSent(on link: Int, at now: Instant) {
-        links[link].sent(at: now)
+        links[link].watch.sent(at: now)
         if !effects.flushes.contains(link) { effects.flushes.append(link) }
         wakeNoLater(than: now + Dispatch.watchInterval)
     }

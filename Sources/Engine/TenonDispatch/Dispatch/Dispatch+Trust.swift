@@ -7,15 +7,20 @@ extension Dispatch {
     ///
     /// - Returns: the reason why the client sends nothing on this link; nil if the node is
     ///   accepted.
-    package mutating func identified(_ link: Int, incarnation: Int, as credential: Credential)
+    package mutating func identified(
+        _ link: Int, incarnation: Int, as credential: Credential, at now: Instant
+    )
         -> String?
     {
         guard links[link].incarnation == incarnation else { return "the connection is closed" }
         links[link].credential = credential
+        // The hello leaves only now.
+        links[link].watch.asked(at: now)
         return distrust(of: credential)
     }
 
-    private func distrust(of credential: Credential) -> String? {
+    /// Returns the reason why a certificate belongs to no member; nil if the node is accepted.
+    package func distrust(of credential: Credential) -> String? {
         guard case .node(let node) = credential.holder else {
             return "\(credential.holder) may not act as a node"
         }
@@ -51,7 +56,9 @@ extension Dispatch {
     /// Ends all calls as `denied` if every known node has refused the client. Waiting for the
     /// deadline would only hide the reason.
     mutating func failCallsIfAllDeny() {
-        guard links.allSatisfy(\.isDenied), let reason = links.first?.problem else { return }
+        guard links.decisive.allSatisfy(\.isDenied), let reason = links.first?.problem else {
+            return
+        }
         for slot in 0..<pending.capacity where pending.isUsed(slot) {
             abandon(slot, .denied, reason)
         }
@@ -62,10 +69,11 @@ extension Dispatch {
     ///
     /// Most addresses must agree, because a stranger can take over one address during an outage.
     func replacement(ending call: Call) -> CallError? {
-        guard case .ask(.watch) = call.work, !links.contains(where: { $0.state == .ready })
+        guard case .ask(.watch) = call.work, !self.links.contains(where: { $0.state == .ready })
         else { return nil }
         // A goodbye has no code for its reason. Only another cluster names the client's cluster.
         let mark = "not \(cluster)"
+        let links = links.decisive
         let refusals = links.count { $0.isDenied || $0.problem.contains(mark) }
         guard refusals > links.count / 2 else { return nil }
         if let foreign = links.first(where: { $0.problem.contains(mark) }) {

@@ -21,9 +21,10 @@ extension Dispatch {
         }
         for link in owesAnswers.indices {
             watch(link, owesAnswers: owesAnswers[link], at: now)
+            if links[link].isTunnel, !owesAnswers[link] { closeIfNeedless(tunnel: link) }
         }
         let isWatching =
-            owesAnswers.contains(true) || links.contains { $0.isOpening || $0.isSuspected }
+            owesAnswers.contains(true) || links.contains { $0.isOpening || $0.watch.isPinged }
         if isWatching { wakeNoLater(than: now + Dispatch.watchInterval) }
         watchedAt = isWatching ? now : nil
         refreshDirectory(at: now)
@@ -33,11 +34,16 @@ extension Dispatch {
         }
     }
 
+    /// Takes the number of written bytes that the other host has not confirmed.
+    package mutating func socketHolds(_ bytes: Int, on link: Int, at now: Instant) {
+        links[link].watch.holds(bytes: bytes, at: now)
+    }
+
     /// Gives silent nodes more time if this wake is late, because the client could not read their
     /// answers.
     private mutating func excuseLinks(at now: Instant) {
         guard let watchedAt, now >= watchedAt + Dispatch.watchInterval * 2 else { return }
-        for link in links.indices { links[link].excuse(at: now) }
+        for link in links.indices { links[link].watch.excuse(at: now) }
     }
 
     private mutating func wake(_ slot: Int, _ hadNewLeaders: Bool, at now: Instant) {
@@ -74,14 +80,21 @@ extension Dispatch {
             usesTLS: settings.usesTLS)
         {
         case .none: break
+        case .bypass: bypass(link, at: now)
         case .ping: ping(link, at: now)
         case .suspect:
-            if let node = links[link].node { routes.forget(leader: node) }
+            if links[link].isOpening, !links[link].isTunnel { reach(links[link].node, at: now) }
+            chooseLink(of: links[link].node)
+            if !links.contains(where: { $0.node == links[link].node && $0.isAnswering }),
+                let node = links[link].node
+            {
+                routes.forget(leader: node)
+            }
             moveCalls(from: link, at: now)
             doubtDirectory(at: now)
         case .reclaim:
             let hasChoice = links.contains {
-                $0.isMember && $0.isUsable(at: now) && !$0.isSuspected
+                $0.isChosen && $0.isUsable(at: now) && !$0.isDoubtful
             }
             if hasChoice { moveCalls(from: link, keepsCallsToNode: true, at: now) }
         case .abandon: hangUp(link, "it does not answer", at: now)

@@ -80,6 +80,8 @@ package struct Dispatch {
     static let wakeDistance = TimeSpan.milliseconds(5)
     /// The largest capacity that an empty outbox reserves, in bytes.
     static let outboxBytesKept = 64 << 10
+    /// The size from which a request or an answer can keep a slow line busy, in bytes.
+    static let longFrameBytes = 64 << 10
     /// The request ID of every ping. No slot has this ID, so the answer to a ping completes no
     /// call.
     static let pingID = RequestID(UInt64.max)
@@ -127,7 +129,7 @@ package struct Dispatch {
         precondition(!endpoints.isEmpty, "a client of no endpoints")
         self.settings = settings
         random = SeededGenerator(seed: seed)
-        links = endpoints.map { Link(endpoint: $0) }
+        links = endpoints.map { Link(endpoint: $0, isGiven: true) }
         sessions = SessionAllocator(client: ClientID(using: &random))
         // Clients with equal lists begin with different nodes.
         cursor = Int(random.below(UInt64(endpoints.count)))
@@ -155,6 +157,7 @@ package struct Dispatch {
     /// Removes and returns the bytes to send on a link.
     package mutating func takeOutbox(of link: Int) -> [UInt8] {
         let bytes = links[link].outbox.take()
+        links[link].watch.wrote(bytes: bytes.count)
         // The next turn will probably send a similar amount. An outbox that grows from zero copies
         // its bytes about five times.
         links[link].outbox = ByteWriter(capacity: min(bytes.count, Dispatch.outboxBytesKept))

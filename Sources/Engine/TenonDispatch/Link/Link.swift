@@ -1,7 +1,7 @@
-internal import TenonCore
+package import TenonCore
 internal import TenonWire
 
-/// The client's connection to one node, as a state machine. `ClientLoop` owns the socket.
+/// One of the client's paths to a node, as a state machine. `ClientLoop` owns the socket.
 ///
 /// ```
 /// idle ── openIfNeeded ──▶ connecting ── connected ──▶ greeting ── welcomed ──▶ ready
@@ -26,6 +26,8 @@ package struct Link {
     /// The reaction to a node that owes answers and is silent.
     enum Silence: Hashable {
         case none
+        /// Look for other paths and nodes, because the connection is slow to open.
+        case bypass
         /// Ask the node for a sign of life.
         case ping
         /// Move the node's calls to other nodes, but keep the connection open.
@@ -36,15 +38,30 @@ package struct Link {
         case abandon
     }
 
-    /// The number of silence bounds after which the client closes a silent connection.
-    static let silenceBoundsMax = 25
+    /// The silence bounds after which a node without a welcome is suspected. Behind a near proxy,
+    /// a far node needs three round trips for its welcome.
+    private static let boundsOfGreeting = 6
+    /// The silence bounds after which the client gives up a TLS handshake.
+    private static let boundsOfHandshake = 25
+    /// The refused connections after which a firewall is as likely as an ended process.
+    private static let refusalsBeforeTunnel = 6
+    /// The pauses after a failed tunnel. Each attempt costs a healthy node a handshake.
+    private static let tunnelPauses = PausePolicy(
+        shortest: .milliseconds(200), longest: .seconds(1))
 
-    /// The address of the node.
-    package let endpoint: HostAndPort
+    /// The address to connect to. For a tunnel, this is the address of the entry.
+    package private(set) var endpoint: HostAndPort
+    /// Whether another node, the *entry*, carries the connection.
+    let isTunnel: Bool
+    /// Whether the program has named the endpoint.
+    let isGiven: Bool
+    /// The node that lists the endpoint in the directory, or the target of a tunnel. Nil for other
+    /// endpoints, such as a load balancer.
+    var owner: NodeID?
     /// The number of the node, from the directory or from the node's welcome; nil before both.
-    var node: NodeID?
-    /// Whether the client's newest directory contains the node; false before the first directory.
-    var isMember = false
+    private(set) var node: NodeID?
+    /// Whether the node is in the newest directory, and its calls use this link.
+    var isChosen = false
     /// Whether the node joined after the client's first directory, and has never welcomed the
     /// client.
     var isNew = false
@@ -55,9 +72,12 @@ package struct Link {
     package private(set) var incarnation = 0
     /// The reason of the last failure; empty when the link is ready.
     package private(set) var problem = ""
-    /// Whether the node owes answers but is silent. The client has moved its calls to other nodes,
-    /// and ignores refusals that name this node as leader.
-    private(set) var isSuspected = false
+    /// Whether any connection of this link was welcomed.
+    private(set) var wasWelcomed = false
+    /// Whether a tunnel can begin at the endpoint.
+    private(set) var offersTunnels = false
+    /// Judges the open connection.
+    var watch = SilenceWatch()
     /// The bytes to send. `ClientLoop` takes them at the end of each turn.
     var outbox = ByteWriter()
     /// Splits the received bytes into frames.
@@ -69,16 +89,65 @@ package struct Link {
     var credential: Credential?
     /// Whether the last connection ended because one end refused the other's certificate.
     var isDenied = false
-    /// The start of the present wait for an answer to a ping; nil if no ping is unanswered.
-    private var pingedSince: Instant?
-    /// Whether the node got extra time during this silence, because the client itself was delayed.
-    private var isExcused = false
-    /// The start of the node's silence; nil if the node owes no answer.
-    private var quietSince: Instant?
+    /// Whether a connection was silent or slow to open since the last welcome.
+    private var wasSilent = false
+    /// Whether the link is being opened because another link does not answer.
+    private var isDetour = false
+    /// The time that the socket needed to connect, which is at least one round trip.
+    private var connectSpan = TimeSpan.zero
+    /// The number of times that the present greeting has caused a suspicion.
+    private var suspicions = 0
 
-    init(endpoint: HostAndPort, node: NodeID? = nil) {
-        self.endpoint = endpoint
-        self.node = node
+    init(endpoint: HostAndPort, isGiven: Bool = false) {
+        (self.endpoint, self.isGiven, isTunnel) = (endpoint, isGiven, false)
+    }
+
+    init(tunnelTo target: NodeID, through entry: HostAndPort) {
+        (endpoint, isGiven, isTunnel) = (entry, false, true)
+        (owner, node) = (target, target)
+    }
+
+    /// The node to which the entry must carry the connection; nil for a direct link.
+    package var tunnelTarget: NodeID? { isTunnel ? owner : nil }
+
+    /// Whether ``Dispatch/socketHolds(_:on:at:)`` must run before the next wake.
+    package var needsSocketReport: Bool { watch.isPinged }
+
+    /// Whether the node owes answers but is silent. The client has moved its calls to other nodes,
+    /// and ignores refusals that name this node as leader.
+    var isSuspected: Bool { watch.suspectedSince != nil || suspicions > 0 }
+
+    /// Whether the link is open, and its node counts as alive.
+    var isAnswering: Bool { if case .ready = state { !isSuspected } else { false } }
+
+    /// Whether a call on this link would probably wait in vain.
+    var isDoubtful: Bool { isSuspected || wasSilent || isDetour }
+
+    /// Whether the link answers, or has not failed yet.
+    var isPromising: Bool { !isDoubtful && failures == 0 }
+
+    /// Whether the socket may end at another host than the node's.
+    var mayHaveProxy: Bool { isTunnel || owner != node }
+
+    /// Whether a tunnel to this link's node would only burden other nodes: the node answers, is
+    /// busy with handshakes, or has probably just ended, because its address refuses connections.
+    var makesTunnelNeedless: Bool {
+        guard !isAnswering, !mayHaveProxy else { return isAnswering }
+        if case .greeting = state, failures == 0 { return !isSuspected }
+        return wasWelcomed && !wasSilent && (1..<Link.refusalsBeforeTunnel).contains(failures)
+    }
+
+    /// Sets the node that the link leads to. Behind a load balancer, each connection has another.
+    mutating func assign(to node: NodeID?) {
+        if node != self.node { (self.node, isChosen) = (node, false) }
+    }
+
+    /// Sets the entry of a tunnel. After a failure, the next entry has its turn.
+    mutating func enter(atOneOf entries: [HostAndPort], _ random: inout SeededGenerator) {
+        guard !entries.isEmpty else { return }
+        let last = failures > 0 ? entries.firstIndex(of: endpoint) : nil
+        let place = last ?? Int(random.below(UInt64(entries.count)))
+        endpoint = entries[(place + 1) % entries.count]
     }
 
     /// Whether the link accepts calls now, because the link is open or can be opened.
@@ -88,12 +157,13 @@ package struct Link {
     }
 
     /// Starts to open the link for a call. Returns whether `ClientLoop` must open a socket.
-    mutating func openIfNeeded(at now: Instant) -> Bool {
+    mutating func openIfNeeded(asDetour isDetour: Bool, at now: Instant) -> Bool {
         switch state {
         case .connecting, .greeting, .ready: return false
         case .resting(let until) where now < until: return false
         case .idle, .resting:
             state = .connecting(since: now)
+            self.isDetour = isDetour
             incarnation += 1
             return true
         }
@@ -101,16 +171,21 @@ package struct Link {
 
     /// Writes the preface and the hello into the outbox, after the socket has opened.
     mutating func connected(_ hello: ClientHello, at now: Instant) {
-        guard case .connecting = state else { return }
+        guard case .connecting(let since) = state else { return }
+        connectSpan = now.since(since)
+        watch.asked(at: now)
         state = .greeting(since: now)
         outbox.raw(Preface.client)
         outbox.frame(.clientHello) { writer in hello.encode(to: &writer) }
     }
 
     /// Marks the link as ready, after the client has accepted the node's welcome.
-    mutating func welcomed(by node: NodeID) {
+    mutating func welcomed(_ welcome: ServerWelcome, at now: Instant) {
         state = .ready
-        self.node = node
+        assign(to: welcome.node)
+        watch.answered(at: now)
+        offersTunnels = welcome.offersTunnels && !isTunnel
+        (wasWelcomed, wasSilent, isDetour, suspicions) = (true, false, false, 0)
         failures = 0
         problem = ""
         isDenied = false
@@ -130,39 +205,20 @@ package struct Link {
     ) {
         self.problem = goodbye?.reason ?? problem
         isDenied = hasDenial
-        credential = nil
-        goodbye = nil
-        state = .resting(until: now + policy.pause(after: failures, &random))
+        wasSilent = wasSilent || isSuspected
+        close()
+        let pauses = isTunnel ? Link.tunnelPauses : policy
+        state = .resting(until: now + pauses.pause(after: failures, &random))
         failures += 1
+    }
+
+    /// Forgets the present connection.
+    mutating func close() {
+        state = .idle
         incarnation += 1
-        outbox = ByteWriter()
-        decoder = FrameDecoder()
-        quietSince = nil
-        pingedSince = nil
-        isExcused = false
-        isSuspected = false
-    }
-
-    /// Notes that a request is in the outbox, so the node owes an answer.
-    mutating func sent(at now: Instant) {
-        if quietSince == nil { quietSince = now }
-    }
-
-    /// Notes that bytes have arrived, so the node is alive.
-    mutating func heard(at now: Instant) {
-        if quietSince != nil { quietSince = now }
-        pingedSince = nil
-        isExcused = false
-        isSuspected = false
-    }
-
-    /// Gives the node a full silence bound again, because the client was delayed and may have read
-    /// nothing. A node gets this extra time only once per silence. Otherwise, a client that is
-    /// always delayed would never notice a dead node.
-    mutating func excuse(at now: Instant) {
-        guard pingedSince != nil, !isExcused else { return }
-        isExcused = true
-        pingedSince = now
+        (credential, goodbye, isDetour, suspicions) = (nil, nil, false, 0)
+        (outbox, decoder, watch) = (ByteWriter(), FrameDecoder(), SilenceWatch())
+        if let owner { assign(to: owner) }
     }
 
     /// Returns the reaction to the node's silence. `owesAnswers` states whether a call waits for an
@@ -170,35 +226,26 @@ package struct Link {
     mutating func checkSilence(owesAnswers: Bool, at now: Instant, bound: TimeSpan, usesTLS: Bool)
         -> Silence
     {
+        let waited: TimeSpan
         switch state {
-        case .connecting, .idle, .resting: return .none
+        case .idle, .resting: return .none
+        case .ready:
+            return watch.check(
+                owesAnswers: owesAnswers, mayHaveProxy: mayHaveProxy, boundMin: bound, at: now)
+        case .connecting(let since): waited = now.since(since)
         case .greeting(let since):
-            guard now >= since + bound * 2 else { return .none }
-            // The handshake may wait behind many others. A new connection would lose its place.
-            guard usesTLS, now < since + bound * Link.silenceBoundsMax else { return .abandon }
-            defer { isSuspected = true }
-            return isSuspected ? .none : .suspect
-        case .ready: break
+            // A tunnel has two handshakes, and the entry's own connection.
+            let paths = isTunnel ? 2 : 1
+            waited = now.since(min(now, since + connectSpan * 2))
+            if waited >= bound * Link.boundsOfHandshake { return .abandon }
+            if waited >= bound * (Link.boundsOfGreeting * paths * (suspicions + 1)) {
+                suspicions += 1
+                // The handshake may wait behind many others. A new connection would lose its place.
+                return usesTLS ? .suspect : .abandon
+            }
         }
-        guard owesAnswers || isSuspected || pingedSince != nil else {
-            quietSince = nil
-            return .none
-        }
-        guard let quietSince else {
-            self.quietSince = now
-            return .none
-        }
-        let quiet = now.since(quietSince)
-        if quiet >= bound * Link.silenceBoundsMax, isSuspected { return .abandon }
-        guard let pingedSince else {
-            guard quiet >= bound else { return .none }
-            self.pingedSince = now
-            return .ping
-        }
-        guard now.since(pingedSince) >= bound else { return .none }
-        self.pingedSince = now
-        guard !isSuspected else { return owesAnswers ? .reclaim : .none }
-        isSuspected = true
-        return .suspect
+        guard !wasSilent, waited >= bound * 5 / 4 else { return .none }
+        wasSilent = true
+        return .bypass
     }
 }

@@ -275,14 +275,20 @@ extension Node {
         return all.indices.last.map { all[$0].keyspace == .audit && all[$0].voters.isEmpty } == true
     }
 
+    /// Records the address of a tunnel's client. The target sees only the address of this node.
+    package func recordTunnel(of credential: Credential, to target: NodeID) {
+        recordLogin(of: Caller(credential), tunnelTo: target)
+    }
+
     /// Records a new connection of a client. Nodes connect only to join and to write the audit log.
-    func recordLogin(of caller: Caller) {
+    func recordLogin(of caller: Caller, tunnelTo target: NodeID? = nil) {
         guard audit.isEnabled, caller.node == nil else { return }
         caller.refresh(by: accessRules, at: clock.runningTime ?? WallTime(milliseconds: 0))
         var event = event("login", by: caller, detail: "certificate \(caller.credential.serial)")
         if caller.credential.token != nil {
             event.detail += " of \(caller.credential.holder), with a token"
         }
+        if let target { event.detail += ", tunnel to \(Holder.node(target))" }
         if caller.principal.problem != nil { event.outcome = .denied }
         if caller.rights.isEmpty {
             audit.appendUntrusted(event)

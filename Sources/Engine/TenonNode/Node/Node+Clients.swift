@@ -27,10 +27,16 @@ extension Node {
     private func welcome(_ client: ClientConnection, now: Instant) {
         let time = clock.agreed.timeForClients(at: now).map { Timestamp($0) }
         client.isTimeTold = time != nil
-        let welcome = ServerWelcome(
+        var welcome = ServerWelcome(
             version: client.version, cluster: formation.cluster ?? .none, node: id,
             epoch: identity.epoch, clusterTime: time ?? .zero)
+        welcome.offersTunnels = client.followsMerges
         touch(client, client.send(.serverWelcome) { welcome.encode(to: &$0) })
+    }
+
+    /// Whether `member` is another member of the cluster, and answers this node.
+    package func carriesTunnels(to member: NodeID, now: Instant) -> Bool {
+        cluster.directory.node(member) != nil && isFresh(member, now: now)
     }
 
     /// Sends the cluster's time to clients that connected before this node knew the time.

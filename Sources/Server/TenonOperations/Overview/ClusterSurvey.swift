@@ -59,6 +59,8 @@ actor ClusterSurveyor {
     private static let interval = Duration.seconds(1)
     /// The longest wait for a node. A page must show a silent node within 3 s.
     private static let timeout = Duration.milliseconds(900)
+    /// The longest additional wait for a far node that answers heartbeats.
+    private static let travelMax = Duration.milliseconds(1_200)
 
     private let client: TenonClient
     private var last: (startedAt: ContinuousClock.Instant, task: Task<ClusterSurvey, Never>)?
@@ -83,8 +85,12 @@ actor ClusterSurveyor {
     private func ask(_ reading: NodeReading, at time: WallTime) async -> ClusterSurvey {
         defer { isAsking = false }
         let members = reading.directory.nodes
+        let peers = reading.summary.peers.filter(\.isAnswering)
         let reports = await client.askEach(members) { [client] node throws(TenonError) in
-            try await client.report(of: node.id, timeout: Self.timeout)
+            let roundTrip = peers.first { $0.node == node.id }?.roundTripMicroseconds ?? 0
+            // A new connection and its first answer need four round trips.
+            let travel = min(Duration.microseconds(roundTrip) * 4, Self.travelMax)
+            return try await client.report(of: node.id, timeout: Self.timeout + travel)
         }
         sightings = sightings.filter { reading.directory.node($0.key) != nil }
         let nodes = zip(members, reports).map { node, result in

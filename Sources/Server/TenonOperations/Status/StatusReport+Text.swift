@@ -6,7 +6,10 @@ extension StatusReport {
     /// The report as text: the nodes, their problems, their space, and the replicas.
     package var table: String {
         let security = nodes.lazy.compactMap { $0.status?.security }.first ?? "unknown"
-        let problems = nodes.filter { $0.status == nil }.map { "\($0.node.name): \($0.problem)" }
+        let problems = nodes.filter { $0.status == nil }.map {
+            "\($0.node.name): \($0.problem)"
+                + (lost.contains($0.node.id) ? "" : "; the other nodes reach it")
+        }
         let holders = nodes.flatMap { $0.status?.tablets ?? [] }.holderLines
         let parts: [[String]] =
             [

@@ -1,5 +1,5 @@
 package import TenonClient
-import TenonCore
+package import TenonCore
 package import TenonWire
 
 /// The status reports of all nodes in a cluster.
@@ -23,7 +23,9 @@ package struct StatusReport: Sendable {
 
     package let nodes: [Node]
     package let encryption: EncryptionReport
-    /// The mode of the cluster, if the nodes that do not answer are lost; nil if unknown.
+    /// The nodes that the cluster itself has lost, whether or not they answer this client.
+    package let lost: Set<NodeID>
+    /// The mode of the cluster without the ``lost`` nodes; nil if unknown.
     let mode: ClusterMode?
     /// The highest applied index of each tablet. The lag of a replica is the distance to this
     /// index.
@@ -48,7 +50,8 @@ package struct StatusReport: Sendable {
     package init(_ nodes: [Node], in directory: Directory? = nil) {
         self.nodes = nodes
         encryption = EncryptionReport(directory?.encryption, nodes)
-        let down = Set(nodes.filter { $0.status == nil }.map(\.node.id))
+        let down = nodes.lost
+        lost = down
         mode = directory.map { down.isEmpty ? .normal : ClusterMode(TopologyCheck($0, down: down)) }
         var appliedMax: [TabletID: UInt64] = [:]
         for tablet in nodes.flatMap({ $0.status?.tablets ?? [] }) {

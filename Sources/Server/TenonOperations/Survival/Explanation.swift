@@ -293,9 +293,10 @@ extension Explanation {
 
     private func text(_ loss: Loss, _ part: Part) -> String {
         let left = part.voters.filter { loss.left.contains($0.id) }.map(\.name)
+        let names = left.isEmpty ? "no voter" : left.joined(separator: ", ")
         return
-            "loss of \(loss.domain): \(left.joined(separator: ", ")) left, \(loss.majority) needed: "
-            + loss.verdict.name
+            "loss of \(loss.domain): \(names) left, \(loss.majority) needed: "
+            + (loss.verdict == .gone ? "not survived" : loss.verdict.name)
             + (loss.verdict == .byOperator && !loss.mayLoseEntries ? ", no entry lost" : "")
             + carriersText(loss, part)
     }

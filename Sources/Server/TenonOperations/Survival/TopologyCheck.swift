@@ -86,9 +86,8 @@ package struct TopologyCheck: Sendable {
 
     /// Creates the check for the state in `report`. Silent nodes and missing replicas count as lost.
     package init(_ directory: Directory, as report: StatusReport) {
-        let down = report.nodes.filter { $0.status == nil }.map(\.node.id)
         let missing = MissingReplicas(directory, report.nodes.compactMap(\.status))
-        self.init(directory, down: Set(down), missing: missing)
+        self.init(directory, down: report.lost, missing: missing)
     }
 
     private static func unlabelled(_ topology: Topology) -> [String] {

@@ -298,7 +298,13 @@ final class NodeDriver: @unchecked Sendable {
 
     /// Bounds for the connections of clients, and for connections before their hello.
     var inbound: InboundBounds
-    var takesClients: Bool { clients.count < inbound.clientsMax }
+    var takesClients: Bool { clients.count + 2 * inbound.tunnels < inbound.clientsMax }
+
+    /// Returns the address at which a member has proved its identity; nil unless it answers there.
+    func provenAddress(of member: NodeID) -> SocketAddress? {
+        guard node.carriesTunnels(to: member, now: now) else { return nil }
+        return peerLinks[PeerLinkKey(node: member, stream: .consensus)]?.provenAddress
+    }
 
     func clientOpened(_ socket: Socket, hello: ClientHello, as credential: Credential)
         -> ConnectionID

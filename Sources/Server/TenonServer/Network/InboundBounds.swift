@@ -6,6 +6,8 @@
 struct InboundBounds {
     /// The largest number of connected clients.
     var clientsMax: Int
+    /// The number of open tunnels. Each has two descriptors, and so counts as two clients.
+    var tunnels = 0
     /// The largest number of connections before their hello.
     private let withoutHelloMax: Int
     /// The number of connections before their hello.

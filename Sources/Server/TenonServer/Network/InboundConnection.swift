@@ -20,6 +20,7 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
         case preface
         case clientHello
         case client(ConnectionID)
+        case tunnel(Tunnel)
         case peerHello
         case peer(NodeID, PeerStream, nonce: UInt64)
         case closed
@@ -31,15 +32,23 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
     private var readAt: Instant?
     /// The timer that ends the wait for the hello; nil before and after this wait.
     private var timeout: Scheduled<Void>?
-    /// Bytes of a client's incomplete frame that ``InboundBounds`` counts.
+    /// Bytes of a client's incomplete frame and tunnel that ``InboundBounds`` counts.
     private var countedBytes = 0
+    /// Bytes of the incomplete frame at the end of the last read.
+    private var incompleteBytes = 0
+    /// Nil unless the client's library expects receipts.
+    private var receipts: UploadReceipts?
 
     /// The certificate of the other end; nil with `--insecure`.
     private let peer: TLSPeer?
     /// Nil before the start and after the end.
     private var socket: Socket?
 
-    init(driver: NodeDriver, peer: TLSPeer?) {
+    /// The address at which this node has accepted the connection.
+    private let localAddress: SocketAddress?
+
+    init(driver: NodeDriver, peer: TLSPeer?, at localAddress: SocketAddress?) {
+        self.localAddress = localAddress
         self.driver = driver
         self.peer = peer
     }
@@ -51,11 +60,12 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
         case .frame(let frame):
             do { try receive(frame, socket) } catch { close("sent what is not ours: \(error)") }
         case .readEnded(let incompleteBytes):
-            readAt = nil
-            countIncompleteFrame(bytes: incompleteBytes)
+            self.incompleteBytes = incompleteBytes
+            endRead()
         case .malformed(let error): close("sent what is not ours: \(error)")
         case .sent:
             if case .client(let connection) = phase { driver.clientRead(connection, socket) }
+            if case .tunnel(let tunnel) = phase { tunnel.paceMember() }
         // Clients often disconnect with a reset, and the status reports broken links to peers.
         case .failed(let error): close("ended: \(error)", .debug)
         case .closed: ended(socket)
@@ -89,6 +99,10 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
         case .client(let connection):
             driver.inbound.incompleteFrameChanged(from: countedBytes, to: 0)
             driver.clientClosed(connection)
+        case .tunnel(let tunnel):
+            driver.inbound.incompleteFrameChanged(from: countedBytes, to: 0)
+            driver.inbound.tunnels -= 1
+            tunnel.close()
         case .peer(let node, let stream, _):
             driver.peerClosed(PeerLinkKey(node: node, stream: stream), socket)
         case .preface, .clientHello, .peerHello, .closed: break
@@ -98,10 +112,30 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
         driver.security?.forget(self)
     }
 
+    private func endRead() {
+        let framesAt = readAt.take()
+        if case .tunnel(let tunnel) = phase { tunnel.flush() }
+        countHeldBytes()
+        guard case .client(let connection) = phase else { return }
+        let isDue = receipts?.noteRead(
+            hadFrames: framesAt != nil, incompleteBytes: incompleteBytes, at: framesAt ?? driver.now
+        )
+        if isDue == true, !isCutOff { driver.send(.done, to: Frame.receiptID, on: connection) }
+    }
+
+    /// Whether an injected fault separates this node from its clients.
+    private var isCutOff: Bool { driver.faults?.clientCut.isActive == true }
+
     /// Counts the received part of a client's frame, and closes the connection if the frames of all
     /// clients need too much memory.
-    private func countIncompleteFrame(bytes: Int) {
-        guard case .client = phase, bytes != countedBytes else { return }
+    private func countHeldBytes() {
+        var bytes = incompleteBytes
+        switch phase {
+        case .client: break
+        case .tunnel(let tunnel): bytes += tunnel.heldBytes
+        default: return
+        }
+        guard bytes != countedBytes else { return }
         let before = countedBytes
         countedBytes = bytes
         if !driver.inbound.incompleteFrameChanged(from: before, to: countedBytes) {
@@ -153,6 +187,12 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
                 return close("no longer speaks for node \(node)", .debug)
             }
             driver.peerSent(frame, from: node, stream, now: timeRead())
+        case .tunnel(let tunnel):
+            guard frame.kind == .tunnelData else { throw unexpected(frame) }
+            guard !isCutOff else { return close("is cut off by an injected fault", .debug) }
+            tunnel.carry(frame.body)
+        case .clientHello where frame.kind == .tunnelRequest:
+            openTunnel(to: try TunnelRequest(from: frame.body).target, socket)
         case .clientHello:
             guard frame.kind == .clientHello else { throw unexpected(frame) }
             let hello = try ClientHello(from: frame.body)
@@ -161,6 +201,7 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
                 return close("is one client too many")
             }
             endHelloWait()
+            if hello.followsMerges { receipts = UploadReceipts() }
             var credential = peer?.credential ?? .insecure
             if hello.token != .empty { credential.token = hello.token.revealed.sha256 }
             phase = .client(driver.clientOpened(socket, hello: hello, as: credential))
@@ -175,6 +216,22 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
         case .preface, .closed:
             preconditionFailure("a frame in a phase that has none")
         }
+    }
+
+    private func openTunnel(to target: NodeID, _ socket: Socket) {
+        guard driver.takesClients else { return close("is one client too many") }
+        endHelloWait()
+        // A load balancer can choose the target itself as the entry.
+        let address = target == driver.nodeID ? localAddress : driver.provenAddress(of: target)
+        guard let address, !isCutOff else {
+            let reason = "node \(driver.nodeID) reaches no member with the number \(target)"
+            return socket.close(after: Goodbye(reason: reason).framed())
+        }
+        let tunnel = Tunnel(for: socket) { self.countHeldBytes() }
+        phase = .tunnel(tunnel)
+        driver.inbound.tunnels += 1
+        if let peer { driver.node.recordTunnel(of: peer.credential, to: target) }
+        tunnel.connect(to: address, on: driver.loop)
     }
 
     private func welcome(_ hello: PeerHello, _ socket: Socket) {

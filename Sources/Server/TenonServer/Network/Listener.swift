@@ -56,7 +56,7 @@ struct Listener: Sendable {
         try channel.syncOptions?.setOption(.recvAllocator, value: ReadPortion.largeReads)
         let handler = SocketHandler(
             .incoming, session: arrival?.session,
-            owner: InboundConnection(driver: driver, peer: arrival?.peer),
+            owner: InboundConnection(driver: driver, peer: arrival?.peer, at: channel.localAddress),
             on: driver.sockets.loop(of: channel))
         try channel.pipeline.syncOperations.addHandler(handler)
     }

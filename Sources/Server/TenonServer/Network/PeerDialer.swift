@@ -137,6 +137,9 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
             }
     }
 
+    /// The address of the peer; nil while the link is down.
+    var provenAddress: SocketAddress? { isUp ? socket?.remoteAddress : nil }
+
     /// Ends the link. The node gets no further events, because another dialer may replace this one.
     func stop() {
         isStopped = true

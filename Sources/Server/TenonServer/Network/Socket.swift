@@ -67,6 +67,9 @@ final class Socket: @unchecked Sendable {
     /// Lets input collect for `span`, unless the reads are large already.
     func pause(for span: TimeSpan) { order(.pause(.nanoseconds(Int64(span.nanoseconds)))) }
 
+    /// Stops or continues the reading of an incoming connection.
+    func holdInput(_ isHeld: Bool) { order(.holdInput(isHeld)) }
+
     /// Gives an incoming connection the settings of a link between nodes.
     func becomePeerLink() { order(.becomePeerLink) }
 

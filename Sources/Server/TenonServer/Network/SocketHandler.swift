@@ -14,6 +14,7 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     enum Command: Sendable {
         case send([UInt8])
         case pause(TimeAmount)
+        case holdInput(Bool)
         case becomePeerLink
         case close(lastBytes: [UInt8]?)
     }
@@ -46,6 +47,7 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     private var dropsInput = false
     private var portion = ReadPortion()
     private var isPaused = false
+    private var isHeld = false
 
     /// Nil for an incoming connection, and after the end.
     private var stalls: StallWatch?
@@ -193,6 +195,9 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
                 stalls?.watch()
                 reportProgress()
             case .pause(let span): pause(for: span)
+            case .holdInput(let isHeld):
+                self.isHeld = isHeld
+                updateReading()
             case .becomePeerLink:
                 try SilenceBound.peer.apply(to: outlet.channel)
                 session?.keepBuffers()
@@ -250,7 +255,7 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     /// Stops or continues the reading. A client that reads no answers may send no requests.
     private func updateReading() {
         guard direction == .incoming else { return }
-        let isReading = reportTimer == nil && !isPaused
+        let isReading = reportTimer == nil && !isPaused && !isHeld
         // This fails only on a closed channel, on which no more bytes arrive.
         try? outlet?.channel.syncOptions?.setOption(.autoRead, value: isReading)
     }

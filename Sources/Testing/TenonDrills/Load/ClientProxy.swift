@@ -243,7 +243,14 @@ package final class ClientProxy: Sendable {
     /// Returns the body that the client receives; nil if the answer is lost. Directories are never
     /// lost.
     private func passed(_ frame: Frame) -> Bytes? {
-        guard frame.kind == .answer else { return frame.body }
+        if frame.kind == .serverWelcome, var welcome = try? ServerWelcome(from: frame.body) {
+            // A tunnel would hide its requests from the history.
+            welcome.offersTunnels = false
+            var writer = ByteWriter()
+            welcome.encode(to: &writer)
+            return Bytes(writer.take())
+        }
+        guard frame.kind == .answer, frame.id != Frame.receiptID else { return frame.body }
         if case .directory(let directory)? = try? Answer(from: frame.body) {
             return rewritten(directory)
         }

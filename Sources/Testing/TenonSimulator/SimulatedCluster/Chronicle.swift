@@ -42,6 +42,9 @@ struct Chronicle {
         }
     }
 
+    /// Notes an answer that has come through a tunnel.
+    mutating func noteTunnel() { seen.insert(.tunnels) }
+
     /// Returns the features of a run that has ended with these marks, hosts and rooms.
     func features(marks: [Mark], hosts: [SimulatedHost], rooms: [KeyRoom]) -> [Feature] {
         var all = seen.union(Chronicle.marks.filter { marks.contains($0.mark) }.map(\.feature))

@@ -106,6 +106,9 @@ final class ClientLink {
     /// Bytes of answers that the node has sent and the client has not read.
     var unreadBytes: Int { toClient.held.reduce(0) { $0 + $1.count } }
 
+    /// Bytes of requests that a network cut holds back.
+    var heldBytes: Int { toNode.held.reduce(0) { $0 + $1.count } }
+
     private func reportUnread() {
         if !isReading { cluster.observer?.held(unreadBytes, on: process.host) }
         process.node.clientUnread(

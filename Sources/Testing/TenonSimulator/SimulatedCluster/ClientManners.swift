@@ -15,6 +15,8 @@ package struct ClientManners: Hashable, Sendable {
     /// Whether a border can lie between the keys of a call. A read then covers only its first
     /// ``TabletPart``, and a write ends as invalid. Keys must have no padding.
     package var expectsBorders = false
+    /// Whether every second client reaches the nodes only through a load balancer.
+    package var hasBalancer = false
     /// The padding of keys and values on their way to the nodes.
     package var stretch = Stretch()
 

@@ -61,7 +61,9 @@ package final class SimulatedClient {
         self.manners = manners
         stretch = manners.stretch
         draws = SeededGenerator(seed: cluster.options.seed ^ UInt64(number) << 32)
-        loop = SimulatedClientLoop(cluster, isEager: manners.isEager, seed: draws.next())
+        loop = SimulatedClientLoop(
+            cluster, isEager: manners.isEager, hasBalancer: manners.hasBalancer && number % 2 == 1,
+            seed: draws.next())
         loop.intercept = { [weak self] in self?.intercept($0, from: $1) }
     }
 
@@ -111,7 +113,7 @@ package final class SimulatedClient {
         var call =
             generation.map { Self.call(body, route: .part(tablet, $0), deadline: deadline) }
             ?? part?.call(deadline: deadline) ?? makeCall(body, tablet: tablet, deadline: deadline)
-        (call.firstLink, call.isRepeated) = (firstLink, isRepeated)
+        (call.firstLink, call.isRepeated) = (loop.hasBalancer ? nil : firstLink, isRepeated)
         loop.submit(call) { [weak self] end in
             guard let self else { return }
             writtenKeys = nil

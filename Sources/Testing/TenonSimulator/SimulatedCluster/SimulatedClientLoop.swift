@@ -1,16 +1,22 @@
 internal import TenonCore
 internal import TenonDispatch
+internal import TenonNode
 internal import TenonWire
 
 /// The connections and the timer of a ``Dispatch`` under virtual time. `ClientLoop` in TenonClient
 /// does the same with sockets.
 ///
-/// The endpoints are all hosts, so a host's rank is the index of a link to the host. One call is
-/// under way at a time. The timer rests between calls, so an idle client costs no events.
+/// Without a load balancer, the endpoints are all hosts, and a host's rank is the index of its link.
+/// One call is under way at a time.
+/// The timer rests between calls, so an idle client costs no events.
 final class SimulatedClientLoop {
     private unowned let cluster: SimulatedCluster
     private var dispatch: Dispatch
     private var connections: [Int: ClientLink] = [:]
+    /// The process that carries each tunnel.
+    private var entries: [Int: SimulatedProcess] = [:]
+    /// Whether the client reaches only a load balancer, which gives each connection to any node.
+    let hasBalancer: Bool
     private var timerAt = Instant.distantFuture
     private var draws: SeededGenerator
     private var waiting: (id: RequestID, completion: (CallEnd) -> Void)?
@@ -23,16 +29,19 @@ final class SimulatedClientLoop {
     private static let connectTimeout = TimeSpan.seconds(1)
     /// The percentage of connections to an unreachable host that fail only at the timeout.
     private static let timeoutPercent: UInt64 = 10
+    private static let balancer = HostAndPort(host: "balancer", port: 7501)
     private static let eagerPauses = PausePolicy(
         shortest: .milliseconds(5), longest: .milliseconds(30))
 
-    init(_ cluster: SimulatedCluster, isEager: Bool, seed: UInt64) {
+    init(_ cluster: SimulatedCluster, isEager: Bool, hasBalancer: Bool, seed: UInt64) {
+        self.hasBalancer = hasBalancer
         self.cluster = cluster
         draws = SeededGenerator(seed: seed)
         var settings = Dispatch.Settings()
         if isEager { (settings.pauses, settings.reconnects) = (Self.eagerPauses, Self.eagerPauses) }
         dispatch = Dispatch(
-            endpoints: cluster.hosts.map(\.endpoint), settings: settings, seed: draws.next())
+            endpoints: hasBalancer ? [Self.balancer] : cluster.hosts.map(\.endpoint),
+            settings: settings, seed: draws.next())
     }
 
     /// The request ID of the call under way; nil between calls.
@@ -54,13 +63,13 @@ final class SimulatedClientLoop {
 
     /// Performs the actions that ``Dispatch`` has decided.
     private func act() {
-        if dispatch.nextWake <= cluster.now { dispatch.wake(at: cluster.now) }
+        if dispatch.nextWake <= cluster.now { wake() }
         let effects = dispatch.takeEffects()
         for link in effects.closes { close(link) }
         for link in effects.connects { connect(link) }
         for link in effects.flushes {
             let bytes = dispatch.takeOutbox(of: link)
-            if !bytes.isEmpty { connections[link]?.sendToNode(bytes) }
+            if !bytes.isEmpty, !isTunnelBroken(link) { connections[link]?.sendToNode(bytes) }
         }
         for ended in effects.completions {
             let (id, end) = (ended.id, ended.result)
@@ -70,6 +79,13 @@ final class SimulatedClientLoop {
             call.completion(end)
         }
         armTimer()
+    }
+
+    private func wake() {
+        for link in dispatch.links.indices where dispatch.links[link].needsSocketReport {
+            dispatch.socketHolds(connections[link]?.heldBytes ?? 0, on: link, at: cluster.now)
+        }
+        dispatch.wake(at: cluster.now)
     }
 
     private func armTimer() {
@@ -87,9 +103,10 @@ final class SimulatedClientLoop {
 
     private func connect(_ link: Int) {
         let incarnation = dispatch.links[link].incarnation
-        let endpoint = dispatch.links[link].endpoint
-        let host = cluster.hosts.first {
-            $0.endpoint == endpoint || $0.address == "\(endpoint.host):\(endpoint.port)"
+        var host = host(at: dispatch.links[link].endpoint)
+        if let target = dispatch.links[link].tunnelTarget {
+            entries[link] = host?.process
+            host = host.flatMap { self.host(of: target, behind: $0) }
         }
         guard let host, let process = host.process, isReachable(host) else {
             let isSilent =
@@ -107,6 +124,35 @@ final class SimulatedClientLoop {
         } closed: { [weak self] in
             self?.disconnected(link, incarnation, "connection reset")
         }
+    }
+
+    private func host(at endpoint: HostAndPort) -> SimulatedHost? {
+        guard hasBalancer else {
+            return cluster.hosts.first { $0.endpoint == endpoint || $0.address == "\(endpoint)" }
+        }
+        let running = cluster.hosts.filter { $0.process != nil }
+        return endpoint == Self.balancer && !running.isEmpty ? draws.pick(running) : nil
+    }
+
+    /// Returns the host at which a tunnel ends; nil if its entry refuses it.
+    private func host(of target: NodeID, behind entry: SimulatedHost) -> SimulatedHost? {
+        guard isReachable(entry), let node = entry.node,
+            node.id == target
+                || node.carriesTunnels(to: target, now: entry.clock.local(at: cluster.now))
+        else { return nil }
+        return cluster.hosts.first { $0.node?.id == target }
+    }
+
+    /// Whether a tunnel has lost its entry, or the way between its entry and its target. It then
+    /// stays silent, so the client must notice the loss.
+    private func isTunnelBroken(_ link: Int) -> Bool {
+        guard dispatch.links[link].tunnelTarget != nil else { return false }
+        guard let entry = entries[link], let target = connections[link]?.process.host else {
+            return true
+        }
+        let way = Way(from: entry.host.id, to: target.id)
+        if entry.host.process !== entry || cluster.cuts.contains(way) { entries[link] = nil }
+        return entries[link] == nil
     }
 
     private func isReachable(_ host: SimulatedHost) -> Bool {
@@ -131,7 +177,8 @@ final class SimulatedClientLoop {
 
     private func received(_ frame: Frame, from host: SimulatedHost, _ link: Int, _ incarnation: Int)
     {
-        guard dispatch.links[link].incarnation == incarnation else { return }
+        guard dispatch.links[link].incarnation == incarnation, !isTunnelBroken(link) else { return }
+        if hasBalancer, frame.id == callID, entries[link] != nil { cluster.chronicle.noteTunnel() }
         let replacement = frame.kind == .answer ? intercept(frame, host) : nil
         var writer = ByteWriter()
         writer.frame(frame.kind, id: frame.id) {

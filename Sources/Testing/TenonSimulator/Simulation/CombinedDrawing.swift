@@ -29,7 +29,7 @@ struct CombinedDrawing {
     private static let surroundings: [Choice] = [
         (.innerCuts, 70, [1]), (.admissionWindow, 40, [8, 2_048]), (.tablets, 40, [1, 3]),
         (.cities, 40, [113, 113, 122, 112]), (.spares, 40, [1]),
-        (.singleAttempts, 20, [10, 50]), (.oldRoutes, 20, [5]),
+        (.singleAttempts, 20, [10, 50]), (.oldRoutes, 20, [5]), (.oneAddress, 30, [1]),
     ]
     private static let distances: [Choice] = [
         (.roundTripMilliseconds, 20, [30, 120, 300]), (.rerouteMilliseconds, 50, [700, 3_000]),

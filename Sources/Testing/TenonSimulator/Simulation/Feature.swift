@@ -24,6 +24,8 @@ package enum Feature: String, Sendable, CaseIterable {
     /// A tablet has voted for a transaction over tablets.
     case transactions
     case staleReads = "stale-reads"
+    /// A client behind a load balancer has received an answer through a tunnel.
+    case tunnels
 
     /// Returns the names of all pairs among `features`, such as `threads+merges`.
     package static func pairs(among features: [Feature]) -> [String] {

@@ -34,6 +34,8 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case singleAttempts = "single-attempts"
     /// The percentage of calls before which the client forgets the directory.
     case oldRoutes = "old-routes"
+    /// 1 if every second client reaches the nodes only through a load balancer.
+    case oneAddress = "one-address"
     /// 1 if clients take the time from the welcome messages of nodes, and not from a correct clock.
     case welcomedTime = "welcomed-time"
     /// The rest after the load, in seconds. Then each node restarts, and immediately receives a
@@ -162,6 +164,7 @@ extension Setting {
         options.clients.singleAttempts = self[.singleAttempts] ?? 0
         options.clients.expectsBorders = hasInnerCuts
         options.clients.oldRoutes = self[.oldRoutes] ?? 0
+        options.clients.hasBalancer = self[.oneAddress] == 1
         options.clients.takesWelcomedTime = self[.welcomedTime] == 1
         options.clients.stretch.valueBytes = self[.valueBytes] ?? 0
         options.clients.stretch.keyBytes = self[.keyBytes] ?? 0

@@ -31,7 +31,7 @@ struct ClockShow: AsyncParsableCommand {
     var json = false
 
     func run() async throws {
-        try await connection.withClient(defaultTimeout: .seconds(2)) { client in
+        try await connection.withClient(defaultTimeout: .seconds(3)) { client in
             let report = try await StatusReport(asking: client)
             print(json ? report.clockJSON.text : report.clockTable)
             let clocks = report.nodes.compactMap(\.status?.clock)
@@ -60,7 +60,7 @@ struct ClockAccept: AsyncParsableCommand {
     @OptionGroup var connection: ConnectionOptions
 
     func run() async throws {
-        try await connection.withClient(defaultTimeout: .seconds(2)) { client in
+        try await connection.withClient(defaultTimeout: .seconds(3)) { client in
             let directory = try await client.describe()
             var told = 0
             for node in directory.nodes {

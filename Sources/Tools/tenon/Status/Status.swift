@@ -27,7 +27,7 @@ struct Status: AsyncParsableCommand {
     var cost = false
 
     func run() async throws {
-        try await connection.withClient(defaultTimeout: .seconds(2)) { client in
+        try await connection.withClient(defaultTimeout: .seconds(3)) { client in
             let report = try await report(client)
             if cost {
                 try await Task.sleep(for: .seconds(2))

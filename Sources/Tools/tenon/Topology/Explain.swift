@@ -30,7 +30,7 @@ struct Explain: AsyncParsableCommand {
     var keyspace: String
 
     func run() async throws {
-        try await connection.withClient(defaultTimeout: .seconds(2)) { client in
+        try await connection.withClient(defaultTimeout: .seconds(3)) { client in
             let directory = try await client.describe()
             guard let keyspace = directory.keyspace(named: keyspace) else {
                 let names = directory.keyspaces.map(\.name).joined(separator: ", ")
@@ -39,11 +39,10 @@ struct Explain: AsyncParsableCommand {
                     "keyspace \(keyspace) does not exist; the keyspaces are: \(names)")
             }
             let report = try await StatusReport(asking: client)
-            let down = report.nodes.filter { $0.status == nil }.map(\.node.id)
             let led = directory.led(as: report.nodes.map(\.status))
             let missing = MissingReplicas(directory, report.nodes.compactMap(\.status))
             let explanation = Explanation(
-                keyspace, in: led, down: Set(down), missing: missing,
+                keyspace, in: led, down: report.lost, missing: missing,
                 roundTrips: report.roundTrips)
             print(json ? explanation.json.text : explanation.text)
             if !explanation.risks.isEmpty { throw Exit.negative }

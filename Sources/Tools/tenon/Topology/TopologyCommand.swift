@@ -44,7 +44,7 @@ extension TopologyCommand {
         var json = false
 
         func run() async throws {
-            try await connection.withClient(defaultTimeout: .seconds(2)) { client in
+            try await connection.withClient(defaultTimeout: .seconds(3)) { client in
                 let directory = try await client.describe()
                 let check = TopologyCheck(directory, as: try await StatusReport(asking: client))
                 print(json ? check.json.text : check.text)
