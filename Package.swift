@@ -287,7 +287,9 @@ let tests: [Target] = [
         ]),
     .testTarget(
         name: "TenonOperationsTests",
-        dependencies: ["TenonOperations", "TenonText", "TenonWire", "TenonCore"]),
+        dependencies: [
+            "TenonOperations", "TenonReports", "TenonAudit", "TenonText", "TenonWire", "TenonCore",
+        ]),
     .testTarget(
         name: "TenonBackupTests",
         dependencies: [

@@ -12,7 +12,7 @@ struct DocumentedSessionTests {
             "Docs/Guides/Backup.md", "Docs/Guides/Upgrade.md", "README.md", "Docs/Tutorial.md",
             "Docs/Guides/Deploy.md", "Docs/Guides/Import.md", "Docs/Guides/Encrypt.md",
             "Docs/Guides/Quotas.md",
-            "Docs/Guides/Safeguards.md",
+            "Docs/Guides/Safeguards.md", "Docs/Guides/Reports.md",
             "Docs/Guides/ChangeNodes.md", "Docs/Guides/SurviveACity.md", "Docs/Guides/Recover.md",
             "Docs/Guides/Drills.md", "Docs/Guides/Secure.md", "Docs/Reference/JSON.md",
             "Docs/Guides/Monitor.md", "Docs/Guides/Runbooks.md", "Docs/Reference/HTTP.md",

@@ -1,8 +1,9 @@
-"""Takes the pictures of the console in Docs/Images, during `tenon drill run city-loss`."""
+"""Takes the pictures of the console and the reports in Docs/Images, during `tenon drill run city-loss`."""
 
 import base64
 import os
 import pathlib
+import shutil
 
 from browser import LOOKS, SCREENS, Browser
 from cluster import ROOT, HTTPCluster
@@ -11,9 +12,9 @@ from cluster import ROOT, HTTPCluster
 REVIEW = os.environ.get("ALL_LOOKS")
 
 
-def take(browser, path):
+def take(browser, path, **frame):
     size = browser.execute_cdp_cmd("Page.getLayoutMetrics", {})["cssContentSize"]
-    clip = size | {"height": min(size["height"], 1300), "scale": 1}
+    clip = size | {"height": min(size["height"], 1300), "scale": 1} | frame
     picture = browser.execute_cdp_cmd("Page.captureScreenshot", {"clip": clip, "captureBeyondViewport": True})
     path.parent.mkdir(exist_ok=True)
     path.write_bytes(base64.b64decode(picture["data"]))
@@ -30,6 +31,20 @@ def take_all(browser):
                 take(browser, pathlib.Path(REVIEW) / f"{screen}-{look}.png")
 
 
+def take_reports(cluster, browser):
+    """Takes the README's drawing, and both pages down to their second sections."""
+    shutil.copy(cluster.folder / "drill.svg", ROOT / "Docs/Images/city-loss.svg")
+    cluster.tenon("verify")
+    cluster.tenon("report", "--output", cluster.folder / "state.html")
+    for name in "drill", "state":
+        page = cluster.folder / f"{name}.html"
+        browser.get(page.as_uri())
+        end = browser.find_elements("tag name", "section")[1].location["y"]
+        take(browser, ROOT / f"Docs/Images/{name}-report.png", x=130, width=940, height=end)
+        if REVIEW:
+            shutil.copy(page, REVIEW)
+
+
 def main(cluster, browser):
     cluster.tenon("keyspace", "create", "accounts", "--survive", "city")
     for border in "2", "4", "6", "8":
@@ -39,7 +54,8 @@ def main(cluster, browser):
                       "--keys", count * 10, "--value-size", 20000, "--clients", 16, "--seconds", 1)
     cluster.tenon("drill", "run", "leader-kill", "--dir", cluster.folder, "--rounds", 1, "--injection", "kill")
     drill = ["drill", "run", "city-loss", "--dir", cluster.folder, "--rounds", 1]
-    cluster.tenon(*drill)
+    cluster.tenon(*drill, "--report", cluster.folder / "drill.json")
+    take_reports(cluster, browser)
     running = cluster.background(*drill, "--seconds", 40, "--injection", "kill")
     try:
         browser.open(cluster.tenon("console", "--node", "n5"), "nodes up")

@@ -155,6 +155,16 @@ import Testing
             #expect(drills[0].passedAt.milliseconds > 0 && drills[0].passedAt < drills[0].ranAt)
         }
     }
+
+    @Test func `a failed drill of a city inherits no success of a smaller loss`() throws {
+        for level in [FailureLevel.node, .city] {
+            let record = DrillRecord(
+                name: "d", level: level, hasPassed: level == .node, gap: .zero, lost: 0)
+            #expect(cluster.direct(.recordDrill(record)) == nil)
+            cluster.run(for: .seconds(2))
+        }
+        #expect(try reading(leader).directory.drills.map(\.passedAt.milliseconds) == [0])
+    }
 }
 
 extension NodeStatus.Tablet {

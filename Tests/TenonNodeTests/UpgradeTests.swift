@@ -65,6 +65,23 @@ import Testing
         #expect(cluster.run(within: .seconds(10)) { versions(cluster) == [new] })
     }
 
+    @Test mutating func `evidence for reports waits for logic version 5`() {
+        (old, new) = (.aging, .combining)
+        let cluster = oldCluster(seed: 1)
+        let digest = AuditHead.empty.digest
+        let drill = DrillRecord(name: "d", level: .node, hasPassed: true, gap: .zero, lost: 0)
+        let orders: [DirectoryOrder] = [
+            .recordDrill(drill, report: ReportDigests(json: digest, page: digest, picture: digest)),
+            .recordVerification(VerificationRecord(tablets: 2, failed: 0)),
+        ]
+        for node in 1...3 { install(new, on: node, cluster) }
+        #expect(cluster.direct(.recordDrill(drill)) == nil)
+        for order in orders { #expect(cluster.direct(order) != nil) }
+        #expect(finish(cluster) == "accepted")
+        cluster.run(for: .seconds(10))
+        for order in orders { #expect(cluster.direct(order) == nil) }
+    }
+
     @Test func `new programs keep the old version, so the old program can return`() {
         let cluster = oldCluster(seed: 1)
         for node in 1...3 { #expect(install(new, on: node, cluster)) }

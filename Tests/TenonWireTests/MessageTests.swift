@@ -15,6 +15,7 @@ private enum Samples {
 
     static let drill = DrillRecord(
         name: "city-loss", level: .city, hasPassed: true, gap: .milliseconds(900), lost: 0)
+    static let sha = Bytes([UInt8](1...32))
     static let traceparent = "00-0af7651916cd43dd8448eb211c80319c-b7ad6b7169203331-01"
 
     static let requests: [Request] = [
@@ -43,6 +44,8 @@ private enum Samples {
             .join(name: "n4", address: "[::1]:7504", locality: "city=sh", folder: folder)),
         .direct(.join(name: "n5", address: "a:1", locality: "", folder: folder, isWitness: true)),
         .monitor(.report), .monitor(.log), .direct(.recordDrill(drill)),
+        .direct(.recordDrill(drill, report: ReportDigests(json: sha, page: sha, picture: sha))),
+        .direct(.recordVerification(VerificationRecord(tablets: 3, failed: 1))),
         .direct(.drain(node: "n1")), .direct(.undrain(node: "n1")),
         .direct(.remove(node: "n1", replacement: "n4")),
         .direct(.remove(node: "n1", replacement: nil)),
@@ -101,6 +104,7 @@ private enum Samples {
         directory.cluster = ClusterID(high: 1, low: 2)
         directory.epoch = Epoch(3)
         directory.memberListDigest = 4
+        directory.verification = VerificationRecord(tablets: 3, failed: 1)
         return directory
     }
 

@@ -1,0 +1,70 @@
+import TenonAudit
+import TenonCore
+import TenonOperations
+import TenonWire
+import Testing
+
+@testable import TenonReports
+
+@Suite struct StateReportTests {
+    private var directory = Sample.directory()
+
+    private func evidence(afterDays days: Int = 0, down: [String] = []) -> StateEvidence {
+        let nodes = directory.nodes.map { node in
+            let status = down.contains(node.name) ? nil : Sample.status(of: node, in: directory)
+            return StatusReport.Node(node: node, status: status, problem: "")
+        }
+        return StateEvidence(
+            time: Sample.time.later(by: .days(days)), directory: directory,
+            status: StatusReport(nodes, in: directory))
+    }
+
+    private func passed(_ level: FailureLevel) -> DrillRecord {
+        var record = DrillRecord(name: "d", level: level, hasPassed: true, gap: .zero, lost: 0)
+        (record.ranAt, record.passedAt) = (Sample.time, Sample.time)
+        return record
+    }
+
+    @Test func `a new cluster without TLS has no evidence for five claims`() {
+        let claims = StateReport(evidence()).claims.filter(\.evidence.isEmpty)
+        #expect(claims.map(\.id) == ["drills", "backups", "verify", "duties", "audit"])
+        #expect(evidence().encryption.findings.count == 2)
+    }
+
+    @Test func `silent nodes lower the survivable loss`() {
+        #expect(evidence().survival.statement.hasSuffix("any one city."))
+        let degraded = evidence(down: ["n5"]).survival
+        #expect(degraded.statement.hasSuffix("any one datacenter.") && !degraded.findings.isEmpty)
+        #expect(
+            evidence(down: ["n1", "n2", "n3"]).survival.statement == "A keyspace does not serve.")
+    }
+
+    @Test mutating func `only a recent drill of the largest loss counts`() {
+        directory.drills = [passed(.dc)]
+        #expect(evidence().drills.state.name == "attention")
+        directory.drills = [passed(.city)]
+        #expect(evidence(afterDays: 90).drills.state.name == "shown")
+        #expect(evidence(afterDays: 91).drills.state.name == "attention")
+        #expect(evidence().drills.evidence.last == "No signed record of d was read.")
+    }
+
+    @Test mutating func `a late backup and a failed verification need attention`() {
+        directory.backups = [BackupRecord(name: "b", agent: "a", run: 1, interval: .seconds(60))]
+        #expect(evidence().backups.findings == ["b has no full copy."])
+        directory.backups[0].completeThrough = Timestamp(Sample.time)
+        #expect(evidence().backups.state.name == "shown")
+        #expect(evidence(afterDays: 3).backups.findings == ["b is behind its schedule."])
+        #expect(evidence(afterDays: 3).backups.statement == "The newest backup is 3 days old.")
+        directory.verification = VerificationRecord(tablets: 4, failed: 1)
+        directory.verification?.ranAt = Sample.time
+        #expect(evidence().verification.state.name == "attention")
+    }
+
+    @Test func `an unreadable audit record is a finding`() {
+        let fresh = ChainVerifier(trusting: [])
+        var (audit, evidence) = (StateEvidence.Audit(chain: fresh), evidence())
+        audit.take(AuditLog.Stored(number: 1, bytes: "damaged"), checkedBy: fresh)
+        evidence.audit = .success(audit)
+        #expect(evidence.auditLog.statement == "The audit log has a flaw.")
+    }
+}
