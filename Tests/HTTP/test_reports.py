@@ -107,6 +107,8 @@ class Reports(unittest.TestCase):
         missing = {"drills", "backups", "verify"}
         self.assertEqual(self.without_evidence(), missing)
         self.assertEqual(self.without_evidence("watcher"), missing | {"duties", "audit"})
+        # The auditor has no right to the data of this keyspace.
+        self.assertIn("accounts", [row["keyspace"] for row in self.claims()["survival"]["rows"]])
 
     def test_2_a_failed_drill_says_so_and_stays_overdue(self) -> None:
         self.drill("failed.json", "false", code=1)
@@ -119,11 +121,13 @@ class Reports(unittest.TestCase):
         self.drill("passed.json", "true", code=0)
         content = (self.folder / "passed.json").read_bytes()
         summary = json.loads(content)["summary"]
+        self.assertLess(summary["startedAt"][:19], summary["endedAt"][:19])
         self.inspect(
             *("passed.html", CITY, "Passed", "RTO", "RPO", "0 s", "Lost writes", CITY, "beijing"),
             *(summary["cluster"]["id"], summary["release"], "admin", "--survive city", MARKUP),
             hashlib.sha256(content).hexdigest(),
         )
+        self.assertIn("paused", self.browser.text)
         self.assertIn(CITY, ElementTree.parse(self.folder / "passed.svg").getroot().itertext())
         eventually(lambda: self.city_drills()["custom-city"] != "0")
 
@@ -165,10 +169,10 @@ class Reports(unittest.TestCase):
         self.addCleanup(agent.wait)
         self.addCleanup(agent.kill)
         self.cluster.tenon("keyspace", "hold", "accounts", "case-17")
-        eventually(lambda: self.claims()["backups"]["state"] == "shown")
+        eventually(lambda: self.claims()["backups"]["state"] == "ok")
         claims = self.claims()
         for name in "drills", "verify":
-            self.assertEqual(claims[name]["state"], "shown")
+            self.assertEqual(claims[name]["state"], "ok")
             self.assertRegex(claims[name]["evidence"][-1], r"signed audit record \d+ .* by admin")
         head = json.loads((self.folder / "state.json").read_text())["auditHead"]
         self.tenon("audit", "verify", "--head", head)

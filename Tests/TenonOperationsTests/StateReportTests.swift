@@ -31,6 +31,20 @@ import Testing
         #expect(evidence().encryption.findings.count == 2)
     }
 
+    @Test mutating func `a part of the directory proves no survival`() {
+        directory.isClipped = true
+        #expect(evidence().survival.state.name == "no-evidence")
+    }
+
+    @Test mutating func `the layout has all tablets, but no key`() throws {
+        directory.keyspaces[0].policy.homes = [.init(prefix: "secret", city: "sh")]
+        directory.tablets[0].upper = "secret9"
+        let layout = try Directory(decoding: directory.layout.encoded())
+        #expect(layout.tablets.map(\.voters) == directory.tablets.map(\.voters))
+        #expect(layout.tablets.allSatisfy { $0.lower.isEmpty && $0.upper == nil })
+        #expect(layout.keyspaces.map(\.policy.homes) == [[]])
+    }
+
     @Test func `silent nodes lower the survivable loss`() {
         #expect(evidence().survival.statement.hasSuffix("any one city."))
         let degraded = evidence(down: ["n5"]).survival
@@ -43,7 +57,7 @@ import Testing
         directory.drills = [passed(.dc)]
         #expect(evidence().drills.state.name == "attention")
         directory.drills = [passed(.city)]
-        #expect(evidence(afterDays: 90).drills.state.name == "shown")
+        #expect(evidence(afterDays: 90).drills.state.name == "ok")
         #expect(evidence(afterDays: 91).drills.state.name == "attention")
         #expect(evidence().drills.evidence.last == "No signed record of d was read.")
     }
@@ -52,7 +66,7 @@ import Testing
         directory.backups = [BackupRecord(name: "b", agent: "a", run: 1, interval: .seconds(60))]
         #expect(evidence().backups.findings == ["b has no full copy."])
         directory.backups[0].completeThrough = Timestamp(Sample.time)
-        #expect(evidence().backups.state.name == "shown")
+        #expect(evidence().backups.state.name == "ok")
         #expect(evidence(afterDays: 3).backups.findings == ["b is behind its schedule."])
         #expect(evidence(afterDays: 3).backups.statement == "The newest backup is 3 days old.")
         directory.verification = VerificationRecord(tablets: 4, failed: 1)

@@ -46,6 +46,11 @@ extension TenonClient {
         return list.values
     }
 
+    /// Requests all keyspaces and replicas, without keys. The node must know logic version 5.
+    package func layout(of node: NodeID) async throws(TenonError) -> Directory {
+        try await observation(.layout, of: node).value()
+    }
+
     /// Requests the metrics of a node as text for Prometheus.
     package func metrics(of node: NodeID) async throws(TenonError) -> Bytes {
         try await observation(.metrics, of: node).bytes()

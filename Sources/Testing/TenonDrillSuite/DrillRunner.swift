@@ -256,7 +256,7 @@ struct DrillRunner {
             found: evidence.observed.found,
             operationsPerSecond: rate.pace(in: evidence.plan).perSecond)
         let judged = evidence.judging(round, pauses: pauses, isSpoiled: isSpoiled(by: pauses))
-        let gap = judged.verdict == .inconclusive ? 0 : judged.gapSeconds
+        let gap = judged.verdict == .inconclusive ? 0 : judged.longestGapSeconds
         if gap >= drawn?.gapSeconds ?? 0 { drawn = (timeLine(evidence), evidence.nodes, gap) }
         return judged
     }
@@ -305,7 +305,7 @@ struct DrillRunner {
     /// Returns the time line of a round. Without homes, all keys share one row.
     private func timeLine(_ evidence: RoundEvidence) -> TimeLine {
         var homes = session.homes.cities
-        if homes.isEmpty { for tablet in session.tablets { homes[tablet] = "All keys" } }
+        if homes.isEmpty { for tablet in session.tablets { homes[tablet] = "any node" } }
         let back = evidence.observed.backAt ?? evidence.faultEnd
         let names = Dictionary(
             session.cluster.layout.nodes.map { (session.number(of: $0), $0.name) },

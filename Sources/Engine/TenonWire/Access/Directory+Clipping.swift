@@ -3,6 +3,16 @@ import TenonCore
 /// The part of the directory that a client may see. The borders of tablets and the homes of a
 /// policy are keys, so they are data.
 extension Directory {
+    /// The nodes, keyspaces and replicas without any key. Every duty sees them, as in the console.
+    package var layout: Directory {
+        var copy = Directory(version: version, nodes: nodes, keyspaces: keyspaces, tablets: tablets)
+        for place in keyspaces.indices { copy.keyspaces[place].policy.homes = [] }
+        for place in tablets.indices {
+            (copy.tablets[place].lower, copy.tablets[place].upper) = (Bytes(), nil)
+        }
+        return copy
+    }
+
     /// Returns the directory with only the keyspaces and borders that `rights` concern.
     package func clipped(to rights: Rights) -> Directory {
         var copy = self

@@ -12,6 +12,8 @@ package enum MonitorRequest: UInt8, Hashable, Sendable {
     case slowOperations = 4
     /// Returns the last lines of the node's log as text.
     case log = 5
+    /// Returns ``Directory/layout``. Only nodes that know logic version 5 can read the request.
+    case layout = 6
 }
 
 /// The part of a node's observations that the console shows.

@@ -133,6 +133,9 @@ package final class NodeObserver: Sendable {
         }
     }
 
+    /// Returns the directory without keys.
+    package func layout() async -> Directory? { await reading()?.directory.layout }
+
     /// Returns the status of this node as JSON.
     package func status() async -> JSON? {
         guard let reading = await reading(), let own = reading.directory.node(reading.summary.node)

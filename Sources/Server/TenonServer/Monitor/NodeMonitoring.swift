@@ -172,6 +172,7 @@ final class NodeMonitoring: Sendable {
         switch request {
         case .report: await observer.report()?.encoded()
         case .metrics: await observer.metrics().map { Bytes($0) }
+        case .layout: await observer.layout()?.encoded()
         case .events: WireList(observer.events).encoded()
         case .slowOperations: WireList(observer.slowOperations).encoded()
         case .log: Bytes((logger.handler as? NodeLog)?.recent ?? "")

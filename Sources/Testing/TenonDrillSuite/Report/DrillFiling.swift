@@ -1,3 +1,4 @@
+import Foundation
 package import TenonClient
 import TenonCore
 import TenonDrills
@@ -29,6 +30,8 @@ package struct DrillFiling: Sendable {
     private let summary: DrillSummary
 
     package init(_ report: some Encodable, _ summary: DrillSummary) throws {
+        var summary = summary
+        summary.endedAt = Date()
         let document = Document(report: report, summary: summary)
         line = try JSONText.encode(document, pretty: false)
         json = try JSONText.encode(document, pretty: true) + "\n"

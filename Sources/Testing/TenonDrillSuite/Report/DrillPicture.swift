@@ -61,6 +61,7 @@ struct DrillPicture {
             box(from, 0, 1, bottom, Self.ink.note),
             label(fault, min(from + 8, Self.width - 100), 18, isBold: true),
         ]
+        parts.append(label("Keys first led by", 0, 18, Self.ink.note))
         for (place, city) in cities.enumerated() {
             let top = Self.top + place * Self.rowHeight
             parts += [
@@ -70,7 +71,7 @@ struct DrillPicture {
             parts +=
                 line.rows.first { $0.city == city }.map { bar($0, top: top) }
                 ?? [
-                    label("led no keys of the drill", Self.bars.lowerBound, top + 16, Self.ink.note)
+                    label("none", Self.bars.lowerBound, top + 16, Self.ink.note)
                 ]
         }
         return parts + axis(line.span) + legend
@@ -81,7 +82,8 @@ struct DrillPicture {
         let nodes = summary.cluster?.nodes.filter { $0.city == city } ?? []
         guard !nodes.isEmpty else { return "" }
         let down = nodes.count { summary.lostNodes.contains($0.name) }
-        return down == 0 ? "no node hit" : "\(down) of \(nodes.count) nodes hit"
+        if down == nodes.count { return "whole city hit" }
+        return down == 0 ? "not hit" : "\(down) of \(nodes.count) nodes hit"
     }
 
     private func bar(_ row: TimeLine.Row, top: Int) -> [Markup] {

@@ -11,7 +11,7 @@ extension DrillReport {
         let times = rounds.compactMap(\.writeRtoSeconds)
         summary.rtoSeconds = times.count == rounds.count ? times.max() : nil
         summary.rpoSeconds = attempts.map(\.rpoSeconds).max()
-        summary.gapSeconds = rounds.map(\.gapSeconds).max()
+        summary.gapSeconds = rounds.map(\.longestGapSeconds).max()
         // A round in which no node may write has a longer gap on purpose.
         if !rounds.contains(where: { $0.injection.forbidsWrites(on: $0.target) }) {
             summary.gapBoundSeconds = configuration.gapBoundSeconds
@@ -44,10 +44,16 @@ extension DrillReport {
                     "\($0.round)" + ($0.verdict == .inconclusive ? " (disturbed)" : ""),
                     $0.injection.rawValue, $0.target.rawValue, $0.node,
                     $0.writeRtoSeconds.map(DrillSummary.text(seconds:)) ?? "no recovery",
-                    DrillSummary.text(seconds: $0.gapSeconds), "\($0.lost) of \($0.acknowledged)",
+                    DrillSummary.text(seconds: $0.longestGapSeconds),
+                    "\($0.lost) of \($0.acknowledged)",
                 ]
             })
     }
+}
+
+extension DrillReport.Round {
+    /// The longest gap, including the return of the lost nodes.
+    var longestGapSeconds: Double { max(gapSeconds, homeGapSeconds ?? 0) }
 }
 
 extension DrillSummary {

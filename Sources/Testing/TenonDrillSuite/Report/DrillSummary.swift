@@ -40,6 +40,7 @@ package struct DrillSummary: Sendable {
     var level = FailureLevel.node
     /// Nil if the start is unknown.
     package var startedAt: Date?
+    /// ``DrillFiling`` sets this time.
     var endedAt = Date()
     /// The longest time until writes flowed again; nil if it was not measured, or if they did not.
     var rtoSeconds: Double?

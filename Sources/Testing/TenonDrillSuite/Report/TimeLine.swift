@@ -10,7 +10,7 @@ struct TimeLine: Sendable {
         var city: String
         /// The times in which a tablet acknowledged no write, longest first. They can overlap.
         var pauses: [Range<Double>]
-        /// The first sight of each leader, in order.
+        /// The names of the leaders after each change, in order.
         var leaders: [(at: Double, node: String)]
     }
 
@@ -41,26 +41,50 @@ struct TimeLine: Sendable {
             else { continue }
             writes[tablet, default: []].append(time(at))
         }
+        let repair = min(end, time(fault.upperBound))
+        var gaps: [TabletID: [Range<Double>]] = [:]
+        for tablet in homes.keys {
+            let times = ([start, end] + (writes[tablet] ?? [])).sorted()
+            gaps[tablet] = zip(times, times.dropFirst()).map { $0..<$1 }
+        }
+        // The page states the longest gap since the fault, so the drawing always has it.
+        let longest = gaps.values.joined().filter { $0.upperBound > 0 }
+            .max { ($0.seconds, $1.lowerBound) < ($1.seconds, $0.lowerBound) }
         rows = Set(homes.values).sorted().map { city in
             let tablets = homes.filter { $0.value == city }.keys.sorted()
-            let pauses = tablets.flatMap { Self.pauses([start, end] + (writes[$0] ?? [])) }
-            // The leaders of several tablets would hide each other.
-            let seen = tablets.count == 1 ? claims[tablets[0]] ?? [] : []
+            let pauses = tablets.flatMap { Self.pauses(among: gaps[$0] ?? [], with: longest) }
+            let seen = tablets.flatMap { tablet in
+                (claims[tablet] ?? []).filter { $0.at < span.upperBound }.map {
+                    (max(start, time($0.at)), tablet, names[$0.node] ?? "node \($0.node)")
+                }
+            }
             return Row(
                 city: city, pauses: pauses.sorted { $0.seconds > $1.seconds },
-                leaders: seen.filter { $0.at < span.upperBound }.sorted { $0.at < $1.at }.map {
-                    (max(start, time($0.at)), names[$0.node] ?? "node \($0.node)")
-                })
+                leaders: Self.leaders(seen))
         }
-        (self.span, repairedAt) = (start..<end, min(end, time(fault.upperBound)))
+        (self.span, repairedAt) = (start..<end, repair)
     }
 
-    private static func pauses(_ times: [Double]) -> [Range<Double>] {
-        let times = times.sorted()
-        let gaps = zip(times, times.dropFirst()).map { $0..<$1 }
+    private static func pauses(among gaps: [Range<Double>], with longest: Range<Double>?)
+        -> [Range<Double>]
+    {
         let usual = pauseFactor * gaps.map(\.seconds).sorted()[gaps.count / 2]
         let least = min(max(usual, shortestPause.lowerBound), shortestPause.upperBound)
-        return gaps.filter { $0.seconds >= least }
+        return gaps.filter { $0.seconds >= least || $0 == longest }
+    }
+
+    /// Returns each change of the set of nodes that lead a row's tablets.
+    private static func leaders(_ claims: [(at: Double, tablet: TabletID, node: String)])
+        -> [(at: Double, node: String)]
+    {
+        var current: [TabletID: String] = [:]
+        var changes: [(at: Double, node: String)] = []
+        for claim in claims.sorted(by: { $0.at < $1.at }) {
+            current[claim.tablet] = claim.node
+            let names = Set(current.values).sorted().joined(separator: ", ")
+            if names != changes.last?.node { changes.append((claim.at, names)) }
+        }
+        return changes
     }
 }
 

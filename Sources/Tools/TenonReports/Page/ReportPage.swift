@@ -82,6 +82,7 @@ package enum ReportPage {
           font-size: .85rem; }
         .figures b { display: block; font-size: 1.7rem; color: var(--tone, inherit); }
         .evidence { font-size: .87rem; color: #545c58; break-before: avoid; }
+        .evidence code { display: inline-block; }
         .scroll { overflow-x: auto; }
         svg { display: block; width: 100%; min-width: 640px; height: auto; }
         table { width: 100%; border-collapse: collapse; font-size: .93rem; }

@@ -19,9 +19,13 @@ extension StateEvidence {
         claim.statement =
             "\(count(facts.nodes.count, "node")) \(cities + centers > 0 ? places : "without places")"
             + ", with release \(facts.releasesText)."
-        claim.findings = status.nodes.compactMap { member in
-            guard let own = member.status else { return "\(member.node.name) does not answer." }
-            return own.counters.faultInjection > 0 ? "\(own.name) accepts injected faults." : nil
+        let silent = status.nodes.filter { $0.status == nil }
+        let faulty = status.nodes.filter { $0.status?.counters.faultInjection ?? 0 > 0 }
+        for (text, nodes) in [
+            ("No answer came from", silent), ("Fault injection is on in", faulty),
+        ]
+        where !nodes.isEmpty {
+            claim.findings.append("\(text) \(nodes.map(\.node.name).joined(separator: ", ")).")
         }
         claim.evidence = [
             "The directory at version \(directory.version), and each node's answer to "
@@ -32,6 +36,8 @@ extension StateEvidence {
 
     var survival: Claim {
         var claim = Claim(id: "survival", title: "Survivable losses")
+        claim.statement = "No node has listed all keyspaces. The role operator can see them."
+        guard !directory.isClipped else { return claim }
         let check = TopologyCheck(directory, as: status)
         let margins = check.margins
         let survived = FailureLevel.allCases.enumerated().filter { place, _ in

@@ -50,6 +50,20 @@ extension StateEvidence {
         self.init(
             time: .now, directory: (try? await client.describeAtLeader()) ?? copy, status: status,
             author: client.certifiedName)
+        let answers = status.nodes.compactMap(\.status)
+        guard !answers.isEmpty else {
+            throw TenonError(.unavailable, .notApplied, "no node reports its status")
+        }
+        // An auditor's directory lacks the keyspaces of users.
+        if directory.isClipped,
+            let source = answers.first(where: {
+                $0.programLogic >= .combining && $0.unreadyReasons.isEmpty
+            }),
+            let layout = try? await client.layout(of: source.node)
+        {
+            (directory.keyspaces, directory.tablets) = (layout.keyspaces, layout.tablets)
+            directory.isClipped = false
+        }
         guard facts.hasAuditLog else { return }
         do throws(TenonError) {
             let report = try await client.accessReport()

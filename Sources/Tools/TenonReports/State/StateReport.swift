@@ -19,7 +19,7 @@ package struct StateReport: Sendable {
         /// The claim's state in JSON, for people, and as a colour.
         var state: (name: String, text: String, tone: ReportPage.Tone) {
             if evidence.isEmpty { return ("no-evidence", "No evidence", .plain) }
-            return findings.isEmpty ? ("shown", "Shown", .good) : ("attention", "Attention", .warn)
+            return findings.isEmpty ? ("ok", "OK", .good) : ("attention", "Attention", .warn)
         }
     }
 
@@ -69,9 +69,11 @@ package struct StateReport: Sendable {
     /// The report as a page.
     package var html: String {
         let rows = claims.map { claim -> [Markup] in
-            [
+            let finding: [Markup] = claim.findings.prefix(1).map { "<p class=\"note\">\($0)</p>" }
+            return [
                 "<a href=\"#\(claim.id)\">\(claim.title)</a>",
-                ReportPage.badge(claim.state.text, claim.state.tone), "\(claim.statement)",
+                ReportPage.badge(claim.state.text, claim.state.tone),
+                "\(claim.statement)\(finding)",
             ]
         }
         let summary = ReportPage.section(
