@@ -172,7 +172,8 @@ extension LocalCluster {
         let deadline = ContinuousClock.now + LocalCluster.meetingTime * layout.timerFactor
         for node in nodes { try await awaitPeers(of: node, until: deadline) }
         for node in nodes { try requireRunning(node) }
-        if runningNodes.count == layout.nodes.count { try await awaitServing(launched: nodes) }
+        guard layout.nodes.allSatisfy({ process(of: $0)?.state == .running }) else { return }
+        try await awaitServing(launched: nodes)
     }
 
     /// Waits until a started node accepts connections.
