@@ -96,7 +96,7 @@ struct LayoutTests {
         let manifest = try #require(tree.text(of: "Package.swift"))
         #expect(!manifest.contains("-Ounchecked"))
         #expect(!manifest.contains("unsafeFlags"))
-        #expect(tree.text(of: "deploy/lib/optimise-engine")?.contains("unchecked") == false)
+        #expect(tree.text(of: "deploy/lib/frontend")?.contains("unchecked") == false)
     }
 
     @Test("The length of a function is counted from its first line to its closing brace")

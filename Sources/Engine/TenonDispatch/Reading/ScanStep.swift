@@ -36,7 +36,8 @@ package struct ScanStep: Sendable {
         throws(CallError)
     {
         let keys = KeyInterval(lower: scan.from, upper: scan.to)
-        let inside = tablets.filter { !$0.keys.clipped(to: keys).isEmpty }
+        let inside = tablets.drop { $0.keys.clipped(to: keys).isEmpty }
+            .prefix { !$0.keys.clipped(to: keys).isEmpty }
         var request = scan
         var found = scan.isReversed ? inside.last : inside.first
         switch place {

@@ -165,7 +165,11 @@ struct HistoryHolds {
     /// Returns the oldest version that this replica holds for its own clients; zero if there is
     /// none.
     func oldestOwn(now: Instant) -> Timestamp {
-        own.values.filter { $0.until > now }.map(\.version).min() ?? .zero
+        var oldest: Timestamp?
+        for hold in own.values where hold.until > now {
+            oldest = min(oldest ?? hold.version, hold.version)
+        }
+        return oldest ?? .zero
     }
 
     /// Returns the holds of other replicas, each with its end. A hold that is passed on keeps its
