@@ -40,6 +40,8 @@ struct LinkWindow {
     private var newest = 0
     private var round = (start: Instant.zero, bytes: 0, shortest: Int?.none)
     private var period = (number: UInt64(0), shortest: Int?.none)
+    /// Whether all round trips of the last round have met a queue.
+    private var hasStandingQueue = false
     private var drainEnd: Instant?
 
     var unconfirmedBytes: Int { sent - confirmed }
@@ -90,7 +92,7 @@ struct LinkWindow {
         if let drainEnd, now >= drainEnd { self.drainEnd = nil }
         // All connections drain together, because any one of them could keep the queue filled.
         if case let number = wallTime.milliseconds / Self.period, number != period.number {
-            if hasQueue { drainEnd = now + Self.drainSpan }
+            if hasStandingQueue { drainEnd = now + Self.drainSpan }
             shortest = period.shortest ?? shortest
             period = (number, nil)
         }
@@ -102,9 +104,10 @@ struct LinkWindow {
     private mutating func endRound(after elapsed: Int, now: Instant) {
         // A busy peer delays some answers. Only a queue delays all of them.
         if let least = round.shortest, least > goal { size = size * goal / least }
+        if let least = round.shortest { hasStandingQueue = least - base > Self.queueGoal / 4 }
         size += Self.fairBytes
         let measured = round.bytes * 1_000 / (elapsed / 1_000)
-        for _ in 0..<min(64, elapsed / (2 * goal)) {
+        for _ in 0..<min(64, (elapsed + goal) / (2 * goal)) {
             provenBytes = provenBytes * 3 / 4
             rate = (3 * rate + measured) / 4
         }

@@ -263,6 +263,8 @@ extension Node {
     ) {
         switch message {
         case .mark(let position, let sentAt):
+            // The peer may have restarted with an earlier release since it sent the mark.
+            guard peers.flow(of: node)?.isPaced == true else { return }
             peers.send(.flow(.receipt(stream, position: position, sentAt: sentAt)), to: node)
         case .receipt(let stream, let position, let sentAt):
             peers.flow(of: node, stream)?.confirm(position, sentAt: sentAt, now: now)
