@@ -102,7 +102,7 @@ import Testing
         cluster.pause(silent)
         let value = Bytes([UInt8](repeating: 7, count: 600_000))
         for number in 0..<8 { #expect(cluster.put(Bytes("a\(number)"), value) != nil) }
-        let tablet = try #require(node.scheduleTablet(TabletID(2)))
+        let tablet = try #require(node.scheduleTablet(cluster.tablet(holding: "a")))
         #expect(cluster.run(within: .seconds(10)) { tablet.raft.isResting })
         #expect(node.peers.freeBytes(for: tablet.id, to: NodeID(UInt32(silent))) == 0)
         cluster.crash(silent)
