@@ -127,6 +127,13 @@ struct DeployedDrillTests {
         #expect(shape.settings.options.isEmpty)
     }
 
+    @Test(arguments: [(1, 1), (3, 3), (4, 3), (5, 5), (9, 7)])
+    func `the copy has a number of replicas that an order accepts`(given: Int, copied: Int) {
+        var model = directory.keyspaces[0]
+        model.replicas = given
+        #expect(TemporaryKeyspace(like: model, logic: .first).settings.replicas == copied)
+    }
+
     @Test func `a stored repair cannot hide a part of itself`() {
         let record = DrillClaim.Record(lose: [], heal: "echo a\r\u{1B}[Kmend", needsRepair: true)
         #expect(record.advice.contains(#"its repair is: echo a\r\u{1B}[Kmend"#))

@@ -101,11 +101,12 @@ struct Outage: Sendable {
         async throws
     {
         _ = try await Polling.holds(within: limit, every: ClusterHealth.pause) {
-            let (lost, now) = (watch.lost, DrillClock.now)
+            let now = DrillClock.now
             let statuses = try await ClusterHealth.statuses(of: before.directory.nodes, client)
             watch.saw(statuses, at: now)
             noteLeaders(statuses, at: now)
-            if watch.lost != lost {
+            // The nodes of a place are not all confirmed in the same look.
+            if watch.isSteady || watch.violation != nil {
                 note(TopologyCheck(before.directory, down: watch.lost).modeName)
             }
             deviation = watch.violation

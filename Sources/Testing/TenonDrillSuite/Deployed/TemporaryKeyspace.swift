@@ -34,8 +34,11 @@ struct TemporaryKeyspace: Sendable {
                 PlacementPolicy.Home(prefix: Bytes($1), city: cities[$0 % cities.count])
             }
         }
+        // `default` can have an even number, which no order accepts. One voter less survives as
+        // many lost nodes.
+        let replicas = min((model.replicas - 1) | 1, Directory.Keyspace.replicasMax)
         settings = KeyspaceSettings(
-            replicas: model.replicas, survive: policy.survive,
+            replicas: replicas, survive: policy.survive,
             homes: homes.suffix(PlacementPolicy.homesMax), failover: policy.failover,
             reads: policy.reads, acknowledgement: policy.acknowledgement,
             localReadsWithin: policy.localReadsWithin, splitAboveBytes: 0)
