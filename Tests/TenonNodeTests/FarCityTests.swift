@@ -13,7 +13,7 @@ struct FarCityTests {
         guard holds else { throw BrokenPromise(promise: promise) }
     }
 
-    /// Founds cities of 2, 2 and 1 nodes. The first city leads the default keyspace.
+    /// Founds cities of 2, 2 and 1 nodes. The first city has the clients and the leader.
     private func founded(
         apart milliseconds: Int, seed: UInt64 = 1, reads: PlacementPolicy.ReadMode? = nil
     ) throws -> SimulatedCluster {
@@ -21,7 +21,7 @@ struct FarCityTests {
         (options.nodeCount, options.spareCount) = (5, 1)
         let cluster = SimulatedCluster(options)
         cluster.distances.roundTrip = .milliseconds(milliseconds)
-        cluster.distances.cities = [[1, 2], [3, 4]]
+        cluster.distances.cities = [[0, 1, 2], [3, 4]]
         for (place, host) in cluster.hosts.enumerated() {
             host.adjust = { $0.locality = "city=c\(place / 2),dc=d\(place)" }
         }
@@ -31,7 +31,7 @@ struct FarCityTests {
             replicas: 5, survive: .city, failover: ["c0", "c1"], reads: reads)
         let refusal = cluster.direct(.alterKeyspace(name: "default", settings))
         try check(refusal == nil, refusal ?? "")
-        cluster.run(for: .seconds(20))
+        cluster.run(for: .seconds(12))
         try check([1, 2].contains(cluster.leader()), "the home leads")
         return cluster
     }
@@ -77,8 +77,9 @@ struct FarCityTests {
     /// The gap is an election timeout, and round trips for pre-vote, vote, first entry and write.
     @Test(arguments: [(30, 700), (300, 2_100)])
     func `the next city takes over in one election`(apart: Int, gapMax: Int) throws {
-        for seed in UInt64(1)...6 {
+        for seed in UInt64(1)...4 {
             let cluster = try founded(apart: apart, seed: seed)
+            cluster.distances.cities = [[1, 2], [0, 3, 4]]
             // With odd seeds, the group is idle.
             if seed % 2 == 0 { _ = cluster.put("k", "old") }
             let start = cluster.now

@@ -50,9 +50,9 @@ import Testing
         cluster.isolate(leader)
         cluster.run(for: .milliseconds(290))
         let wasResting = tablet.raft.isResting
-        cluster.run(for: .milliseconds(220))
-        let isResting = tablet.raft.isResting
-        #expect(wasResting && !isResting)
+        // Under its next leader, the group soon rests again.
+        let hasWoken = cluster.run(within: .milliseconds(220)) { !tablet.raft.isResting }
+        #expect(wasResting && hasWoken)
     }
 
     @Test func `idle nodes send together, and no wall clock lengthens a pause`() {

@@ -53,6 +53,27 @@ extension Dispatch {
         }
     }
 
+    /// Tests the other nodes in the city of a silent node. They get no scout until they answer, so
+    /// a lost city costs one wait, and not one for each of its nodes.
+    mutating func testNeighbours(of silent: NodeID, at now: Instant) {
+        func city(of node: Directory.Node) -> String? {
+            (try? Locality(parsing: node.locality))?.name(at: "city")
+        }
+        guard let directory = routes.directory, let lost = directory.node(silent).flatMap(city)
+        else { return }
+        let neighbours = directory.nodes.filter { city(of: $0) == lost }
+        guard neighbours.count < directory.nodes.count else { return }
+        for node in neighbours.prefix(Dispatch.linksOpenedMax) where node.id != silent {
+            guard let link = link(of: node.id) else { continue }
+            if links[link].state == .idle {
+                open(link, asDetour: true, at: now)
+            } else if links[link].state == .ready, !links[link].watch.isPinged {
+                links[link].watch.pinged(at: now)
+                ping(link, at: now)
+            }
+        }
+    }
+
     /// Tries the direct paths to the nodes that the client reaches through tunnels.
     mutating func retryDirectPaths(at now: Instant) {
         for link in links.indices where links[link].isTunnel && links[link].isChosen {
@@ -117,7 +138,8 @@ extension Dispatch {
             let link = (cursor + step) % links.count
             let isSpare = !links[link].isChosen && links[link].owner != nil
             guard links[link].isUsable(at: now), !isSpare else { continue }
-            let health = links[link].isPromising ? 3 : links[link].isDoubtful ? 0 : 2
+            let isSound = links[link].isPromising && !links[link].watch.isPinged
+            let health = isSound ? 3 : links[link].isDoubtful ? 0 : 2
             let standing =
                 (links[link].isChosen && !areMostGone ? 4 : 0) + health
                 + (links[link].isDoubtful && links[link].isOpening ? 1 : 0)

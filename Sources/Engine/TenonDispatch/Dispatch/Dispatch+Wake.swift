@@ -89,6 +89,7 @@ extension Dispatch {
                 let node = links[link].node
             {
                 routes.forget(leader: node)
+                testNeighbours(of: node, at: now)
             }
             moveCalls(from: link, at: now)
             doubtDirectory(at: now)

@@ -77,6 +77,11 @@ struct SilenceWatch {
         confirmedBytes = confirmed
     }
 
+    /// Begins the wait for the answer to a ping.
+    mutating func pinged(at now: Instant) {
+        (pingedSince, confirmedBytes, written.beforePing) = (now, nil, written.total)
+    }
+
     /// Begins to measure a round trip.
     mutating func asked(at now: Instant) { askedAt = now }
 
@@ -113,7 +118,7 @@ struct SilenceWatch {
         guard let pingedSince else {
             let isSampleOld = now.since(lastSample?.at ?? now) >= Self.sampleAgeMax
             if now.since(quietSince ?? now) >= bound {
-                (self.pingedSince, confirmedBytes, written.beforePing) = (now, nil, written.total)
+                pinged(at: now)
             } else if bound == boundMin || !isSampleOld {
                 return .none
             }

@@ -1,12 +1,12 @@
 package import TenonCore
 
-/// The delays between the cities of a ``SimulatedCluster``. Clients are near to every node.
+/// The delays between the cities of a ``SimulatedCluster``.
 package struct Distances: Sendable {
     /// The longest round trip between two cities.
     package var roundTrip = TimeSpan.zero
     /// The time after which each pair of cities gets another route; zero for never.
     package var rerouting = TimeSpan.zero
-    /// The numbers of the nodes in each city. Each other node is a city of its own.
+    /// The nodes of each city, with 0 for the clients. Each other number is a city of its own.
     package var cities: [[Int]] = []
 
     /// Returns the time that a frame needs from city to city.
