@@ -138,12 +138,13 @@ class Controls(DrillTest):
         self.assertEqual(len(self.report()["failures"]), 1, self.output())
 
     def lost_in_power_cut(self, code: int) -> int:
-        """The repair cuts the power of all nodes. Only the drill's own checks judge the data."""
+        """The remaining nodes crash before the repair. Only the drill itself checks the data."""
         heal = "echo power off; until [ -e powered ]; do sleep 0.1; done; firewall mend"
-        drill = self.start("--heal", heal, "--check", "true")
+        drill = self.start("--heal", heal, "--check", "true", "--recovery-timeout", "1m")
         self.await_output(drill, "power off\n")
-        self.hosts.kill(*self.hosts.places)
-        for node in self.hosts.places:
+        remaining = [node for node in self.hosts.places if node not in SHANGHAI]
+        self.hosts.kill(*remaining)
+        for node in remaining:
             self.hosts.serve(node)
         (self.folder / "powered").touch()
         self.expect(code, drill)

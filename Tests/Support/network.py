@@ -63,8 +63,9 @@ class Network:
         command = self.command(host, *words)
         with (self.folder / f"{log}.log").open("a") as file:
             options = {"stdin": subprocess.DEVNULL, "stdout": file, "stderr": file, **options}
+            options.setdefault("start_new_session", True)
             process = subprocess.Popen(
-                command, cwd=self.folder, text=True, process_group=0, **options
+                command, cwd=self.folder, text=True, **options
             )
         self._processes.append(process)
         return process
@@ -139,7 +140,8 @@ class Network:
             up = self.round_trip_ms // 4  # wirefilter waits only for whole milliseconds.
             delay = f"wirefilter -d LR{up} -d RL{self.round_trip_ms // 2 - up}"
             wire = f"dpipe vde_plug tap://{near} = {delay} = vde_plug tap://{far}"
-            self.spawn(SWITCH, *wire.split(), log="lines")
+            # dpipe makes its own process group, which the leader of a session cannot do.
+            self.spawn(SWITCH, *wire.split(), log="lines", start_new_session=False)
         else:
             self._configure(SWITCH, f"link add {near} type veth peer name {far}")
         self._configure(
