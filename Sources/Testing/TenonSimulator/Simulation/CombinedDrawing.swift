@@ -63,6 +63,10 @@ struct CombinedDrawing {
         guard drawing.draws.happens(percent: 25) else { return file }
         let lines = drawing.draw(lines)
         for dimension in lines.dimensions { file.setting[dimension] = lines[dimension] }
+        // The entries of an import do not fit into the batches of a small log.
+        if lines[.importBytes] != nil {
+            (file.setting[.segmentMebibytes], file.setting[.segments]) = (9, 8)
+        }
         return file
     }
 
