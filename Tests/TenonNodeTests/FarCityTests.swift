@@ -111,6 +111,25 @@ struct FarCityTests {
         #expect(cluster.text(of: "z") == "kept")
     }
 
+    @Test(arguments: [120, 300])
+    func `leaders come to rest after the directory has changed its leader`(apart: Int) throws {
+        var options = ClusterOptions(seed: 1)
+        options.tabletCount = 8
+        let cluster = SimulatedCluster(options)
+        cluster.distances.roundTrip = .milliseconds(apart)
+        try check(cluster.form(), "the cluster forms")
+        _ = cluster.run(within: .seconds(10)) { cluster.leader(of: .directory) != nil }
+        cluster.crash(try #require(cluster.leader(of: .directory)))
+        cluster.run(for: .seconds(4))
+        cluster.startAll()
+        cluster.run(for: .seconds(20))
+        let before = terms(cluster)
+        cluster.run(for: .seconds(10))
+        #expect(terms(cluster) == before)
+        let leaders = (1...9).compactMap { cluster.leader(of: TabletID($0)) }
+        #expect(leaders.sorted() == [1, 1, 1, 2, 2, 2, 3, 3, 3])
+    }
+
     @Test func `reads keep the lease of an idle group at 300 ms`() throws {
         let cluster = try founded(apart: 300, reads: .lease)
         _ = cluster.put("k", "v")

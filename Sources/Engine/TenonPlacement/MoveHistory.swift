@@ -57,6 +57,8 @@ package struct MoveHistory: Sendable {
     package static let window = TimeSpan.seconds(300)
     /// Requests for the same transfer within this time count as a single attempt.
     private static let patience = TimeSpan.seconds(1)
+    /// The time in which a transfer between distant cities ends and is reported.
+    static let reportDelayMax = TimeSpan.seconds(2)
     /// The longest pause before a failed transfer is tried again. The first pause takes 2 s, and
     /// each further pause twice as long.
     ///
@@ -194,6 +196,12 @@ package struct MoveHistory: Sendable {
         guard now >= last.since + MoveHistory.pause(after: last.failures + 1) else { return false }
         wanted[tablet] = Handover(node: node, since: now, failures: last.failures + 1)
         return true
+    }
+
+    /// Whether the first attempt of a transfer is no longer requested, but may still succeed.
+    func isReportAwaited(of tablet: TabletID, now: Instant) -> Bool {
+        guard let last = wanted[tablet], last.failures == 0 else { return false }
+        return (MoveHistory.patience..<MoveHistory.reportDelayMax).contains(now.since(last.since))
     }
 
     private static func pause(after failures: Int) -> TimeSpan {

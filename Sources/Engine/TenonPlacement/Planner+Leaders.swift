@@ -34,7 +34,7 @@ extension Planner {
     /// The oldest leaderships move first. So after an operator's transfer, another tablet restores
     /// the balance.
     mutating func balanceLeaders(_ history: inout MoveHistory, now: Instant) {
-        guard let fewest = leaderCounts.min() else { return }
+        guard let fewest = leaderCounts.min(), !awaitsReports(history, now: now) else { return }
         let candidates = tablets.indices.filter { place in
             guard !isHandled[place], let from = index(of: tablets[place].leader) else {
                 return false
@@ -55,6 +55,17 @@ extension Planner {
             transfers += 1
             transfer(place, to: to)
         }
+    }
+
+    /// Whether reports of distant leaders may still be on their way, so that the counts are wrong.
+    ///
+    /// A new leader of the directory has its own reports first. It would hand the directory on at
+    /// once, and so would each successor.
+    private func awaitsReports(_ history: MoveHistory, now: Instant) -> Bool {
+        if tablets.contains(where: { history.isReportAwaited(of: $0.id, now: now) }) { return true }
+        return tablets.contains { $0.id == .directory }
+            && now < history.ledSince(.directory) + MoveHistory.reportDelayMax
+            && tablets.contains { index(of: $0.leader) == nil }
     }
 
     /// The number of leaders on a node from which the directory does not move for balance.
