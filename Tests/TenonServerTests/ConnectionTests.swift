@@ -86,6 +86,19 @@ import Testing
         }
     }
 
+    @Test func `the unanswered tunnels of one client are bounded, and keep no other client out`() {
+        var bounds = InboundBounds(descriptors: 1_024)
+        let ends = ["a", "b"].map {
+            InboundBounds.TunnelEnds(holder: .client($0), target: NodeID(1))
+        }
+        func admitted() -> [Int] {
+            ends.map { end in (0..<99).count { _ in bounds.tunnelWaitBegan(end) } }
+        }
+        #expect(admitted() == [32, 32])
+        bounds.tunnelWaitEnded(ends[0])
+        #expect(admitted() == [1, 0])
+    }
+
     @Test func `only a request that arrives slowly gets receipts`() {
         var receipts = UploadReceipts()
         let reads = [

@@ -1,13 +1,27 @@
+import TenonCore
+import TenonWire
+
 /// Bounds for the connections that other processes made to this node.
 ///
 /// The node must always be able to open its files and to reach its peers. So clients use at most
 /// half of the file descriptors, and connections before their hello use at most an eighth. TLS
 /// handshakes use another eighth, and the HTTP address a sixteenth.
 struct InboundBounds {
+    /// The two ends of a tunnel.
+    struct TunnelEnds: Hashable {
+        let holder: Holder
+        let target: NodeID
+    }
+
+    /// The largest number of unanswered tunnels with the same ends. Their handshakes come from a
+    /// member's address, so the target's ``HandshakeGate`` prefers them to other clients.
+    static let unansweredTunnelsMax = 32
+
     /// The largest number of connected clients.
     var clientsMax: Int
     /// The number of open tunnels. Each has two descriptors, and so counts as two clients.
     var tunnels = 0
+    private var unansweredTunnels: [TunnelEnds: Int] = [:]
     /// The largest number of connections before their hello.
     private let withoutHelloMax: Int
     /// The number of connections before their hello.
@@ -42,6 +56,19 @@ struct InboundBounds {
     mutating func helloWaitEnded() {
         precondition(withoutHello > 0, "\(withoutHello) connections wait for their hello")
         withoutHello -= 1
+    }
+
+    /// Counts a tunnel until ``tunnelWaitEnded(_:)``. If there are too many, returns false and
+    /// counts nothing.
+    mutating func tunnelWaitBegan(_ ends: TunnelEnds) -> Bool {
+        guard unansweredTunnels[ends, default: 0] < Self.unansweredTunnelsMax else { return false }
+        unansweredTunnels[ends, default: 0] += 1
+        return true
+    }
+
+    /// Notes that the target of a counted tunnel has answered, or that the tunnel has ended.
+    mutating func tunnelWaitEnded(_ ends: TunnelEnds) {
+        unansweredTunnels[ends] = unansweredTunnels[ends].flatMap { $0 > 1 ? $0 - 1 : nil }
     }
 
     /// Updates the received size of a client's incomplete frame, in bytes. Returns false if the

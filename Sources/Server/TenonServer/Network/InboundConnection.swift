@@ -227,7 +227,15 @@ final class InboundConnection: SocketOwner, @unchecked Sendable {
             let reason = "node \(driver.nodeID) reaches no member with the number \(target)"
             return socket.close(after: Goodbye(reason: reason).framed())
         }
-        let tunnel = Tunnel(for: socket) { self.countHeldBytes() }
+        let holder = (peer?.credential ?? .insecure).holder
+        let ends = InboundBounds.TunnelEnds(holder: holder, target: target)
+        guard driver.inbound.tunnelWaitBegan(ends) else {
+            let reason = "too many tunnels of \(holder) wait for node \(target): try again later"
+            return socket.close(after: Goodbye(reason: reason).framed())
+        }
+        let tunnel = Tunnel(
+            for: socket, drained: { self.countHeldBytes() },
+            waitEnded: { self.driver.inbound.tunnelWaitEnded(ends) })
         phase = .tunnel(tunnel)
         driver.inbound.tunnels += 1
         if let peer { driver.node.recordTunnel(of: peer.credential, to: target) }

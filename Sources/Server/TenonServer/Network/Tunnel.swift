@@ -28,10 +28,13 @@ final class Tunnel: ChannelInboundHandler, @unchecked Sendable {
     private var isClosed = false
     /// Runs when ``heldBytes`` has fallen; nil after the end.
     private var drained: (() -> Void)?
+    /// Runs once: at the member's first bytes, or at the end.
+    private var waitEnded: (() -> Void)?
     /// The client's bytes that the kernel has not taken yet.
     private(set) var heldBytes = 0
 
-    init(for client: Socket, drained: @escaping () -> Void) {
+    init(for client: Socket, drained: @escaping () -> Void, waitEnded: @escaping () -> Void) {
+        self.waitEnded = waitEnded
         self.client = client
         self.drained = drained
     }
@@ -78,6 +81,7 @@ final class Tunnel: ChannelInboundHandler, @unchecked Sendable {
     /// Ends the connection to the member, because the client's connection has ended.
     func close() {
         (isClosed, drained) = (true, nil)
+        waitEnded.take()?()
         let channel = onward.take()
         channel?.close(promise: nil)
     }
@@ -98,6 +102,7 @@ final class Tunnel: ChannelInboundHandler, @unchecked Sendable {
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
+        waitEnded.take()?()
         client.send(TunnelRequest.frames(carrying: Array(buffer: unwrapInboundIn(data))))
         paceMember()
     }

@@ -269,6 +269,7 @@ package final class ClientProxy: Sendable {
         for place in directory.nodes.indices {
             let address = directory.nodes[place].address
             directory.nodes[place].address = replacements[address] ?? address
+            directory.nodes[place].otherAddresses = []
         }
         var writer = ByteWriter()
         Answer.directory(directory).encode(to: &writer)
