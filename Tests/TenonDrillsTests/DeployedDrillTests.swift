@@ -134,6 +134,15 @@ struct DeployedDrillTests {
         #expect(TemporaryKeyspace(like: model, logic: .first).settings.replicas == copied)
     }
 
+    @Test func `a loss without a voter is refused, and a fault learns all networks`() throws {
+        var directory = directory
+        directory.nodes[1].otherAddresses = ["10.1.0.2:7501"]
+        let (loss, model) = (try PlannedLoss(["node=n2"], in: directory), directory.keyspaces[0])
+        #expect(loss.variables["TENON_DRILL_ALL_HOSTS"] == "fd00::2 10.1.0.2")
+        #expect(throws: (any Error).self) { try loss.requireVoter(of: model, in: directory) }
+        try PlannedLoss(["city=a"], in: directory).requireVoter(of: model, in: directory)
+    }
+
     @Test func `a stored repair cannot hide a part of itself`() {
         let record = DrillClaim.Record(lose: [], heal: "echo a\r\u{1B}[Kmend", needsRepair: true)
         #expect(record.advice.contains(#"its repair is: echo a\r\u{1B}[Kmend"#))

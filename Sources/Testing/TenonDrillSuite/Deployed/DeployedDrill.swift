@@ -81,6 +81,7 @@ package struct DeployedDrill: Sendable {
         guard let model = directory.keyspace(named: like), !model.id.isSystem, !model.isDropped
         else { throw InputError("--like \(like): name a keyspace of `tenon keyspace list`") }
         try loss.requireSurvival(in: directory)
+        try loss.requireVoter(of: model, in: directory)
         let shape = TemporaryKeyspace(like: model, logic: directory.logic.inForce)
         let least = shape.starts.count * DeployedLoad.tabletRateMin
         guard rate >= least else {

@@ -88,7 +88,7 @@ package struct DeployedReport: Encodable, Sendable {
         stale = DrillMeasures.staleReads(in: operations).count
         linearizability = RegisterCheck().verdict(of: operations).text
         check(
-            "Reads are linearizable",
+            linearizability.hasPrefix("undecided") ? "No stale reads" : "Reads are linearizable",
             (stale > 0 ? ["\(stale) stale reads"] : [])
                 + (linearizability.hasPrefix("violated") ? [linearizability] : []),
             else: linearizability)

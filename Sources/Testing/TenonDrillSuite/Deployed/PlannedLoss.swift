@@ -43,11 +43,21 @@ struct PlannedLoss: Sendable {
 
     /// The variables that name the nodes to the user's commands.
     var variables: [String: String] {
-        [
+        func host(_ address: String) -> String { (try? Endpoint(address))?.host ?? address }
+        return [
             "TENON_DRILL_LOSE": places.map(\.option), "TENON_DRILL_NODES": nodes.map(\.name),
             "TENON_DRILL_ADDRESSES": nodes.map(\.address),
-            "TENON_DRILL_HOSTS": nodes.map { (try? Endpoint($0.address))?.host ?? $0.address },
+            "TENON_DRILL_HOSTS": nodes.map(\.address).map(host),
+            "TENON_DRILL_ALL_HOSTS": nodes.flatMap(\.addresses).map(host),
         ].mapValues { $0.joined(separator: " ") }
+    }
+
+    /// Throws if the loss spares all voters of `keyspace`, so that a pass would prove nothing.
+    func requireVoter(of keyspace: Directory.Keyspace, in directory: Directory) throws(InputError) {
+        let voters = directory.tablets.filter { $0.keyspace == keyspace.id }.flatMap(\.voters)
+        guard ids.isDisjoint(with: voters.map(\.node)) else { return }
+        throw InputError(
+            "\(text) has no voter of \(keyspace.name): name another keyspace in --like")
     }
 
     /// Throws if the loss would stop a tablet, now or after its planned change of voters.

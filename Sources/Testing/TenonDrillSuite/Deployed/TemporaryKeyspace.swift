@@ -15,15 +15,12 @@ struct TemporaryKeyspace: Sendable {
     /// The longest wait for a split or a move.
     private static let patience = Duration.seconds(60)
 
-    /// The keyspace whose policy the drill copies.
-    let model: Directory.Keyspace
     private(set) var settings: KeyspaceSettings
     /// The first key of each loaded tablet.
     let starts: [String]
 
     /// Plans one loaded tablet for each home city of `model`, and at least three tablets.
     init(like model: Directory.Keyspace, logic: LogicVersion) {
-        self.model = model
         let (policy, own) = (model.policy, Bytes(Self.prefix))
         let cities = Set(policy.homes.map(\.city)).sorted()
         starts = (0..<max(3, cities.count)).map { "\(Self.prefix)\($0)/" }
@@ -68,14 +65,9 @@ struct TemporaryKeyspace: Sendable {
         guard isSplit else { throw InputError("\(Self.name) was not split: \(refusal)") }
     }
 
-    /// Whether the lost nodes have a voter of the model, but of no loaded tablet. The drill then
-    /// shows nothing about the model.
+    /// Whether the lost nodes have no voter of a loaded tablet. The drill then shows nothing.
     func isMissed(by lost: Set<NodeID>, in directory: Directory) -> Bool {
-        func isHit(_ tablet: TabletDescriptor) -> Bool {
-            tablet.voters.contains { lost.contains($0.node) }
-        }
-        return directory.tablets.contains { $0.keyspace == model.id && isHit($0) }
-            && !tablets(in: directory).contains(where: isHit)
+        !tablets(in: directory).flatMap(\.voters).contains { lost.contains($0.node) }
     }
 
     /// Tries to move a voter to a lost node, if the loss would miss the loaded tablets.
