@@ -163,6 +163,19 @@ private struct Narrow {
         #expect(percent <= 130 && narrow.keepsLeader)
     }
 
+    @Test func `relayed heartbeats pass a large entry on both of its lines`() throws {
+        let narrow = try Narrow(megabits: 10)
+        let (cluster, relay) = (narrow.cluster, narrow.follower % 3 + 1)
+        let second = SimulatedLine(from: [relay], in: cluster, kilobits: 5_000, buffer: .seconds(1))
+        cluster.cut(from: narrow.leader, to: narrow.follower)
+        cluster.run(for: .seconds(2))
+        let before = cluster.host(narrow.follower).notices.count
+        #expect(cluster.put("b", Narrow.noise(1_000_000)) != nil && cluster.awaitEqualReplicas())
+        let notices = cluster.host(narrow.follower).notices[before...]
+        #expect(!notices.contains { $0.event == .roleChanged } && narrow.keepsLeader)
+        #expect((1_000_000..<1_500_000).contains(second.carriedBytes))
+    }
+
     @Test func `a snapshot does not fill the buffer of its line`() throws {
         let narrow = try Narrow(megabits: 10) {
             ($0.retainedLogBytes, $0.store.memtableBytesMax) = (1 << 10, 256 << 10)

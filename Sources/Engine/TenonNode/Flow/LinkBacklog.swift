@@ -8,7 +8,7 @@ struct LinkBacklog {
     enum Source: Hashable {
         /// The appends of a tablet.
         case tablet(TabletID)
-        /// All relayed messages, whose heartbeats must not pass their appends (Rule C8).
+        /// Relayed appends, and the heartbeats that check their arrival (Rule C8).
         case relay
         case snapshots
         /// Other long messages, such as pieces of the directory.

@@ -126,7 +126,14 @@ struct PeerLinks {
         guard let place = index(of: node), links[place].isUp else { return }
         switch message {
         case .relayed(let relayed):
-            send(message, of: relayed.bytesEstimate, from: .relay, at: place)
+            if links[place].consensus.admits(relayed.bytesEstimate, from: .relay) {
+                if !links[place].outbox.append(message) { droppedAsTooLong += 1 }
+                return
+            }
+            let (passing, waiting) = relayed.dividedForFullLine()
+            if !passing.messages.isEmpty { _ = links[place].outbox.append(.relayed(passing)) }
+            guard !waiting.messages.isEmpty else { return }
+            send(.relayed(waiting), of: waiting.bytesEstimate, from: .relay, at: place)
         case .cluster, .repairAnswer, .transaction:
             guard links[place].consensus.isPaced else { fallthrough }
             if let long = links[place].outbox.append(message, ifAtMost: Self.shortBytesMax) {

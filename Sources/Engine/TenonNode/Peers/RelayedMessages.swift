@@ -53,6 +53,27 @@ package struct RelayedMessages: Sendable {
         }
     }
 
+    /// Divides the messages into those that pass waiting data, and those that wait (Rule Q5).
+    ///
+    /// A leader cannot know whether a relay lets its heartbeat pass. So the passing heartbeat names
+    /// no sent entries, and the original stays behind the appends, where it can show their loss.
+    func dividedForFullLine() -> (passing: RelayedMessages, waiting: RelayedMessages) {
+        var passing = RelayedMessages(origin: origin, messages: [])
+        var waiting = passing
+        for var message in messages {
+            switch message.body {
+            case .append: waiting.messages.append(message)
+            case .heartbeat(var heartbeat) where heartbeat.sentThrough > heartbeat.commit:
+                waiting.messages.append(message)
+                heartbeat.sentThrough = .zero
+                message.body = .heartbeat(heartbeat)
+                passing.messages.append(message)
+            default: passing.messages.append(message)
+            }
+        }
+        return (passing, waiting)
+    }
+
     /// An estimate of the encoded length in bytes.
     var bytesEstimate: Int { messages.reduce(256) { $0 + 4 + $1.encodedBytesEstimate } }
 }
