@@ -118,6 +118,8 @@ struct FolderRuleTests {
         try rollBack()
         cluster.startAll()
         try checkEndsForGood(3)
+        // Node 2 must learn of the refusal while node 1 runs.
+        cluster.run(for: .milliseconds(300))
         restore(newest, on: 3)
         cluster.crash(1)
         cluster.start(3)
