@@ -9,12 +9,13 @@ from functools import partial
 
 import broken_paths
 from figures import Elections, Figures
-from slow_lines import catch_up, far_cities, full_line, slow_upload
+from slow_lines import catch_up, deep_buffer, far_cities, full_line, slow_upload
 
 RUNS: dict[str, Callable[[float], Figures]] = {
     "silent-city": broken_paths.silent_city,
     "full-line/20": partial(full_line, megabits=20),
     "full-line/100": partial(full_line, megabits=100),
+    "full-line/deep": deep_buffer,
     "full-line/upload": slow_upload,
     "catch-up/log": partial(catch_up, by_snapshot=False),
     "catch-up/snapshot": partial(catch_up, by_snapshot=True),

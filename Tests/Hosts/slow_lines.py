@@ -36,6 +36,11 @@ def await_applied(hosts: Hosts, index: int) -> None:
     eventually(is_level, what="all replicas have caught up", pause=0.3)
 
 
+def write_records(hosts: Hosts, count: int) -> None:
+    with (hosts.folder / "records.tsv").open("w") as file:
+        file.writelines(f"i{n:09}\t{noise(RECORD_BYTES - 10)}\n" for n in range(count))
+
+
 def full_line(scale: float, megabits: int, plant: str = "") -> Figures:
     """An import fills the line of the leader's city for a minute, beside small puts."""
     settings = [f"memory-bytes={MEMORY_MIB}MiB"]
@@ -43,8 +48,7 @@ def full_line(scale: float, megabits: int, plant: str = "") -> Figures:
         hosts.survive_city("shanghai")
         rate, copies = megabits * 1e6 / 8, len(hosts.places) - len(hosts.nodes_in("shanghai"))
         count = int(rate * 60 * scale / copies / RECORD_BYTES)
-        with (hosts.folder / "records.tsv").open("w") as file:
-            file.writelines(f"i{n:09}\t{noise(RECORD_BYTES - 10)}\n" for n in range(count))
+        write_records(hosts, count)
         hosts.network.narrow(megabits)
         writer, elections = Writer(hosts), Elections(hosts)
         usual = statistics.median(writer.latencies())
@@ -71,6 +75,23 @@ def full_line(scale: float, megabits: int, plant: str = "") -> Figures:
         yield from losses(hosts, writer)
         found = sum(1 for _ in hosts.lines("export", "--format", "tsv", "--prefix", "i"))
         yield Figure("imported records missing", abs(count - found), most=0)
+
+
+def deep_buffer(scale: float) -> Figures:
+    """Routers queue a whole second. A client in another city imports, backs up and exports."""
+    with Hosts(THREE_CITIES, desk_site="beijing") as hosts:
+        hosts.survive_city("shanghai")
+        write_records(hosts, int(50_000 * scale))
+        hosts.network.narrow(20, buffer_ms=1000)
+        writer = Writer(hosts)
+        for line in "import records.tsv --no-header", "backup run --to backup --once", "export":
+            elections = Elections(hosts)
+            begin = time.monotonic()
+            yield command(hosts, *line.split())
+            yield Figure("seconds without writes", writer.longest_pause(begin), 3)
+            yield elections.figure()
+        yield errors(writer)
+        yield from losses(hosts, writer)
 
 
 def slow_upload(_: float) -> Figures:

@@ -64,9 +64,7 @@ class Network:
         with (self.folder / f"{log}.log").open("a") as file:
             options = {"stdin": subprocess.DEVNULL, "stdout": file, "stderr": file, **options}
             options.setdefault("start_new_session", True)
-            process = subprocess.Popen(
-                command, cwd=self.folder, text=True, **options
-            )
+            process = subprocess.Popen(command, cwd=self.folder, text=True, **options)
         self._processes.append(process)
         return process
 
@@ -110,11 +108,11 @@ class Network:
     def heal(self) -> None:
         self.drop()
 
-    def narrow(self, megabits: int, *sites: str) -> None:
+    def narrow(self, megabits: int, *sites: str, buffer_ms: int = 20) -> None:
         """Limits both directions of the lines of these sites, or of all sites."""
         for number in map(self.sites.index, sites or self.sites):
             for device in f"from{number}", f"to{number}":
-                shape = f"tbf rate {megabits}mbit burst 64kb latency 20ms".split()
+                shape = f"tbf rate {megabits}mbit burst 64kb latency {buffer_ms}ms".split()
                 self.run(SWITCH, "tc", "qdisc", "replace", "dev", device, "root", *shape)
 
     def bytes_from(self, site: str) -> int:
