@@ -12,6 +12,15 @@ struct JSONRequestTests {
         try JSONRequest(JSONParser.parse(Array(text.utf8)[...]))
     }
 
+    @Test("The timeout of a pipe applies to requests without their own")
+    func defaultTimeout() throws {
+        for (field, seconds) in [("", 30), (#","timeoutMs":2000"#, 2)] {
+            let json = try JSONParser.parse(Array(#"{"op":"get","key":"a"\#(field)}"#.utf8)[...])
+            #expect(
+                try JSONRequest(json, defaultTimeout: .seconds(30)).timeout == .seconds(seconds))
+        }
+    }
+
     @Test func `a txn can adjust a number, but gives it no lifetime`() throws {
         let start = #"{"op":"txn","then":[{"op":"adjust","key":"k","amount":-1,"#
         guard case .transaction(_, let steps, _) = try request(start + #""min":0}]}"#).work

@@ -34,12 +34,12 @@ extension JSONRequest {
     /// Creates the request from a JSON object.
     ///
     /// - Throws: ``InputError`` if the request is invalid. The answer contains its message.
-    package init(_ json: JSON) throws(InputError) {
+    package init(_ json: JSON, defaultTimeout: Duration? = nil) throws(InputError) {
         guard case .object = json else { throw InputError("a request is a JSON object") }
         id = json["id"]
         keyspace = try json.text("keyspace") ?? "default"
         isToWait = try json.flag("wait")
-        timeout = try JSONRequest.timeout(in: json)
+        timeout = try JSONRequest.timeout(in: json, or: defaultTimeout)
         guard let name = try json.text("op") else { throw InputError("\"op\" is missing") }
         work = try JSONRequest.work(name, json)
     }
@@ -52,9 +52,11 @@ extension JSONRequest {
     }
 
     /// Reads the field `timeoutMs`.
-    package static func timeout(in json: JSON) throws(InputError) -> Duration {
-        .milliseconds(
-            try json.count("timeoutMs", 1...timeoutMillisecondsMax) ?? timeoutMillisecondsDefault)
+    package static func timeout(in json: JSON, or fallback: Duration? = nil) throws(InputError)
+        -> Duration
+    {
+        try json.count("timeoutMs", 1...timeoutMillisecondsMax).map { .milliseconds($0) }
+            ?? fallback ?? .milliseconds(timeoutMillisecondsDefault)
     }
 
     /// The fields that every request accepts.

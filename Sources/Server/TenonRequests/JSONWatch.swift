@@ -16,7 +16,7 @@ package struct JSONWatch: Sendable {
     private let timeout: Duration
 
     /// Creates the request from a JSON object.
-    package init(_ json: JSON) throws(InputError) {
+    package init(_ json: JSON, defaultTimeout: Duration? = nil) throws(InputError) {
         try json.accept(
             ["key", "after", "inOrder", "limit"] + JSON.rangeFields + JSONRequest.commonFields,
             in: "watch")
@@ -25,7 +25,7 @@ package struct JSONWatch: Sendable {
         limit = try json.count("limit", 1 ... .max) ?? .max
         after = if case .number(let text) = json["after"] { text } else { try json.text("after") }
         isInOrder = try json.flag("inOrder")
-        timeout = try JSONRequest.timeout(in: json)
+        timeout = try JSONRequest.timeout(in: json, or: defaultTimeout)
         let (key, keys) = (try json.bytes("key"), try json.range())
         guard key == nil || keys == ScanRange() else {
             throw InputError("give \"key\" or a range of keys, not both")

@@ -61,7 +61,7 @@ struct Pipe: AsyncParsableCommand {
             var running = 0
             while let line = try await lines.next() {
                 guard !line.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) else { continue }
-                let (id, request) = Request.parse(line)
+                let (id, request) = Request.parse(line, timeout: connection.timeout?.duration)
                 // A request with `"wait":true` starts when no other request is running.
                 while running >= (request.isToWait ? 1 : inFlight) {
                     try await group.next()
@@ -97,7 +97,7 @@ struct Pipe: AsyncParsableCommand {
         case invalid(String)
 
         /// Returns the request in a line, and its `id` if the line is valid JSON.
-        static func parse(_ line: ArraySlice<UInt8>) -> (id: JSON?, Request) {
+        static func parse(_ line: ArraySlice<UInt8>, timeout: Duration?) -> (id: JSON?, Request) {
             var id: JSON?
             do {
                 let json = try JSONParser.parse(line)
@@ -105,9 +105,9 @@ struct Pipe: AsyncParsableCommand {
                 switch json["op"] {
                 case .string("watch"):
                     guard let id else { throw InputError("a watch needs an \"id\" for its lines") }
-                    return (id, .watch(try JSONWatch(json), id: id))
+                    return (id, .watch(try JSONWatch(json, defaultTimeout: timeout), id: id))
                 case .string("unwatch"): return (id, .unwatch(try JSONUnwatch(json)))
-                default: return (id, .call(try JSONRequest(json)))
+                default: return (id, .call(try JSONRequest(json, defaultTimeout: timeout)))
                 }
             } catch {
                 return (id, .invalid("\(error)"))
