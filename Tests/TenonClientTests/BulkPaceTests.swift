@@ -9,7 +9,9 @@ import Testing
         for _ in 0..<200 {
             let records = max(1, pace.requestBytes / record)
             time = max(roundTrip, pace.width * records * record / rate)
-            pace.note(bytes: records * record, records: records, after: .milliseconds(time))
+            pace.note(
+                bytes: records * record, records: records, to: TabletID(2),
+                after: .milliseconds(time))
         }
         return time
     }
@@ -24,6 +26,24 @@ import Testing
         let pace = BulkPace()
         _ = settle(pace, rate: 100_000, roundTrip: 30)
         #expect((150...260).contains(settle(pace, rate: 800, roundTrip: 30)))
+    }
+
+    @Test func `a delay that the import does not cause does not slow it for good`() {
+        let pace = BulkPace()
+        _ = settle(pace, rate: 100_000, roundTrip: 2)
+        _ = settle(pace, rate: 100_000, roundTrip: 400)
+        #expect(pace.requestBytes == Keyspace.bytesOfRequestMax && pace.width == BulkPace.widthMax)
+    }
+
+    @Test func `a far tablet beside a near one is no queue`() {
+        let pace = BulkPace()
+        for step in 0..<100 {
+            let isNear = step % 10 == 0
+            pace.note(
+                bytes: pace.requestBytes, records: 9, to: TabletID(isNear ? 2 : 3),
+                after: .milliseconds(isNear ? 2 : 600))
+        }
+        #expect(pace.requestBytes == Keyspace.bytesOfRequestMax)
     }
 
     @Test func `large records on a narrow line go two at a time`() {

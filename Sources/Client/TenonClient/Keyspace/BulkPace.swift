@@ -8,11 +8,12 @@ package final class BulkPace: Sendable {
     private struct State {
         var requestBytes = 32 << 10
         var width = BulkPace.widths.lowerBound
-        var fastest = UInt64.max
+        /// The nanoseconds of the fastest answer of each tablet, whose leaders differ in distance.
+        var fastest: [TabletID: UInt64] = [:]
     }
 
     private static let waitGoal = TimeSpan.milliseconds(200)
-    private static let requestBytesMin = 8 << 10
+    private static let requestBytesMin = 16 << 10
     private static let widths = 2...widthMax
     /// The largest number of requests under way.
     package static let widthMax = 8
@@ -29,23 +30,26 @@ package final class BulkPace: Sendable {
     package var width: Int { state.withLock { $0.width } }
 
     /// Notes that a request with `bytes` in `records` records has succeeded after `time`.
-    package func note(bytes: Int, records: Int, after time: TimeSpan) {
+    package func note(bytes: Int, records: Int, to tablet: TabletID, after span: TimeSpan) {
+        let (time, wait) = (max(1, span.nanoseconds), Self.waitGoal.nanoseconds)
         state.withLock { state in
-            state.fastest = min(state.fastest, time.nanoseconds, Self.distanceMax.nanoseconds)
-            let goal = state.fastest + Self.waitGoal.nanoseconds
-            let fitting = min(2 * bytes, Int(UInt64(bytes) * goal / max(1, time.nanoseconds)))
-            if time.nanoseconds <= goal {
-                state.requestBytes = min(
-                    max(state.requestBytes, fitting), Keyspace.bytesOfRequestMax)
-                state.width = min(state.width + 1, Self.widths.upperBound)
-                return
+            var fastest = min(state.fastest[tablet] ?? time, time)
+            let isLarge = records == 1 && bytes > state.requestBytes
+            // If the smallest requests are slow, the cause is other clients or a new distance.
+            if state.requestBytes == Self.requestBytesMin, !isLarge, time > fastest + wait {
+                fastest = time - wait / 2
             }
-            // A short request at the end of a batch has waited behind the longer ones.
-            let size = max(fitting, state.requestBytes * 3 / 4)
-            state.requestBytes = max(Self.requestBytesMin, min(state.requestBytes, size))
-            if records == 1 || state.requestBytes == Self.requestBytesMin {
-                state.width = max(state.width - 1, Self.widths.lowerBound)
-            }
+            state.fastest[tablet] = fastest
+            let goal = min(fastest, Self.distanceMax.nanoseconds) + wait
+            let fitting = min(2 * bytes, Int(UInt64(bytes) * goal / time))
+            // One stall delays all requests under way, so each of them takes only a small step.
+            let size =
+                time <= goal
+                ? max(state.requestBytes, fitting)
+                : min(state.requestBytes, max(fitting, state.requestBytes * 7 / 8))
+            state.requestBytes = max(Self.requestBytesMin, min(size, Keyspace.bytesOfRequestMax))
+            let width = state.width + (time > goal && isLarge ? -1 : 1)
+            state.width = max(Self.widths.lowerBound, min(width, Self.widths.upperBound))
         }
     }
 }

@@ -73,7 +73,8 @@ extension Keyspace {
                     rest = rest.dropFirst(part.count)
                     guard let pace else { continue }
                     pace.note(
-                        bytes: size.bytes, records: size.count, after: ClientLoop.now.since(began))
+                        bytes: size.bytes, records: size.count, to: group.tablet.id,
+                        after: ClientLoop.now.since(began))
                     deadline = client.deadline(after: timeout)
                 }
             }
