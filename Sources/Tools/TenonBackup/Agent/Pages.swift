@@ -19,8 +19,9 @@ struct Pages {
     private static let widthMax = 16
     /// The largest number of pages that wait in a walk.
     private static let waitingMax = 4
-    /// If the requests in flight take longer, fewer follow. So a narrow line causes no timeout.
-    private static let flightMax = Duration.seconds(1)
+    /// If a flight takes this much longer than the fastest, fewer requests follow. Their answers
+    /// would otherwise fill the buffers of a narrow line, and delay the heartbeats of nodes.
+    private static let queueingMax = Duration.milliseconds(150)
     /// The pages that are read one by one after a replica has found no border.
     private static let pagesWithoutBorders = 8
 
@@ -29,7 +30,8 @@ struct Pages {
     private let whole: BackupRequest
     /// The unfinished walks, in the order of keys.
     private var walks: [Walk]
-    private var width = 4
+    private var width = 2
+    private var fastestFlight: Duration?
     /// The dense pages until the next question for borders.
     private var pagesUntilBorders = 1
     private var beginsWalks: Bool
@@ -95,8 +97,11 @@ struct Pages {
         let pages = try await due.map(width: width) { [source = round.source, keyspace] in
             try await source.backupPage($0.1, of: keyspace)
         }
-        let isSlow = start.duration(to: .now) > Self.flightMax
-        width = isSlow ? max(1, width / 2) : min(Self.widthMax, max(width, due.count * 2))
+        let flight = start.duration(to: .now)
+        let fastest = min(fastestFlight ?? flight, flight)
+        fastestFlight = fastest
+        let isSlow = flight > fastest + Self.queueingMax
+        width = isSlow ? max(1, width / 2) : min(Self.widthMax, max(width, due.count + 2))
         for ((place, asked), page) in zip(due, pages) { take(page, for: asked, at: place) }
     }
 
