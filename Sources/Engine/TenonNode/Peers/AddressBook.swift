@@ -98,8 +98,7 @@ package struct AddressBook: Sendable {
 
     /// Whether the peer may run at another address than the current one.
     func isInDoubt(_ node: NodeID) -> Bool {
-        entries[node].map { !$0.isLinked && ($0.other != nil || !otherAddresses(of: node).isEmpty) }
-            ?? false
+        entries[node].map { !$0.isLinked && $0.other != nil } ?? false
     }
 
     /// Takes the nodes of a new directory.

@@ -33,6 +33,8 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
     private var dialled: NetworkAddress
     /// The attempts since the dialer last began with the first address.
     private var attempts = 0
+    /// The refused attempts in a row. The peer is gone only if all its addresses refuse.
+    private var refusals = 0
     private var isConnecting = false
     /// Whether the peer's host confirms no packets of `socket`.
     private var isStalled = false
@@ -173,7 +175,7 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
 
     func handle(_ event: Socket.Event, of socket: Socket) {
         if case .opened = event {
-            isConnecting = false
+            (isConnecting, refusals) = (false, 0)
             if isStalled {
                 (lastProblem, isCutOff) = ("the connection went silent", true)
                 self.socket?.close()
@@ -307,9 +309,10 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         // Only a refused connection proves that the peer's process is gone. A peer that does not
         // answer may still run (Rule C1).
         let isRefused = PeerDialer.isRefusal(error)
+        refusals = isRefused ? refusals + 1 : 0
         let reason =
             isRefused ? "connection refused, so the node probably does not run" : "\(error)"
-        driver.linkDown(key, problem: "\(dialled): \(reason)", isReset: isRefused)
+        driver.linkDown(key, problem: "\(dialled): \(reason)", isReset: refusals >= addresses.count)
         again()
     }
 
