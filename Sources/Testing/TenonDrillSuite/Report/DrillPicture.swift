@@ -92,7 +92,9 @@ struct DrillPicture {
         var labelled: [Int] = []
         for (pause, extent) in zip(row.pauses, pauses) {
             parts.append(box(extent.lowerBound, top, max(2, extent.count), 24, Self.fill.paused))
-            let left = min(extent.lowerBound + 4, Self.width - 100)
+            // The line at the start of the fault must not cross the text.
+            let start = pause.contains(0) ? position(0) : extent.lowerBound
+            let left = min(start + 4, Self.width - 100)
             guard labelled.allSatisfy({ abs($0 - left) > 100 }) else { continue }
             labelled.append(left)
             let text = "paused \(DrillSummary.text(seconds: pause.seconds))"
