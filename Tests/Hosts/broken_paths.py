@@ -95,7 +95,7 @@ def black_hole(scale: float) -> Figures:
 def haproxy(scale: float) -> Figures:
     """The clients reach only a load balancer, and the leader dies."""
     with Hosts(ONE_CITY) as hosts:
-        network, leader = hosts.network, hosts.leader()
+        network = hosts.network
         network.plug("balancer", "shanghai")
         servers = "".join(f"    server {n} {hosts.endpoints(n)[0]}\n" for n in hosts.nodes)
         (hosts.folder / "haproxy.cfg").write_text(BALANCER + servers)
@@ -106,7 +106,7 @@ def haproxy(scale: float) -> Figures:
         yield new_clients(hosts)
         yield mode(hosts, "normal")
         yield command(hosts, "verify")
-        writer = Writer(hosts)
+        writer, leader = Writer(hosts), hosts.leader()
         hosts.kill(leader)
         yield pause(writer, fault_seconds(scale))
         hosts.serve(leader)

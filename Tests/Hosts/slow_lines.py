@@ -156,7 +156,7 @@ def far_cities(scale: float, round_trip_ms: int, seconds: int, target: float | N
         median = 1000 * statistics.median(writer.latencies())
         yield Figure("ms for the median put", median, least=2 * round_trip_ms)
         hosts.network.cut("shanghai")
-        gap = pause(writer, 5, most=3 + 30 * round_trip_ms / 1000)
+        gap = pause(writer, 5, most=3 + 8 * round_trip_ms / 1000)
         yield gap
         if target:
             yield gap._replace(most=target, is_target=True)

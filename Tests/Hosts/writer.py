@@ -68,8 +68,8 @@ class Writer:
     def longest_pause(self, since: float) -> float:
         """Returns the longest time without an acknowledgement. Waits for the end of a pause."""
         self.await_writes(2)
-        times = [since, *(write.end for write in self.writes if write.end > since)]
-        return max(later - earlier for earlier, later in itertools.pairwise(times))
+        pairs = itertools.pairwise(write.end for write in self.writes)
+        return max(later - earlier for earlier, later in pairs if later > since)
 
     def latencies(self, since: float = 0) -> list[float]:
         return [write.end - write.begin for write in self.writes if write.end > since]
