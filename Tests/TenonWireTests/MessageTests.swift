@@ -259,9 +259,13 @@ struct MessageTests {
         let welcome = ServerWelcome(
             version: 1, cluster: ClusterID(high: 9, low: 8), node: NodeID(3), epoch: .first,
             clusterTime: Timestamp(123))
-        try expectGrowing(encoded { welcome.encode(to: &$0) }, welcome) {
+        try expectRobust(encoded { welcome.encode(to: &$0) }, welcome) {
             try ServerWelcome(from: $0)
         }
+        var offer = welcome
+        offer.offersTunnels = true
+        #expect(
+            try ServerWelcome(from: Bytes(encoded { offer.encode(to: &$0) } + [1, 2, 3])) == offer)
         let peer = Samples.peerHello
         try expectGrowing(encoded { peer.encode(to: &$0) }, peer) { try PeerHello(from: $0) }
     }
