@@ -111,6 +111,8 @@ class Callgrind:
                 self.run(TENON, "key", "enable")
             for keys in WARM_KEYS, STORED_KEYS:
                 self.run(*self.bench(Load("get", 1, keys, 2)), "--rate", 10)
+            # Otherwise, the tables that a cold get reads would depend on the pace of the writes.
+            self.run(TENON, "keyspace", "compact", "default")
             return [(p / "cmdline").read_text().split("\0")[:-1] for p in cluster.processes()]
 
     def start(self) -> None:
@@ -127,6 +129,8 @@ class Callgrind:
             file.seek(16)
             # The clocks stop a little ahead, so that none of them goes back.
             file.write(struct.pack("q", time.monotonic_ns() + 100_000_000))
+        # The first login after a pause writes an audit record, which no load may count.
+        self.run(TENON, "status", "--timeout", "300s")
 
     def bench(self, load: Load) -> list[object]:
         options = [word for name, value in load._asdict().items() for word in (f"--{name}", value)]

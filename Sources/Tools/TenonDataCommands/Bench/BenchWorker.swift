@@ -71,8 +71,8 @@ struct BenchWorker {
         self.number = number
         random = SeededGenerator(seed: seed)
         sequence = UInt64(number + 1) << 40
-        result.latencies.reserveCapacity(1 << 14)
-        result.ends.reserveCapacity(1 << 14)
+        result.latencies.reserveCapacity(256)
+        result.ends.reserveCapacity(256)
     }
 
     /// Sends requests until the measurement ends.
