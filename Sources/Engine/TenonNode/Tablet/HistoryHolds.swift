@@ -166,6 +166,7 @@ struct HistoryHolds {
     /// none.
     func oldestOwn(now: Instant) -> Timestamp {
         var oldest: Timestamp?
+        // Tidy: a minimum does not depend on the order.
         for hold in own.values where hold.until > now {
             oldest = min(oldest ?? hold.version, hold.version)
         }
