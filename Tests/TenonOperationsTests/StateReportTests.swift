@@ -74,6 +74,21 @@ import Testing
         #expect(evidence().verification.state.name == "attention")
     }
 
+    @Test(arguments: [
+        ("keys: a key of backups is not exported", "backups"), ("keys of n1: down", "encryption"),
+        ("certificate: node n1 has expired", "encryption"), ("predicted failure", "layout"),
+        ("audit: the log is not writable", "audit"),
+    ])
+    func `a warning of the status is a finding of one claim`(warning: String, id: String) {
+        var (evidence, node) = (evidence(), Sample.status(of: directory.nodes[0], in: directory))
+        (node.warnings, node.tablets[0].health) = ([warning], "damaged")
+        evidence.status = StatusReport(
+            [.init(node: directory.nodes[0], status: node, problem: "")], in: directory)
+        let claims = StateReport(evidence).claims
+        #expect(claims.filter { $0.findings.contains(warning) }.map(\.id) == [id])
+        #expect(claims.first { $0.id == "verify" }?.findings.count == 1)
+    }
+
     @Test func `an unreadable audit record is a finding`() {
         let fresh = ChainVerifier(trusting: [])
         var (audit, evidence) = (StateEvidence.Audit(chain: fresh), evidence())

@@ -38,7 +38,7 @@ package struct StateReport: Sendable {
         claims = [
             evidence.layout, evidence.survival, evidence.drills, evidence.backups,
             evidence.verification, evidence.encryption, evidence.duties, evidence.auditLog,
-        ]
+        ].map(evidence.addingWarnings)
     }
 
     /// The report for scripts.

@@ -1,0 +1,40 @@
+import TenonCore
+import TenonOperations
+import TenonWire
+
+/// The warnings of `tenon status`, as findings of the claims that they contradict.
+extension StateEvidence {
+    /// The beginnings of the nodes' warnings. The first match counts, and the layout gets the rest.
+    private static let subjects: KeyValuePairs<String, String> = [
+        "keys: a key of backups": "backups", "keys: backups": "backups", "keys": "encryption",
+        "certificate": "encryption", "core dumps": "encryption", "duties": "duties",
+        "audit": "audit",
+    ]
+
+    /// Returns the claim with the warnings about its subject.
+    func addingWarnings(to claim: Claim) -> Claim {
+        // The access rules give the same finding with more detail.
+        if claim.id == "duties", !claim.evidence.isEmpty { return claim }
+        let found = status.nodes.compactMap(\.status).flatMap { warnings(of: $0, for: claim.id) }
+        var claim = claim
+        claim.findings += Set(found).sorted()
+        return claim
+    }
+
+    private func warnings(of node: NodeStatus, for claim: String) -> [String] {
+        var found = node.warnings.filter { text in
+            (Self.subjects.first { text.hasPrefix($0.key) }?.value ?? "layout") == claim
+        }
+        if claim == "verify", let replica = node.tablets.first(where: { $0.health != "whole" }) {
+            found.append("\(node.name), tablet \(replica.tablet): \(replica.health)")
+        }
+        guard claim == "layout" else { return found }
+        if node.clock.state != "agreed" { found.append("\(node.name): clock \(node.clock.state)") }
+        for peer in node.peers where !peer.isConnected {
+            guard let other = status.nodes.first(where: { $0.node.id == peer.node })?.status
+            else { continue }
+            found.append("\(node.name) has no link to \(other.name).")
+        }
+        return found
+    }
+}
