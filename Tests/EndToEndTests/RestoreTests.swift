@@ -93,6 +93,8 @@ struct RestoreTests {
             }
             let list = try await cluster.succeed("keyspace", "list")
             #expect(list.ranges(of: "being restored").count == 2)
+            let verify = try await cluster.tenon("verify")
+            #expect(verify.exitCode == 0 && verify.errors.contains("skipped ended"), "\(verify)")
             let put = try await cluster.tenon(
                 "put", "--keyspace", "ended", "b", "1", "--timeout", "1s")
             #expect(put.exitCode != 0)

@@ -110,17 +110,21 @@ extension NodeCommand {
                 """)
 
         @OptionGroup var connection: ConnectionOptions
-        @OptionGroup var wait: WaitOptions
+        @Option(help: ArgumentHelp("How long to wait (default: 10m).", valueName: "time"))
+        var wait: TimeOption?
+        /// Released programs declare this flag, and refuse it too.
+        @Flag(help: .hidden) var noWait = false
         @Argument(help: "The node's name.")
         var node: String
 
         func validate() throws {
-            guard !wait.noWait else { throw ValidationError("For a single look, give --wait 1s.") }
+            guard !noWait else { throw ValidationError("For a single look, give --wait 1s.") }
         }
 
         func run() async throws {
             try await connection.withClient { client in
-                var check = CatchUpCheck()
+                var (check, wait) = (CatchUpCheck(), WaitOptions.short)
+                wait.wait = self.wait
                 try await wait.wait("\(node) is not ready", success: "\(node) is ready", client) {
                     guard let id = $0.node(named: node)?.id else {
                         throw InputError("there is no node \(node): see `tenon node list`")

@@ -35,11 +35,13 @@ struct Verify: AsyncParsableCommand {
             var tablets: [TabletVerification] = []
             var verified: Set<Participant> = []
             var rest: [TabletDescriptor]
+            var skipped: [Directory.Keyspace]
             // Tablets split and merge meanwhile, so the last round must find nothing new.
             repeat {
                 let directory = try await client.describe()
+                skipped = directory.keyspaces.filter { $0.state != .serving }
                 rest = directory.tablets.filter {
-                    $0.keyspace != .directory
+                    $0.keyspace != .directory && directory.serves($0)
                         && !verified.contains(Participant(tablet: $0.id, generation: $0.generation))
                 }
                 for descriptor in rest {
@@ -61,6 +63,9 @@ struct Verify: AsyncParsableCommand {
                 }
             } while !rest.isEmpty
             Console.progressEnded()
+            for keyspace in skipped {
+                Console.note("note: skipped \(keyspace.name), which is \(keyspace.state.rawValue)")
+            }
             print(json ? Verify.json(tablets).text : Verify.table(tablets))
             await record(tablets, client)
             guard tablets.allSatisfy(\.holds) else { throw Exit.negative }
@@ -80,7 +85,7 @@ struct Verify: AsyncParsableCommand {
         }
     }
 
-    /// Returns nil if the verification has failed because the tablet was split or merged.
+    /// Returns nil if the verification has failed because the tablet was split, merged or dropped.
     private func verify(_ tablet: TabletDescriptor, in directory: Directory, _ client: TenonClient)
         async throws -> TabletVerification?
     {
@@ -89,8 +94,11 @@ struct Verify: AsyncParsableCommand {
                 of: tablet, in: directory, asking: client,
                 patience: patience?.duration ?? .seconds(60))
         } catch {
-            let newest = try await client.describe().tablets.first { $0.id == tablet.id }
-            guard newest?.generation != tablet.generation else { throw error }
+            let later = try await client.describe()
+            let newest = later.tablets.first { $0.id == tablet.id }
+            guard newest?.generation != tablet.generation || !later.serves(tablet) else {
+                throw error
+            }
             return nil
         }
     }
@@ -150,7 +158,7 @@ struct TabletVerification: Sendable {
     ///   - descriptor: the tablet before the verification.
     func isOutdated(in directory: Directory, since descriptor: TabletDescriptor) -> Bool {
         guard let newest = directory.tablets.first(where: { $0.id == tablet }) else { return true }
-        return isSplit || newest.isNewer(than: descriptor)
+        return isSplit || newest.isNewer(than: descriptor) || !directory.serves(newest)
     }
 }
 
@@ -265,6 +273,13 @@ extension TabletVerification {
                     replica.problem.isEmpty ? verdict : replica.problem,
                 ]
             }
+    }
+}
+
+extension Directory {
+    /// Whether clients can read the tablet: its keyspace is neither dropped nor being restored.
+    fileprivate func serves(_ tablet: TabletDescriptor) -> Bool {
+        (keyspace(tablet.keyspace)?.state ?? .serving) == .serving
     }
 }
 
