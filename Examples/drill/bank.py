@@ -16,7 +16,9 @@ from collections import Counter
 from pathlib import Path
 from typing import Any
 
-ACCOUNTS, PAYMENTS = "bank/account/", "bank/payment/"
+# The role for drills covers only keys that begin with tenon-drill/.
+BANK = "tenon-drill/bank/"
+ACCOUNTS, PAYMENTS = f"{BANK}account/", f"{BANK}payment/"
 RECEIPTS = Path("receipts.txt")
 
 
@@ -70,7 +72,7 @@ def pay(store: Store) -> None:
 
 
 def check(store: Store) -> None:
-    receipts, stored = set(RECEIPTS.read_text().split()), store.scan("bank/")
+    receipts, stored = set(RECEIPTS.read_text().split()), store.scan(BANK)
     differences: Counter[str] = Counter()
     for key, value in stored.items():
         if key.startswith(ACCOUNTS):

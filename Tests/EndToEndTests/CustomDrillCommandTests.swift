@@ -73,6 +73,29 @@ struct CustomDrillCommandTests {
         }
     }
 
+    @Test func `a missing right and a drop that waits for a backup are named`() async throws {
+        try await TestCluster.with(nodes: 1) { cluster in
+            let auditor = try await cluster.client("ada", roles: "auditor")
+            try await cluster.succeed("keyspace", "create", "drill-temporary", "--replicas", "1")
+            let agent = try RunningProcess(
+                ["backup", "run", "--to", "\(cluster.folder)/backup", "--every", "10m"],
+                environment: cluster.environment)
+            defer { agent.kill() }
+            while try await !cluster.succeed("report").contains("The newest backup") {
+                try Task.checkCancellation()
+            }
+            kill(agent.pid, SIGSTOP)
+            try await cluster.succeed("keyspace", "drop", "drill-temporary", "--yes", "--no-wait")
+            let verify = try await cluster.tenon("verify")
+            #expect(verify.exitCode == 0 && verify.errors.contains("skipped drill-temporary"))
+            for words in [drill + ["--dry-run"], ["drill", "finish"]] {
+                #expect(try await auditor.tenon(arguments: words).errors.contains("role operator"))
+                let run = try await cluster.tenon(arguments: words)
+                #expect(run.exitCode != 0 && run.errors.contains("tenon backup end"), "\(run)")
+            }
+        }
+    }
+
     @Test func `an injection reaches all nodes behind a dead one`() async throws {
         try await TestCluster.with(options: ["enable-fault-injection"]) { cluster in
             try await cluster.cluster("kill", "n1")

@@ -19,6 +19,7 @@ from cluster import TENON, HTTPCluster
 from commands import eventually
 
 CITY = "<i>a&amp;\"'"
+RECORD = "custom-city-_i_a_amp___-" + hashlib.sha256(f"city {CITY}".encode()).hexdigest()[:8]
 MARKUP = '</code></svg><img src=x onerror="alert(1)"><script>alert(2)</script>'
 ENDINGS = "json", "html", "svg"
 
@@ -113,9 +114,9 @@ class Reports(unittest.TestCase):
     def test_2_a_failed_drill_says_so_and_stays_overdue(self) -> None:
         self.drill("failed.json", "false", code=1)
         self.inspect("failed.html", "Failed", "RTO", "Commands", MARKUP)
-        eventually(lambda: self.city_drills() == {"custom-city": "0"})
+        eventually(lambda: self.city_drills() == {RECORD: "0"})
         self.assertEqual(self.claims()["drills"]["state"], "attention")
-        self.assertIn("custom-city has failed", self.tenon("drill", "check", "failed.html"))
+        self.assertIn(f"{RECORD} has failed", self.tenon("drill", "check", "failed.html"))
 
     def test_3_a_passed_drill_has_a_page_and_counts(self) -> None:
         self.drill("passed.json", "true", code=0)
@@ -129,14 +130,14 @@ class Reports(unittest.TestCase):
         )
         self.assertIn("paused", self.browser.text)
         self.assertIn(CITY, ElementTree.parse(self.folder / "passed.svg").getroot().itertext())
-        eventually(lambda: self.city_drills()["custom-city"] != "0")
+        eventually(lambda: self.city_drills()[RECORD] != "0")
 
     def test_4_a_changed_report_fails_its_check(self) -> None:
         (self.folder / "audit.log").write_text(self.tenon("audit", "export"))
         offline = "--audit", "audit.log", "--authorities", "ada/ca.pem", "--endpoints", ""
         for source in ("--certs", "ada"), offline:
             check = "drill", "check", "passed.json", *source
-            self.assertIn("custom-city has passed, by admin", self.tenon(*check))
+            self.assertIn(f"{RECORD} has passed, by admin", self.tenon(*check))
             for ending in ENDINGS:
                 path = self.folder / f"passed.{ending}"
                 original = path.read_bytes()
@@ -183,7 +184,7 @@ class Reports(unittest.TestCase):
         browser.open(self.cluster.tenon("console", "--node", "n2"), "3 of 3 nodes up")
         eventually(lambda: re.search(r"backup \w+: .* old", browser.text))
         self.assertRegex(browser.find_element("css selector", "[title*='of log']").text, "^[1-9]")
-        for screen, text in ("keyspaces", "Legal hold: case-17"), ("drills", "custom-city"):
+        for screen, text in ("keyspaces", "Legal hold: case-17"), ("drills", RECORD):
             browser.show(screen)
             browser.expect(text)
             self.assertEqual(browser.violations(), [])

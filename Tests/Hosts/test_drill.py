@@ -131,8 +131,8 @@ class Controls(DrillTest):
 
     def test_a_failing_check_fails(self) -> None:
         self.deploy()
-        forge = 'tenon put --keyspace "$TENON_KEYSPACE" bank/account/eve 1'
-        forge += "; echo bank/payment/none >> receipts.txt"
+        forge = 'tenon put --keyspace "$TENON_KEYSPACE" tenon-drill/bank/account/eve 1'
+        forge += "; echo tenon-drill/bank/payment/none >> receipts.txt"
         self.expect_failure("check", "--check", f"{forge}; bank.py check")
         self.assertIn("1 lost, 1 balances wrong", self.output())
         self.assertEqual(len(self.report()["failures"]), 1, self.output())

@@ -65,6 +65,18 @@ struct DeployedDrillTests {
         #expect(watch(statuses([2, 3, 4, 5])).spared == "n2")
     }
 
+    @Test func `each place has its own record, as long as the directory has room`() throws {
+        let losses = try [["city=a"], ["city=b"], ["dc=a/x"], ["dc=b/x"], ["city=a", "node=n5"]]
+            .map { try PlannedLoss($0, in: directory) }
+        let names = losses.map { $0.recordName(hasPassed: true, beside: []) }
+        #expect(Set(names).count == 5 && names.allSatisfy { Limits.isName($0) })
+        let (loss, own, many) = (losses[0], "custom-city-a", (0..<32).map { "d\($0)" })
+        #expect(loss.recordName(hasPassed: true, beside: many) == "custom-city")
+        #expect(loss.recordName(hasPassed: false, beside: many) == own)
+        #expect(loss.recordName(hasPassed: true, beside: many + [own]) == own)
+        #expect(loss.recordName(hasPassed: false, beside: many + many) == "custom-city")
+    }
+
     @Test func `other lost nodes, restarts and an early return are violations`() {
         #expect(watch(statuses([3, 4])).violation?.hasSuffix("other nodes: n5") == true)
         #expect(watch(statuses([3, 4], [1, 2, 5])).violation?.hasSuffix(": n3, n4") == true)

@@ -74,12 +74,17 @@ package struct DeployedDrill: Sendable {
 
     /// Checks that the drill is safe now, and changes nothing.
     package func plan(on client: TenonClient) async throws -> Plan {
+        try await Self.requireRights(client)
         try await DrillClaim.requireNone(client)
+        try await Self.requireNoDrop(client)
         let directory = try await ClusterHealth.awaitWhole(client, within: Self.healthPatience)
             .directory
         let loss = try PlannedLoss(lose, in: directory)
-        guard let model = directory.keyspace(named: like), !model.id.isSystem, !model.isDropped
-        else { throw InputError("--like \(like): name a keyspace of `tenon keyspace list`") }
+        guard let model = directory.keyspace(named: like), !model.id.isSystem,
+            model.state == .serving
+        else {
+            throw InputError("--like \(like): name a serving keyspace of `tenon keyspace list`")
+        }
         try loss.requireSurvival(in: directory)
         try loss.requireVoter(of: model, in: directory)
         let shape = TemporaryKeyspace(like: model, logic: directory.logic.inForce)
@@ -90,9 +95,7 @@ package struct DeployedDrill: Sendable {
         do {
             _ = try await client.keyspace(like).get(DrillClaim.key)
         } catch let error as TenonError where error.kind == .denied {
-            throw InputError(
-                "a drill needs the role operator, and a role with "
-                    + "--allow '*:\(TemporaryKeyspace.prefix) read,write,scan'")
+            throw InputError(Self.neededRights)
         }
         let steps = [
             "cluster \(directory.cluster): all keyspaces survive the loss of \(loss.text)",
@@ -104,6 +107,21 @@ package struct DeployedDrill: Sendable {
         return Plan(
             loss: loss, shape: shape, steps: steps, warnings: Self.warnings(about: directory),
             variables: variables.merging(loss.variables) { $1 })
+    }
+
+    private static let neededRights =
+        "a drill needs the role operator, and a role with "
+        + "--allow '*:\(TemporaryKeyspace.prefix) read,write,scan'"
+
+    /// Only an operator sees the whole directory. For others, keyspaces would seem to be absent.
+    private static func requireRights(_ client: TenonClient) async throws {
+        if try await client.describe().isClipped { throw InputError(neededRights) }
+    }
+
+    private static func requireNoDrop(_ client: TenonClient) async throws {
+        guard try await DrillClaim.awaitDrop(client, within: healthPatience) else {
+            throw InputError(DrillClaim.dropAdvice)
+        }
     }
 
     private static func warnings(about directory: Directory) -> [String] {
@@ -134,7 +152,11 @@ package struct DeployedDrill: Sendable {
     /// Ends an unfinished drill: runs ``heal`` if given, waits for a whole cluster, and drops the
     /// keyspace. Returns false if there was no such drill.
     package func finish(on client: TenonClient) async throws -> Bool {
-        guard let (record, version) = try await DrillClaim.find(client) else { return false }
+        try await Self.requireRights(client)
+        guard let (record, version) = try await DrillClaim.find(client) else {
+            try await Self.requireNoDrop(client)
+            return false
+        }
         progress("making sure that the drill has ended")
         let claim = try await DrillClaim.inherit(record, at: version, client)
         let renewal = claim.startRenewing()
@@ -154,7 +176,7 @@ package struct DeployedDrill: Sendable {
                 throw InputError("\(error)\n\(record.advice)")
             }
         }
-        if try await !claim.release() { say("note: \(Self.keyspace) is still being dropped") }
+        if try await !claim.release() { throw InputError(DrillClaim.dropAdvice) }
         return true
     }
 

@@ -20,6 +20,9 @@ package struct DeployedReport: Encodable, Sendable {
     private let seed: UInt64
     private let operationsPerSecond: Int
     private let lose: [String]
+    private let loss: PlannedLoss
+    /// The names of the results that the cluster has.
+    private let kept: [String]
     private var lostNodes: [String] = []
     private var modes: [String] = []
     private var faultSeconds = 0.0
@@ -45,10 +48,14 @@ package struct DeployedReport: Encodable, Sendable {
         didSet { passed = verdict == .passed }
     }
 
-    init(_ drill: DeployedDrill, id: String, of loss: PlannedLoss, _ cluster: ClusterFacts) {
+    init(
+        _ drill: DeployedDrill, id: String, of loss: PlannedLoss, _ cluster: ClusterFacts,
+        beside kept: [String]
+    ) {
+        (self.loss, self.kept) = (loss, kept)
         (self.id, seed, operationsPerSecond, lose) = (id, drill.seed, drill.rate, drill.lose)
         page = DrillSummary(
-            drill: "\(DeployedDrill.name)-\(loss.level.name)", subject: "Loss of \(loss.text)",
+            drill: DeployedDrill.name, subject: "Loss of \(loss.text)",
             verdict: .passed, failures: [])
         (page.level, page.startedAt, page.cluster) = (loss.level, Date(), cluster)
         if drill.fault == nil { notes.append("note: a person has caused and repaired the fault") }
@@ -152,6 +159,7 @@ package struct DeployedReport: Encodable, Sendable {
     /// The content of the page and of the cluster's record.
     package var summary: DrillSummary {
         var page = page
+        page.drill = loss.recordName(hasPassed: passed, beside: kept)
         (page.verdict, page.failures, page.notes) = (verdict, failures, notes)
         (page.rtoSeconds, page.gapSeconds) = (writeRtoSeconds, gapSeconds)
         page.gapBoundSeconds = DeployedLoad.boundSeconds

@@ -64,7 +64,7 @@ struct DeployedRun {
         }
         do {
             let isGone = try await Task { try await claim.release() }.value
-            return isGone ? nil : "note: \(name) is still being dropped"
+            return isGone ? nil : "note: \(DrillClaim.dropAdvice)"
         } catch {
             return "note: \(name) stays: \(error); then run `tenon drill finish`"
         }
@@ -73,9 +73,10 @@ struct DeployedRun {
     private mutating func measure(_ claim: DrillClaim) async throws -> DeployedReport {
         try await plan.shape.split(client)
         try await plan.shape.placeVoter(on: plan.loss, client)
-        _ = try await ClusterHealth.awaitWhole(client, within: Self.startPatience)
+        let health = try await ClusterHealth.awaitWhole(client, within: Self.startPatience)
         let facts = try await ClusterFacts(asking: client, keyspaces: [drill.like])
-        var report = DeployedReport(drill, id: record.id, of: plan.loss, facts)
+        var report = DeployedReport(
+            drill, id: record.id, of: plan.loss, facts, beside: health.directory.drills.map(\.name))
         let (variables, load, application) = (variables, load, drill.application)
         let ((outage, span), outcomes) = try await application.run(variables: { variables }) {
             job in

@@ -54,6 +54,11 @@ final class DrillClaim: Sendable {
 
     /// The key of the record.
     static let key = Bytes(TemporaryKeyspace.prefix + "record")
+    /// The message for a drop that does not end.
+    static let dropAdvice =
+        "\(TemporaryKeyspace.name) is still being dropped, which blocks the next drill. A drop "
+        + "waits for the next round of each backup: start a stopped agent again, or give its "
+        + "backup up with `tenon backup end NAME`. Without backups, see `tenon status`"
     private static let renewalPause = Duration.seconds(1)
     /// The time without a renewal after which a drill counts as ended. It outlasts an election.
     private static let silence = Duration.seconds(10)
@@ -171,7 +176,12 @@ final class DrillClaim: Sendable {
     func release() async throws -> Bool {
         try await renew(needsRepair: false)
         try await client.direct(.dropKeyspace(name: TemporaryKeyspace.name))
-        return try await Polling.holds(within: Self.dropTime, every: ClusterHealth.pause) {
+        return try await Self.awaitDrop(client, within: Self.dropTime)
+    }
+
+    /// Returns false if the keyspace is still being dropped after `limit`.
+    static func awaitDrop(_ client: TenonClient, within limit: Duration) async throws -> Bool {
+        try await Polling.holds(within: limit, every: ClusterHealth.pause) {
             try await client.describeAtLeader().keyspace(named: TemporaryKeyspace.name)?.isDropped
                 != true
         }

@@ -2,6 +2,7 @@ import TenonClient
 import TenonCore
 import TenonOperations
 import TenonPlacement
+import TenonSecurity
 import TenonText
 import TenonWire
 
@@ -40,6 +41,21 @@ struct PlannedLoss: Sendable {
     var text: String { places.map(\.description).joined(separator: " and ") }
     /// The nodes, as in `n1, n2`.
     var names: String { nodes.map(\.name).joined(separator: ", ") }
+
+    /// Returns the name under which the cluster keeps the result, such as `custom-city-shanghai`.
+    ///
+    /// The directory deletes no record. If it fills up, new places share a record for each level:
+    /// first those that pass, so that failures still find room.
+    func recordName(hasPassed: Bool, beside kept: [String]) -> String {
+        let shared = "\(DeployedDrill.name)-\(level.name)"
+        let exact = places.map(\.name).joined(separator: " ")
+        let simple = String(exact.prefix(64).map { Limits.isName(String($0)) ? $0 : "_" })
+        // The digest separates places whose simple names are equal.
+        let digest = simple == exact ? "" : "-\(Bytes(text).sha256.hexadecimalText.prefix(8))"
+        let own = "\(shared)-\(simple)\(digest)"
+        let reserve = hasPassed ? DrillRecord.keptMax / 2 : FailureLevel.allCases.count
+        return kept.contains(own) || kept.count + reserve < DrillRecord.keptMax ? own : shared
+    }
 
     /// The variables that name the nodes to the user's commands.
     var variables: [String: String] {
