@@ -66,7 +66,8 @@ struct CustomDrillCommandTests {
             }
             let next = try await cluster.tenon(arguments: drill)
             #expect(next.exitCode == 2 && next.errors.contains(sending("CONT", cluster)))
-            #expect(try await cluster.cluster("status").contains("paused"))
+            let status = try await Binary.run(["cluster", "status", "--dir", cluster.folder])
+            #expect(status.exitCode == 1 && status.errors.contains("n2 is paused"))
             try await cluster.succeed("drill", "finish", "--heal", sending("CONT", cluster))
             #expect(try await cluster.tenon(arguments: drill + ["--dry-run"]).exitCode == 0)
             #expect(try await !hasKeyspace(cluster))
