@@ -1,5 +1,6 @@
 import CTenon
 internal import Glibc
+internal import Synchronization
 package import TenonCore
 
 /// The file system of this machine. Except for closing (``FileCloser``), all system calls on data
@@ -134,6 +135,8 @@ package struct PosixFileSystem: FileSystem {
 private final class PosixFile: File {
     private let descriptor: Int32
     let path: String
+    /// False once the file system has refused `RWF_NOWAIT`, which it then always does.
+    private let canReadWithoutWaiting = Atomic(true)
 
     init(descriptor: Int32, path: String) {
         self.descriptor = descriptor
@@ -166,10 +169,12 @@ private final class PosixFile: File {
     func readWithoutWaiting(at offset: Int, count: Int) -> [UInt8]? {
         precondition(offset >= 0 && count >= 0, "reading \(count) B at \(offset) of \(path)")
         guard count > 0 else { return [] }
+        guard canReadWithoutWaiting.load(ordering: .relaxed) else { return nil }
         let bytes = unsafe [UInt8](unsafeUninitializedCapacity: count) { target, filled in
             guard let start = target.baseAddress else { return }
             let result = unsafe ctenon_read_without_waiting(
                 descriptor, start, count, Int64(offset))
+            if result == -EOPNOTSUPP { canReadWithoutWaiting.store(false, ordering: .relaxed) }
             filled = max(0, Int(result))
         }
         return bytes.count == count ? bytes : nil
