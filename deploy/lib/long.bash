@@ -30,7 +30,11 @@ long_packages() {
 long_platforms() { step "check other platforms" with_release Tests/Platforms/run; }
 long_benchmarks() { step "build the benchmarks" tuned_swift build --package-path Benchmarks; }
 long_cost() { step "count the cost of operations" Benchmarks/cost; }
-long_hosts() { step "drill five hosts, with all controls" Tests/Hosts/run; }
+
+long_hosts() {
+    step "drill five hosts, with all controls" Tests/Hosts/run
+    step "run the example of a drill" Tests/Hosts/with Examples/drill/lose-city shanghai
+}
 
 long_network() {
     step "drill a kernel network" deploy/drills/network
