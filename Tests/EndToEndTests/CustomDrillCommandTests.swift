@@ -62,7 +62,7 @@ struct CustomDrillCommandTests {
                 kill(run.pid, signal)
                 let result = await run.finish()
                 #expect((result.exitCode == 130) == (signal == SIGINT), "\(result.errors)")
-                #expect(try await hasKeyspace(cluster) == (signal == SIGKILL))
+                #expect(try await hasKeyspace(cluster) == (signal == SIGKILL), "\(result.errors)")
             }
             let next = try await cluster.tenon(arguments: drill)
             #expect(next.exitCode == 2 && next.errors.contains(sending("CONT", cluster)))

@@ -176,7 +176,11 @@ final class DrillClaim: Sendable {
     func release() async throws -> Bool {
         try await renew(needsRepair: false)
         try await client.direct(.dropKeyspace(name: TemporaryKeyspace.name))
-        return try await Self.awaitDrop(client, within: Self.dropTime)
+        guard try await Self.awaitDrop(client, within: Self.dropTime) else { return false }
+        // The next command may ask any node, whose copy of the directory can lag.
+        let directory = try await client.describeAtLeader()
+        await client.awaitDirectory(directory.version, on: directory.nodes)
+        return true
     }
 
     /// Returns false if the keyspace is still being dropped after `limit`.
