@@ -263,6 +263,7 @@ extension Node {
     /// Sends the answers that waited for the audit log, and starts the next record.
     func continueAudit(now: Instant) {
         while let (waiter, held) = audit.takeAnswer(now: now) { answer(waiter, held) }
+        guard audit.isBatchDue(now: now, isUrgent: stopping.isUnderWay) else { return }
         guard !access.copy.rules.auditSecret.revealed.isEmpty, !isAuditTabletNew else { return }
         effects.auditEvents = audit.takeBatch(
             now: now, time: clock.eventTime, isUrgent: stopping.isUnderWay)

@@ -144,21 +144,30 @@ final class AuditQueue {
     ///
     /// - Parameter isUrgent: whether events must not wait, because the node stops.
     func takeBatch(now: Instant, time: WallTime, isUrgent: Bool) -> [AuditEvent]? {
-        guard isEnabled, batchPosition == nil else { return nil }
-        let pause = now.since(lastBatchAt)
-        let areEventsDue =
-            !events.isEmpty
-            && (isUrgent || !held.isEmpty || pause >= AuditQueue.batchInterval
-                || bytes >= AuditQueue.batchBytesMax)
-        let areUntrustedDue =
-            !untrusted.isEmpty
-            && (isUrgent || now.since(lastUntrustedAt) >= AuditQueue.untrustedInterval)
-        guard areEventsDue || areUntrustedDue || pause >= AuditQueue.silenceMax else { return nil }
+        guard isBatchDue(now: now, isUrgent: isUrgent) else { return nil }
+        let areUntrustedDue = self.areUntrustedDue(now: now, isUrgent: isUrgent)
         let batch =
             takeEvents() + (areUntrustedDue ? takeUntrusted(now: now) : []) + takeGap(at: time)
         lastBatchAt = now
         batchPosition = lastPosition - UInt64(events.count)
         return batch
+    }
+
+    /// Whether ``takeBatch(now:time:isUrgent:)`` would return a record.
+    func isBatchDue(now: Instant, isUrgent: Bool) -> Bool {
+        guard isEnabled, batchPosition == nil else { return false }
+        let pause = now.since(lastBatchAt)
+        let areEventsDue =
+            !events.isEmpty
+            && (isUrgent || !held.isEmpty || pause >= AuditQueue.batchInterval
+                || bytes >= AuditQueue.batchBytesMax)
+        return areEventsDue || areUntrustedDue(now: now, isUrgent: isUrgent)
+            || pause >= AuditQueue.silenceMax
+    }
+
+    private func areUntrustedDue(now: Instant, isUrgent: Bool) -> Bool {
+        !untrusted.isEmpty
+            && (isUrgent || now.since(lastUntrustedAt) >= AuditQueue.untrustedInterval)
     }
 
     private func takeEvents() -> [AuditEvent] {

@@ -118,6 +118,7 @@ extension Node {
     /// Updates the node's sum of uncommitted entries and pending writes.
     func noteUncommitted(of tablet: Tablet) {
         let bytes = tablet.raft.proposedBytes + tablet.pending.bytes
+        guard bytes != tablet.logShare.uncommittedBytes else { return }
         allowance.noteUncommitted(bytes, before: tablet.logShare.uncommittedBytes)
         tablet.logShare.uncommittedBytes = bytes
     }
