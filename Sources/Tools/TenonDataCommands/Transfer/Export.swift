@@ -81,7 +81,8 @@ struct Export: AsyncParsableCommand {
         var lifetimes =
             noLifetimes ? nil : ExportLifetimes(of: range, at: version, in: keyspace)
         try await output.write(writer.opening)
-        for try await page in keyspace.scan(range, at: version).pages {
+        var pages = PacedPages(of: range, at: version, in: keyspace)
+        while let page = try await pages.next() {
             var lines: [UInt8] = []
             for item in page.items {
                 var record = TransferRecord(key: item.key, value: item.value.bytes)
