@@ -175,8 +175,10 @@ final class DrillClaim: Sendable {
     /// - Throws: the refusal of the directory, for example under a hold or the two-person rule.
     func release() async throws -> Bool {
         try await renew(needsRepair: false)
-        try await client.direct(.dropKeyspace(name: TemporaryKeyspace.name))
-        guard try await Self.awaitDrop(client, within: Self.dropTime) else { return false }
+        let version = try await client.direct(.dropKeyspace(name: TemporaryKeyspace.name))
+        guard try await Self.awaitDrop(client, orderedAt: version, within: Self.dropTime) else {
+            return false
+        }
         // The next command may ask any node, whose copy of the directory can lag.
         let directory = try await client.describeAtLeader()
         await client.awaitDirectory(directory.version, on: directory.nodes)
@@ -184,10 +186,15 @@ final class DrillClaim: Sendable {
     }
 
     /// Returns false if the keyspace is still being dropped after `limit`.
-    static func awaitDrop(_ client: TenonClient, within limit: Duration) async throws -> Bool {
+    ///
+    /// - Parameter version: the version of the drop. Even the leader's copy can be older.
+    static func awaitDrop(
+        _ client: TenonClient, orderedAt version: Timestamp = .zero, within limit: Duration
+    ) async throws -> Bool {
         try await Polling.holds(within: limit, every: ClusterHealth.pause) {
-            try await client.describeAtLeader().keyspace(named: TemporaryKeyspace.name)?.isDropped
-                != true
+            let directory = try await client.describeAtLeader()
+            return directory.version >= version
+                && directory.keyspace(named: TemporaryKeyspace.name)?.isDropped != true
         }
     }
 
