@@ -104,10 +104,10 @@ class CityLoss(DrillTest):
 
 
 class Scenarios(DrillTest):
-    def test_the_five_scenarios_survive_the_loss(self) -> None:
+    def test_all_scenarios_survive_the_loss(self) -> None:
         self.deploy()
         self.expect(0, self.start("--scenario", "all", "--seconds", 5))
-        self.assertEqual([s["done"] > 0 for s in self.report()["scenarios"]], [True] * 5)
+        self.assertEqual([s["done"] > 0 for s in self.report()["scenarios"]], [True] * 6)
         self.expect_no_trace()
 
 
