@@ -99,7 +99,7 @@ class Callgrind:
 
     def fill(self) -> list[list[str]]:
         """Writes the tables at full speed. Returns the commands that start the nodes."""
-        settings = ["allow-volatile", "segment-bytes=16MiB", "memtable-bytes=1MiB"]
+        settings = ["allow-volatile", "segment-bytes=16MiB", "memtable-bytes=64MiB"]
         if self.is_encrypted:
             master = self.work / "master.key"
             master.touch(mode=0o600)
@@ -111,7 +111,7 @@ class Callgrind:
                 self.run(TENON, "key", "enable")
             for keys in WARM_KEYS, STORED_KEYS:
                 self.run(*self.bench(Load("get", 1, keys, 2)), "--rate", 10)
-            # Otherwise, the tables that a cold get reads would depend on the pace of the writes.
+            # One flush writes all keys, so the number of tables does not depend on timing.
             self.run(TENON, "keyspace", "compact", "default")
             return [(p / "cmdline").read_text().split("\0")[:-1] for p in cluster.processes()]
 
