@@ -92,7 +92,10 @@ let server: [Target] = [
     .target(name: "TenonRequests", dependencies: ["TenonClient", "TenonText", "TenonCore"]),
     .target(
         name: "TenonOperations",
-        dependencies: ["TenonClient", "TenonText", "TenonPlacement", "TenonWire", "TenonCore"]),
+        dependencies: [
+            "TenonClient", "TenonText", "TenonDirectory", "TenonPlacement", "TenonWire",
+            "TenonCore",
+        ]),
     .target(name: "CTenonSite", exclude: ["files"]),
     .target(
         name: "TenonHTTP",
@@ -119,12 +122,13 @@ let gateway: [Target] = [
     .target(
         name: "TenonEtcd",
         dependencies: [
-            "TenonEtcdMessages", "TenonClient", "TenonWire", "TenonCore", .swiftProtobuf,
+            "TenonEtcdMessages", "TenonClient", "TenonSecurity", "TenonWire", "TenonCore",
+            .swiftProtobuf,
         ]),
     .target(
         name: "TenonGateway",
         dependencies: [
-            "TenonEtcd", "TenonEtcdMessages", "TenonOperations", "TenonClient", "TenonSecurity",
+            "TenonEtcd", "TenonEtcdMessages", "TenonClient", "TenonSecurity",
             "TenonText", "TenonWire", "TenonCore", .nioCore, .nioPosix, .nioHTTP1, .nioHTTP2,
             .product(name: "NIOHPACK", package: "swift-nio-http2"), .swiftProtobuf,
         ]),
@@ -214,7 +218,7 @@ let testing: [Target] = [
     .target(
         name: "TenonDrillSuite",
         dependencies: [
-            "TenonKeys", "TenonDrills", "TenonServer", "TenonNode", "TenonStore",
+            "TenonKeys", "TenonDrills", "TenonServer", "TenonNode", "TenonStore", "TenonLog",
             "TenonCompression", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
             "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
             "TenonRecovery", "TenonWire", "TenonCore", "TenonReports", "TenonPlacement", .nioCore,
@@ -246,6 +250,7 @@ let tests: [Target] = [
         dependencies: [
             "TenonNode", "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonWire", "TenonKV",
             "TenonSimulator", "TenonChecker", "TenonDirectory", "TenonRecovery", "TenonDispatch",
+            "TenonPlacement",
         ]),
     .testTarget(
         name: "TenonMigrationTests",
@@ -289,12 +294,13 @@ let tests: [Target] = [
         name: "TenonOperationsTests",
         dependencies: [
             "TenonOperations", "TenonReports", "TenonAudit", "TenonText", "TenonWire", "TenonCore",
+            "TenonDirectory", "TenonPlacement", "TenonNode", "TenonSimulator", "TenonRecovery",
         ]),
     .testTarget(
         name: "TenonBackupTests",
         dependencies: [
             "TenonBackup", "TenonClient", "TenonKV", "TenonStore", "TenonSimulator", "TenonAudit",
-            "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
+            "TenonKeys", "TenonSecurity", "TenonText", "TenonWire", "TenonCore",
         ]),
     .testTarget(
         name: "TenonHTTPTests",

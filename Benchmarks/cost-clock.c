@@ -9,7 +9,9 @@
 #include <stdatomic.h>
 #include <stdint.h>
 #include <stdlib.h>
+#include <string.h>
 #include <sys/mman.h>
+#include <sys/prctl.h>
 #include <sys/resource.h>
 #include <sys/syscall.h>
 #include <sys/timerfd.h>
@@ -89,9 +91,18 @@ int timerfd_settime(int file, int flags, const struct itimerspec *wanted, struct
 }
 
 // The idle threads of Dispatch would end at once, because their deadlines have really passed.
+// While the clocks run, the log's thread needs its timeout to zero the reserve.
 int sem_timedwait(sem_t *semaphore, const struct timespec *deadline) {
     (void)deadline;
-    return sem_wait(semaphore);
+    attach();
+    char name[16] = "";
+    if (!control->stopped_at) prctl(PR_GET_NAME, name);
+    if (strcmp(name, "tenon-log") != 0) return sem_wait(semaphore);
+    struct timespec end;
+    syscall(SYS_clock_gettime, CLOCK_MONOTONIC, &end);
+    int64_t soon = nanoseconds(end) + second / 20;
+    end = (struct timespec){soon / second, soon % second};
+    return sem_clockwait(semaphore, CLOCK_MONOTONIC, &end);
 }
 
 // `tenon bench` reads its processor time directly before and after the measured operations.

@@ -121,6 +121,8 @@ class Callgrind:
         control.write_bytes(struct.pack("4q", time.monotonic_ns(), time.time_ns(), 0, 0))
         for name, command in zip(NODES, commands, strict=True):
             words = [*command, "--memtable-bytes", "32MiB", "--cache-bytes", CACHE]
+            # With stopped clocks, the pause of a spare follower would never end.
+            words.append("--replicate-at-once")
             with (self.folder / name / "log").open("a") as log:
                 self.nodes.append(subprocess.Popen(self.counted(name) + words, stderr=log))
         self.run(TENON, "put", "ready", "yes", "--timeout", "300s")

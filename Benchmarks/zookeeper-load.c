@@ -5,14 +5,13 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/resource.h>
 #include <time.h>
 #include <unistd.h>
 #include <zookeeper/zookeeper.h>
 
-enum { connections = 8, value_bytes_max = 1 << 20 };
+enum { connections_max = 256, value_bytes_max = 1 << 20 };
 
-static long keys, seconds, value_size;
+static long keys, seconds, value_size, connections;
 static int is_get;
 static char value[value_bytes_max];
 static int64_t end;
@@ -112,8 +111,9 @@ static int by_size(const void *left, const void *right) {
 }
 
 int main(int count, char **arguments) {
-    if (count != 7) {
-        fprintf(stderr, "usage: %s HOST:PORT,… fill|put|get CLIENTS VALUE-SIZE KEYS SECONDS\n",
+    if (count != 8) {
+        fprintf(stderr,
+                "usage: %s HOST:PORT,… fill|put|get CLIENTS VALUE-SIZE KEYS SECONDS CONNECTIONS\n",
                 arguments[0]);
         return 64;
     }
@@ -121,10 +121,12 @@ int main(int count, char **arguments) {
     long clients = atol(arguments[3]);
     value_size = atol(arguments[4]), keys = atol(arguments[5]), seconds = atol(arguments[6]);
     if (clients < 1 || value_size < 1 || value_size > value_bytes_max || keys < 1) return 64;
+    connections = atol(arguments[7]);
+    if (connections < 1 || connections > connections_max) return 64;
     is_get = strcmp(workload, "get") == 0;
     memset(value, 'v', sizeof value);
     zoo_set_debug_level(ZOO_LOG_LEVEL_ERROR);
-    zhandle_t *links[connections];
+    zhandle_t *links[connections_max];
     for (int place = 0; place < connections; place++) {
         links[place] = zookeeper_init(arguments[1], NULL, 30000, NULL, NULL, 0);
         for (int tries = 0; zoo_state(links[place]) != ZOO_CONNECTED_STATE; tries++) {
@@ -134,7 +136,10 @@ int main(int count, char **arguments) {
     }
     if (strcmp(workload, "fill") == 0) return make_nodes(links), 0;
 
+    puts("connected");
+    fflush(stdout);
     struct client *all = calloc(clients, sizeof *all);
+    clock_t used = clock();
     int64_t begun = micros();
     end = begun + seconds * 1000000;
     for (long place = 0; place < clients; place++) {
@@ -147,7 +152,7 @@ int main(int count, char **arguments) {
         while (!__atomic_load_n(&all[place].is_done, __ATOMIC_ACQUIRE)) usleep(1000);
         total += all[place].count, errors += all[place].errors;
     }
-    double elapsed = (micros() - begun) / 1e6;
+    double elapsed = (micros() - begun) / 1e6, cpu = (double)(clock() - used) / CLOCKS_PER_SEC;
     uint32_t *latencies = malloc((total + 1) * sizeof *latencies);
     long filled = 0;
     for (long place = 0; place < clients; place++) {
@@ -156,12 +161,9 @@ int main(int count, char **arguments) {
     }
     latencies[total] = 0;
     qsort(latencies, total, sizeof *latencies, by_size);
-    struct rusage usage;
-    getrusage(RUSAGE_SELF, &usage);
-    double cpu = usage.ru_utime.tv_sec + usage.ru_stime.tv_sec
-        + (usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6;
     long last = total ? total - 1 : 0;
-    printf("{\"opsPerSecond\":%.1f,\"errors\":%ld,\"clientCpuSeconds\":%.2f,\"latencyMicros\":"
+    printf("{\"seconds\":%.3f,", elapsed);
+    printf("\"opsPerSecond\":%.1f,\"errors\":%ld,\"clientCpuSeconds\":%.2f,\"latencyMicros\":"
            "{\"p50\":%u,\"p99\":%u,\"p999\":%u,\"max\":%u}}\n",
            total / elapsed, errors, cpu, latencies[last / 2], latencies[(long)(last * 0.99)],
            latencies[(long)(last * 0.999)], latencies[last]);

@@ -68,25 +68,26 @@ func run(client *clientv3.Client, workload string, keys uint64, size int, seed i
 	return found
 }
 
-// fill puts every key once, from 64 clients.
-func fill(clients []*clientv3.Client, keys uint64, size int) {
-	var group sync.WaitGroup
-	const workers = 64
-	for worker := uint64(0); worker < workers; worker++ {
-		group.Add(1)
-		go func(worker uint64) {
-			defer group.Done()
-			random := rand.New(rand.NewSource(int64(worker)))
-			for place := worker; place < keys; place += workers {
-				client := clients[worker%uint64(len(clients))]
-				if _, err := client.Put(context.Background(), key(place), value(random, size)); err != nil {
-					fmt.Fprintln(os.Stderr, "etcd-load: filling in:", err)
-					os.Exit(1)
-				}
-			}
-		}(worker)
+// fill puts every key once, in transactions of the largest size that etcd accepts by default.
+func fill(client *clientv3.Client, keys uint64, size int) {
+	const putsMax = 128
+	random := rand.New(rand.NewSource(0))
+	for place := uint64(0); place < keys; {
+		var puts []clientv3.Op
+		for ; place < keys && len(puts) < putsMax; place++ {
+			puts = append(puts, clientv3.OpPut(key(place), value(random, size)))
+		}
+		if _, err := client.Txn(context.Background()).Then(puts...).Commit(); err != nil {
+			fmt.Fprintln(os.Stderr, "etcd-load: filling in:", err)
+			os.Exit(1)
+		}
 	}
-	group.Wait()
+}
+
+func processorSeconds() float64 {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
+	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e9
 }
 
 func main() {
@@ -96,10 +97,10 @@ func main() {
 	size := flag.Int("value-size", 100, "bytes of a value")
 	keys := flag.Uint64("keys", 1000000, "different keys, drawn uniformly")
 	seconds := flag.Float64("seconds", 30, "how long it is measured")
+	links := flag.Int("connections", 8, "connections, which the clients share")
 	flag.Parse()
 
-	// Requests of one connection share its stream. A few connections are enough for all clients.
-	connections := make([]*clientv3.Client, 8)
+	connections := make([]*clientv3.Client, *links)
 	for place := range connections {
 		client, err := clientv3.New(clientv3.Config{
 			Endpoints: strings.Split(*endpoints, ","), DialTimeout: 10 * time.Second})
@@ -108,15 +109,21 @@ func main() {
 			os.Exit(1)
 		}
 		defer client.Close()
+		// The client connects at its first call, which the measurement must not contain.
+		if _, err := client.Get(context.Background(), key(0)); err != nil {
+			fmt.Fprintln(os.Stderr, "etcd-load:", err)
+			os.Exit(1)
+		}
 		connections[place] = client
 	}
 	if *workload == "fill" {
-		fill(connections, *keys, *size)
+		fill(connections[0], *keys, *size)
 		return
 	}
+	fmt.Println("connected")
 	results := make([]result, *clients)
 	var group sync.WaitGroup
-	begun := time.Now()
+	begun, used := time.Now(), processorSeconds()
 	end := begun.Add(time.Duration(*seconds * float64(time.Second)))
 	for number := range results {
 		group.Add(1)
@@ -127,7 +134,7 @@ func main() {
 		}(number)
 	}
 	group.Wait()
-	elapsed := time.Since(begun).Seconds()
+	elapsed, cpu := time.Since(begun).Seconds(), processorSeconds()-used
 
 	var latencies []float64
 	errors := 0
@@ -142,12 +149,9 @@ func main() {
 		}
 		return latencies[int(part*float64(len(latencies)-1))]
 	}
-	var usage syscall.Rusage
-	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage)
-	cpu := float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e9
 	_ = json.NewEncoder(os.Stdout).Encode(map[string]any{
 		"opsPerSecond": float64(len(latencies)) / elapsed, "errors": errors,
-		"clientCpuSeconds": cpu,
+		"clientCpuSeconds": cpu, "seconds": elapsed,
 		"latencyMicros": map[string]float64{
 			"p50": percentile(0.5), "p99": percentile(0.99), "p999": percentile(0.999),
 			"max": percentile(1)},

@@ -1,3 +1,4 @@
+import Foundation
 import Testing
 
 @Suite("Benchmarks", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
@@ -21,9 +22,10 @@ struct BenchTests {
         try await TestCluster.with(options: ["io-threads=2"]) { cluster in
             let run = try await cluster.tenon(
                 "bench", "--workload", "mixed", "--value-size", "70000", "--keys", "20",
-                "--clients", "4", "--client-threads", "2", "--seconds", "0.2", "--json")
+                "--clients", "4", "--client-threads", "2", "--connections", "3", "--seconds", "0.2",
+                "--json")
             #expect(run.exitCode == 0, "\(run.output)\(run.errors)")
-            #expect(run.output.contains(#""clientThreads":2"#))
+            #expect(run.output.contains(#""clientThreads":2,"connections":3"#))
         }
     }
 
@@ -41,6 +43,21 @@ struct BenchTests {
                 #expect(run.exitCode == 0, "\(run.output)\(run.errors)")
                 #expect(run.output.contains(#""verified":true"#))
             }
+        }
+    }
+
+    @Test func `rare transfers keep the sum, and their rate counts the whole run`() async throws {
+        struct Report: Decodable {
+            let seconds: Double
+            let sumChange: Int
+        }
+        try await TestCluster.with(nodes: 1) { cluster in
+            let run = try await cluster.tenon(
+                "bench", "--workload", "transfer", "--keys", "600", "--clients", "1", "--rate", "4",
+                "--seconds", "0.25", "--json")
+            let report = try JSONDecoder().decode(Report.self, from: Data(run.output.utf8))
+            #expect(report.seconds >= 0.25)
+            #expect(report.sumChange == 0)
         }
     }
 }

@@ -25,14 +25,29 @@ enum Binary {
         var duration: Duration
     }
 
+    private static let starts = Locked(())
+
+    /// Lets one caller at a time create its pipes and run its `Process`.
+    ///
+    /// A child inherits the descriptors that other threads open during its start. It would keep
+    /// the pipes of another child open, whose end nobody would then see.
+    static func startAlone<Value: Sendable>(_ body: () throws -> Value) throws -> Value {
+        try starts.withLock { _ in try body() }
+    }
+
     /// The output of another program; nil if it cannot be started or fails.
     static func output(of arguments: [String]) -> String? {
         let process = Process()
-        let pipe = Foundation.Pipe()
         process.executableURL = URL(filePath: "/usr/bin/env")
         process.arguments = arguments
-        process.standardOutput = pipe
-        guard (try? process.run()) != nil else { return nil }
+        let pipe = try? startAlone {
+            let pipe = Foundation.Pipe()
+            process.standardOutput = pipe
+            try process.run()
+            return pipe
+        }
+        guard let pipe else { return nil }
+        defer { try? pipe.fileHandleForReading.close() }
         let data = pipe.fileHandleForReading.readDataToEndOfFile()
         process.waitUntilExit()
         return process.terminationStatus == 0 ? String(decoding: data, as: UTF8.self) : nil
@@ -60,7 +75,7 @@ enum Binary {
 /// The program while it runs, its outputs collected as they come.
 final class RunningProcess: Sendable {
     private let process = Process()
-    private let input = Foundation.Pipe()
+    private let input: Foundation.Pipe
     private let start: ContinuousClock.Instant
     private let output: Task<Ending, Never>
     private let errors: Task<Ending, Never>
@@ -78,16 +93,19 @@ final class RunningProcess: Sendable {
     }
 
     init(_ arguments: [String], environment: [String: String] = [:]) throws {
-        let outputPipe = Foundation.Pipe()
-        let errorPipe = Foundation.Pipe()
         process.executableURL = URL(filePath: Binary.path)
         process.arguments = arguments
         process.environment = ProcessInfo.processInfo.environment.merging(environment) { $1 }
-        process.standardInput = input
-        process.standardOutput = outputPipe
-        process.standardError = errorPipe
         start = .now
-        try process.run()
+        let (inputPipe, outputPipe, errorPipe) = try Binary.startAlone { [process] in
+            let pipes = (Foundation.Pipe(), Foundation.Pipe(), Foundation.Pipe())
+            process.standardInput = pipes.0
+            process.standardOutput = pipes.1
+            process.standardError = pipes.2
+            try process.run()
+            return pipes
+        }
+        input = inputPipe
         // Both are read at once, or a full pipe would stop the program.
         output = Task {
             await Blocking.run { RunningProcess.readAll(outputPipe, into: Transcript()) }
@@ -142,6 +160,7 @@ final class RunningProcess: Sendable {
         while case let piece = pipe.fileHandleForReading.availableData, !piece.isEmpty {
             transcript.bytes.withLock { $0.append(piece) }
         }
+        try? pipe.fileHandleForReading.close()
         return Ending(bytes: transcript.bytes.withLock { $0 }, time: .now)
     }
 }

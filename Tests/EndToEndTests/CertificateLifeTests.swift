@@ -75,6 +75,9 @@ struct CertificateLifeTests {
             }
             #expect(isRefused)
             try await client.keyspace("default").put("a", "kept", timeout: Patience.time)
+            #expect(cluster.log(of: "n1").contains("tenon cert node --number 1"))
+            let advice = try await cluster.failure("node", "list", "--timeout", "5s")
+            #expect(advice.contains("cert node --number") && !advice.contains("cert renew"))
             return true
         }
     }

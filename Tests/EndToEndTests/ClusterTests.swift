@@ -124,7 +124,8 @@ struct ClusterTests {
             #expect(try await cluster.tenon("put", "a", "1").exitCode == 0)
             // A copy that every user can read, wherever this package lies.
             let program = NSTemporaryDirectory() + "tenon-client-\(UUID().uuidString)"
-            try FileManager.default.copyItem(atPath: Binary.path, toPath: program)
+            // A file that this process writes can stay open in a child, and then cannot run.
+            try #require(await Binary.shell("install -m 755 '\(Binary.path)' '\(program)'") == "")
             defer { try? FileManager.default.removeItem(atPath: program) }
             let certificates = program + "-certs"
             defer { try? FileManager.default.removeItem(atPath: certificates) }

@@ -2,6 +2,8 @@ import Foundation
 import Testing
 
 /// Every command of the tutorial and the guides does what the document shows.
+///
+/// `Tests/Hosts/test_guides.py` runs the guides that need several hosts.
 @Suite(
     "Commands in documents", .serialized, .clusterSlot, .hangLimit,
     .enabled(if: Binary.isThere && DocumentedHosts.canRun))
@@ -10,11 +12,11 @@ struct DocumentedSessionTests {
         "The commands of a document give its outputs",
         arguments: [
             "Docs/Guides/Backup.md", "Docs/Guides/Upgrade.md", "README.md", "Docs/Tutorial.md",
-            "Docs/Guides/Deploy.md", "Docs/Guides/Import.md", "Docs/Guides/Encrypt.md",
+            "Docs/Guides/Import.md", "Docs/Guides/Encrypt.md",
             "Docs/Guides/Quotas.md",
             "Docs/Guides/Safeguards.md", "Docs/Guides/Reports.md",
-            "Docs/Guides/ChangeNodes.md", "Docs/Guides/SurviveACity.md", "Docs/Guides/Recover.md",
-            "Docs/Guides/Drills.md", "Docs/Guides/Secure.md", "Docs/Reference/JSON.md",
+            "Docs/Guides/ChangeNodes.md", "Docs/Guides/SurviveACity.md",
+            "Docs/Guides/Drills.md", "Docs/Reference/JSON.md",
             "Docs/Guides/Monitor.md", "Docs/Guides/Runbooks.md", "Docs/Reference/HTTP.md",
         ])
     func commands(document: String) async throws {
@@ -23,6 +25,7 @@ struct DocumentedSessionTests {
         let text = try String(contentsOf: root.appending(path: document), encoding: .utf8)
         let steps = DocumentedSession(document: text).steps
         try #require(!steps.isEmpty)
+        try #require(steps.allSatisfy { $0.host.isEmpty }, "use Tests/Hosts/test_guides.py")
         try await DocumentedHosts.with { hosts in
             for (place, step) in steps.enumerated() {
                 // A command may fail if the document shows an error, or looks at the exit code.
@@ -41,7 +44,6 @@ struct DocumentedSessionTests {
                     \(document):\(step.line): \(step.command)
                     exit code \(last.exitCode), output:
                     \(last.output)
-                    \(hosts.endedNodes)
                     """)
             }
         }

@@ -90,6 +90,10 @@ struct EncryptedRestoreTests {
                 "backup", "audit", "--from", backup, "--keys", keys, "--authorities",
                 folder + "/ca.pem")
             #expect(events.contains("cards"))
+            let foreign = try await new.tenon(
+                "backup", "audit", "--from", backup, "--keys", keys, "--authorities",
+                new.certificates + "/ca.pem")
+            #expect(foreign.exitCode == 1 && foreign.errors.contains("not among the trusted CAs"))
         }
     }
 }

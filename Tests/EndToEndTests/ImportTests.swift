@@ -21,10 +21,13 @@ struct ImportTests {
             let first = try await run(malformed, into: cluster)
             #expect(first.exitCode == 2)
             #expect(first.errors.contains("line 2: no tab"), "\(first.errors)")
-            #expect(first.errors.contains("--skip-bad"))
+            #expect(first.errors.contains("--skip-lines") && !first.errors.contains("--skip-bad"))
             let skipped = try await run(malformed, into: cluster, "--skip-bad")
             #expect(skipped.exitCode == 0, "\(skipped.errors)")
             #expect(skipped.errors.contains("read 3 written 2 skipped 1 refused 0"))
+            let onlyBad = try await run(
+                [malformed[1]], into: cluster, "--skip-bad", "--dialect", "export")
+            #expect(onlyBad.exitCode == 2 && onlyBad.errors.contains("no record is valid"))
             let notText = [Array("c\t3".utf8), Array("d\t".utf8) + [0xFF, 0xFE]]
             let second = try await run(notText, into: cluster)
             #expect(second.exitCode == 2)

@@ -7,7 +7,7 @@ final class RawConnection {
 
     /// Nil when nobody listens there.
     init?(to port: UInt16) {
-        descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+        descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         var address = LoopbackAddress.make(port: port)
         let isConnected = unsafe withUnsafeBytes(of: &address) { raw in
             let generic = unsafe raw.baseAddress?.assumingMemoryBound(to: sockaddr.self)

@@ -84,12 +84,17 @@ struct RestoreTests {
             try await cluster.succeed("keyspace", "alter", "default", "--split-by-load", "on")
             try await cluster.succeed("put", "a", "1")
             try await cluster.succeed("backup", "run", "--to", backup, "--once")
+            let rounds = try await cluster.succeed("backup", "list", "--from", backup)
+            #expect(rounds.contains(": 1 round, "))
             // The restore of this principal fails at its first write.
             let limited = try await cluster.client("limited", roles: "operator")
             let restore = ["restore", "--from", backup, "--keyspace", "default", "--into"]
             for name in ["resumed", "ended"] {
                 let result = try await limited.tenon(arguments: restore + [name])
                 #expect(result.errors.contains("the restore is incomplete"), "\(result)")
+                for advice in ["grant PRINCIPAL all-data", "keyspace drop \(name) --yes"] {
+                    #expect(result.errors.contains(advice), "\(result)")
+                }
             }
             let list = try await cluster.succeed("keyspace", "list")
             #expect(list.ranges(of: "being restored").count == 2)
@@ -100,8 +105,9 @@ struct RestoreTests {
             #expect(put.exitCode != 0)
             try await cluster.succeed("keyspace", "alter", "ended", "--end-restore")
             try await cluster.succeed("put", "--keyspace", "ended", "b", "1")
+            try await cluster.succeed("access", "grant", "limited", "all-data")
             #expect(
-                try await cluster.tenon(arguments: restore + ["resumed", "--resume"]).exitCode == 0)
+                try await limited.tenon(arguments: restore + ["resumed", "--resume"]).exitCode == 0)
             #expect(try await cluster.succeed("get", "--keyspace", "resumed", "a") == "1\n")
             let settings = try await cluster.succeed("keyspace", "describe", "resumed")
             #expect(settings.contains("split by load: on"))

@@ -44,7 +44,7 @@ class Failover(ClusterTest):
         addresses = [gateway.address for gateway in self.gateways]
         self.judge = Process(self, "judge", "history", *addresses, stdin=subprocess.PIPE)
         self.progress(self.gateways)
-        for fault in faults * int(os.environ.get("ROUNDS", "3")):
+        for fault in faults:
             if self.judge.process.poll() is None:
                 print(fault.__name__.replace("_", " the "), flush=True)
                 fault()
@@ -57,9 +57,10 @@ class Failover(ClusterTest):
 class Drill(Failover):
     def test_histories_are_linearizable_and_watches_miss_nothing(self):
         faults = [self.kill_gateway, self.pause_gateway, self.kill_leader, self.pause_leader]
-        self.assertEqual(self.verdict(faults), 0)
+        self.assertEqual(self.verdict(faults * int(os.environ.get("ROUNDS", "3"))), 0)
 
 
 class Control(Failover):
     def test_the_drill_fails_without_the_check_of_the_head(self):
+        # After one pause, both gateways stay active, so a second round would find no standby.
         self.assertEqual(self.verdict([self.pause_gateway], TENON_PLANT="gatewayHeadUnchecked"), 1)

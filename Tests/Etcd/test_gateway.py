@@ -73,7 +73,7 @@ class Serving(ClusterTest):
         ]:
             self.assertEqual(self.grpc(gateway, method, body), self.grpc(etcd, method, body), body[:20])
         self.assertEqual(self.grpc(gateway, "KV/Range", message(b"\x0a\x01a")[:-1]), "13")
-        self.assertEqual(self.grpc(gateway, "Maintenance/Snapshot", message(b"")), "12")
+        self.assertEqual(self.grpc(gateway, "Maintenance/HashKV", message(b"")), "12")
         for text in "{", '{"compare":"*"}', '{"success":[{"request_txn":' * 5000, " " * (3 << 20):
             self.assertRaisesRegex(OSError, "400", fetch, gateway.port, "/v3/kv/txn", text)
         self.assertIn("permission denied", run(

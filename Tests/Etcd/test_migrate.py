@@ -89,7 +89,7 @@ class Drill(MigrationTest):
             eventually("the copy follows", lambda: self.status()["revision"] > revision)
             self.assertEqual(json.loads(self.migrate("compare", "--json").stdout)["differences"], 0)
             self.refused("still gets writes", "cut-over")
-            eventually("the replaced follower ends", follower.process.poll)
+            self.assertEqual(follower.process.wait(120), 0, follower.output())
         self.write(self.etcd, 3)
         self.interrupt("cut-over", "waiting")
         self.migrate("cut-over", "--quiet", "1s")
@@ -158,6 +158,44 @@ class Guards(MigrationTest):
         self.assertEqual(len(self.etcd.rows()), 2)
         self.etcd = Etcd(self).ready()
         self.refused("another etcd", "copy", "--restart")
+
+    def test_renewed_leases_and_raised_limits_are_refused(self):
+        limits = "--max-request-bytes", 3 << 20, "--max-txn-ops", 200
+        self.etcd = Etcd(self, *limits).ready()
+        self.etcd.call("kv/put", key=b"large", value=bytes(1_800_000))
+        self.migrate("copy")
+        self.assertRegex(self.migrate("compare").stderr, "large.*--max-request-bytes.*--max-txn-ops")
+        self.refused("--max-txn-ops", "cut-over", "--quiet", "1s", *limits[:2])
+        self.etcd.call("lease/grant", ID=7, TTL=6)
+        self.etcd.call("kv/put", key=b"leader", lease=7)
+        holder = Process(self, "etcdctl", "--endpoints", self.etcd.url, "lease", "keep-alive", 7)
+        self.refused("still renews the lease 7", "cut-over", "--quiet", "1s", *limits)
+        holder.kill()
+        self.migrate("cut-over", "--quiet", "1s", *limits)
+        self.assertEqual(len(Gateway(self).ready().rows()), 2)
+
+    def test_a_follower_outlasts_etcd_and_its_token_and_ends_with_the_next_step(self):
+        self.etcd = Etcd(self).ready()
+        self.environment["TENON_ETCD_PASSWORD"] = "word"
+
+        def control(command):
+            run("etcdctl", "--endpoints", self.etcd.url, "--user", "root:word", *command.split())
+        control("user add root:word")
+        control("auth enable")
+        follower = Process(self, *self.words("copy", "--follow", "--etcd-user", "root"), env=self.environment)
+        eventually("the copy follows", lambda: "follows" in follower.output())
+        # This ends all tokens.
+        control("auth disable")
+        control("auth enable")
+        control("put a 1")
+        eventually("the first put arrives", lambda: self.status()["revision"] == 2 or follower.process.poll())
+        self.etcd.kill()
+        self.etcd.start()
+        self.etcd.ready()
+        control("put a 2")
+        eventually("the second put arrives", lambda: self.status()["revision"] == 3 or follower.process.poll())
+        self.migrate("compare", "--etcd-user", "root")
+        self.assertEqual(follower.process.wait(120), 0, follower.output())
 
     def test_tls_and_passwords_work_and_a_keyspace_with_data_stays(self):
         certificate, key = self.certificate()

@@ -57,8 +57,11 @@ private func parseText(_ text: String) {
 private func parseMessage(_ bytes: Bytes, kind: Int) throws {
     var reader = ByteReader(bytes)
     switch kind {
-    case 0: _ = try Request(from: bytes)
-    case 1: _ = try Answer(from: bytes)
+    case 0: _ = (try? Request(from: bytes), try RequestBatch(from: bytes))
+    case 1:
+        _ = try? Answer(from: bytes)
+        var batch = try AnswerBatch(from: bytes)
+        while !batch.isAtEnd { _ = try batch.next() }
     case 2: _ = try ClientHello(from: bytes)
     case 3: _ = try ServerWelcome(from: bytes)
     case 4: _ = try PeerHello(from: bytes)

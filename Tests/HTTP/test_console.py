@@ -68,6 +68,20 @@ class ThreeNodes(ConsoleTest):
         self.assertEqual(self.browser.violations(), [])
 
 
+class RoutineChecks(ConsoleTest):
+    options = ("--serve-option", "compare-every=1s")
+
+    def test_the_comparison_and_the_missing_backup_are_visible(self) -> None:
+        self.browser.open(self.link(), "no backup")
+        self.browser.expect("replicas equal")
+        self.assertRegex(self.cluster.tenon("status"), r"comparison of replicas: \d of \d tablets equal")
+        self.assertIn(b"\ntenon_backups 0\n", self.ask("GET", "/metrics").body)
+        self.cluster.control("kill", "n3")
+        self.browser.expect("tablets not compared")
+        self.assertRegex(self.ask("GET", "/metrics").body, b'comparison_tablets{result="incomplete"} [1-9]')
+        self.assertEqual(self.browser.violations(), [])
+
+
 class ThreeCities(ConsoleTest):
     options = ["--topology", ROOT / "deploy/topologies/2-2-1.json"]
 

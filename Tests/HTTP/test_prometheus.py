@@ -46,7 +46,8 @@ class Prometheus(ClusterTest):
 
     def test_1_promtool_accepts_the_metrics_and_the_rules(self):
         subprocess.run(["promtool", "check", "metrics"], input=self.ask("GET", "/metrics").body, check=True)
-        subprocess.run(["promtool", "test", "rules", "alerts.test.yml"], cwd=FILES, check=True, capture_output=True)
+        subprocess.run(["promtool", "test", "rules", "alerts.test.yml", "gateway-alerts.test.yml"],
+                       cwd=FILES, check=True, capture_output=True)
 
     def test_2_each_rule_has_a_firing_case_a_quiet_case_and_a_runbook(self):
         cases = re.findall(r"alertname: (\w+),?\s+eval_time: \w+,?\s+exp_alerts:( \[\])?", (FILES / "alerts.test.yml").read_text())

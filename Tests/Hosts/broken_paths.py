@@ -130,7 +130,7 @@ def first_address(scale: float) -> Figures:
     with Hosts(ONE_CITY, Network(subnets=("10.0.0.", "10.0.1."))) as hosts:
         writer = Writer(hosts)
         hosts.network.drop("ip daddr 10.0.0.0/24")
-        yield pause(writer, fault_seconds(scale))
+        yield pause(writer, fault_seconds(scale), most=2)
         hosts.environment["TENON_ENDPOINTS"] += f",{hosts.endpoints('n1')[1]}"
         yield new_clients(hosts)
         yield mode(hosts, "normal")

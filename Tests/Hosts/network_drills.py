@@ -8,6 +8,7 @@ from collections.abc import Callable
 from functools import partial
 
 import broken_paths
+import two_cities
 from figures import Elections, Figures
 from slow_lines import catch_up, deep_buffer, far_cities, full_line, slow_upload
 
@@ -27,6 +28,9 @@ RUNS: dict[str, Callable[[float], Figures]] = {
     "ipv6": broken_paths.ipv6,
     "far-cities/250": partial(far_cities, round_trip_ms=250, seconds=300, target=None),
     "far-cities/30": partial(far_cities, round_trip_ms=30, seconds=20, target=0.7),
+    "two-cities/switch-over": two_cities.switch_over,
+    "two-cities/remote-lost": two_cities.remote_lost,
+    "two-cities/main-destroyed": two_cities.main_destroyed,
 }
 
 

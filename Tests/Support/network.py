@@ -133,13 +133,7 @@ class Network:
         bridge, near, far = (f"{name}{len(self.sites)}" for name in ("site", "from", "to"))
         self.sites.append(site)
         if self.round_trip_ms:
-            # Not every kernel has netem. A round trip passes two lines twice.
             self._configure(SWITCH, f"tuntap add {near} mode tap", f"tuntap add {far} mode tap")
-            up = self.round_trip_ms // 4  # wirefilter waits only for whole milliseconds.
-            delay = f"wirefilter -d LR{up} -d RL{self.round_trip_ms // 2 - up}"
-            wire = f"dpipe vde_plug tap://{near} = {delay} = vde_plug tap://{far}"
-            # dpipe makes its own process group, which the leader of a session cannot do.
-            self.spawn(SWITCH, *wire.split(), log="lines", start_new_session=False)
         else:
             self._configure(SWITCH, f"link add {near} type veth peer name {far}")
         self._configure(
@@ -148,6 +142,10 @@ class Network:
             f"link set {near} master {bridge} up",
             f"link set {far} master core up",
         )
+        if self.round_trip_ms:
+            # A round trip passes two lines twice.
+            line = sys.executable, Path(__file__).with_name("delay_line.py")
+            self.spawn(SWITCH, *line, near, far, self.round_trip_ms / 4, log="lines")
 
     def _configure(self, host: str, *steps: str) -> None:
         self.run(host, "ip", "-batch", "-", input="\n".join(steps) + "\n")

@@ -11,7 +11,9 @@ actor MemoryTarget: BackupTarget {
     private var losesAnswer = false
     private var listedMax = Int.max
     private var manifestReads = 0
+    private var allowsRemovals = true
 
+    func forbidRemovals() { allowsRemovals = false }
     func cutLists(after count: Int) { listedMax = count }
 
     /// Returns the number of manifests that were read since the last call.
@@ -32,7 +34,10 @@ actor MemoryTarget: BackupTarget {
     }
 
     func write(_ name: String, _ bytes: Bytes) throws { try set(name, to: bytes) }
-    func remove(_ name: String) throws { try set(name, to: nil) }
+    func remove(_ name: String) throws {
+        guard allowsRemovals else { throw BackupError(.refused, "the store only appends") }
+        try set(name, to: nil)
+    }
     func list(_ folder: String) -> [String] {
         Array(files.keys.filter { $0.hasPrefix(folder + "/") }.sorted().prefix(listedMax))
     }

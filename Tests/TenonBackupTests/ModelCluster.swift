@@ -40,6 +40,8 @@ actor ModelCluster: BackupSource {
     private var skipsItem = false
     private var encryption: EncryptionPlan?
     private var keys: [KeyRecord] = []
+    private(set) var custody = KeyCustody()
+    private var isHeld = false
     private var awaitsApproval = false
     private(set) var audit: [AuditLog.Stored] = []
 
@@ -77,15 +79,34 @@ actor ModelCluster: BackupSource {
     }
 
     /// Gives each keyspace a new key. The first call turns encryption on.
-    func rotateKeys() {
+    func rotateKeys(only: KeyspaceID? = nil) {
         encryption = encryption ?? EncryptionPlan(cipher: .aes256GCM)
-        for keyspace in [.directory, .audit] + spaces.keys.sorted() {
+        for keyspace in [.directory, .audit] + spaces.keys.sorted()
+        where keyspace == only ?? keyspace {
             let material = (0..<32).map { _ in UInt8(truncatingIfNeeded: random.next()) }
             keys.append(
                 KeyRecord(
                     id: (keys.last?.id ?? .plain).next, cipher: .aes256GCM, keyspace: keyspace,
                     material: Secret(Bytes(material))))
         }
+    }
+
+    func exportKeys() -> [KeyRecord] {
+        for place in keys.indices { keys[place].isExported = true }
+        return keys
+    }
+
+    func setRecipient(_ recipient: RecoveryRecipient, generation: UInt64) {
+        custody.recipient = recipient
+        custody.recipient?.generation = generation
+    }
+
+    /// Recovers from a node that has missed all later keys, drops and destructions.
+    func recover(withKeys known: [KeyRecord]) throws {
+        keys = known
+        encryption?.destructions = []
+        for id in spaces.keys { spaces[id]?.droppedAt = nil }
+        try recover()
     }
 
     func destroy(_ name: String) {
@@ -206,7 +227,8 @@ actor ModelCluster: BackupSource {
         directory.drops = ids.compactMap { id in
             spaces[id]?.droppedAt.map { KeyspaceDrop(of: id, at: $0) }
         }
-        directory.encryption = encryption
+        (directory.encryption, directory.custody) = (encryption, custody)
+        if isHeld { directory.safeguards[.default].holds = ["case"] }
         if awaitsApproval { directory.safeguards.persons = ["alice", "bob"] }
         directory.keyspaces.append(Directory.Keyspace(id: .audit, name: AuditKeys.keyspace))
         directory.tablets.append(
@@ -230,6 +252,8 @@ actor ModelCluster: BackupSource {
         guard !awaitsApproval else { throw TenonError(.denied, .notApplied, "no approval") }
         return keys
     }
+    func note(_ place: BackupPlace) { custody.places = [place] }
+    func placeHold() { isHeld = true }
     func requireApproval() { awaitsApproval = true }
     func lastAuditNumber() -> UInt64? { audit.last?.number }
 

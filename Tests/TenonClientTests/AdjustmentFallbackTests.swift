@@ -14,11 +14,9 @@ import Testing
         cluster.set {
             $0.editDirectory = { ($0.logic.inForce, $0.logic.required) = (logic, logic) }
         }
-        var patient = TenonClient.Configuration()
-        patient.timeout = .seconds(600)
-        (patient.connectTimeout, patient.silenceBound) = (patient.timeout, patient.timeout)
-        let result = try await withTenonClient(endpoints: cluster.endpoints, configuration: patient)
-        {
+        let result = try await withTenonClient(
+            endpoints: cluster.endpoints, configuration: .patient
+        ) {
             try await $0.keyspace("default").transaction(then: [
                 .adjust("a", by: 1), .add(2, to: "b"),
             ])

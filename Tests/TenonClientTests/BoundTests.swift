@@ -49,7 +49,7 @@ import Testing
 
     @Test func `an order with a name over its bound is not sent`() async throws {
         let cluster = try await FakeCluster(nodes: 1)
-        try await withTenonClient(endpoints: cluster.endpoints) { tenon in
+        try await withTenonClient(endpoints: cluster.endpoints, configuration: .patient) { tenon in
             let name = String(repeating: "n", count: Limits.nameBytesMax + 1)
             await #expect {
                 try await tenon.direct(.dropKeyspace(name: name))

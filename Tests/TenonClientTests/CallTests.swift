@@ -70,8 +70,8 @@ import Testing
         ]
         for (work, expected) in accepted {
             let call = Call(work: work, route: .anywhere, deadline: .zero)
-            #expect(answers.indices.filter { call.accepts(answers[$0]) } == expected)
-            #expect(call.accepts(.refusal(Refusal(.unavailable, ""))))
+            #expect(answers.indices.filter { call.answers.accept(answers[$0]) } == expected)
+            #expect(call.answers.accept(.refusal(Refusal(.unavailable, ""))))
         }
     }
 }

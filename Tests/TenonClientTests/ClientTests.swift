@@ -5,20 +5,18 @@ import Testing
 
 @testable import TenonClient
 
+extension TenonClient.Configuration {
+    /// Settings with which a slow machine causes neither a timeout nor a repeated request.
+    static var patient: Self {
+        var patient = Self()
+        patient.timeout = .seconds(600)
+        (patient.connectTimeout, patient.silenceBound) = (patient.timeout, patient.timeout)
+        return patient
+    }
+}
+
 /// The whole client against real sockets.
 @Suite struct ClientTests {
-    /// The longest wait for an answer. It guards only against hangs.
-    private static let patience = Duration.seconds(600)
-
-    /// Settings with which a slow machine causes neither a timeout nor a repeated request.
-    private static var patient: TenonClient.Configuration {
-        var configuration = TenonClient.Configuration()
-        configuration.timeout = patience
-        configuration.connectTimeout = patience
-        configuration.silenceBound = patience
-        return configuration
-    }
-
     /// Lets `call` time out, and returns its error. Doubles the timeout until `hasGotFar` says
     /// that the call had the time to reach the state under test.
     private func timeOut(
@@ -29,7 +27,7 @@ import Testing
             let error = try await #require(throws: TenonError.self) { try await call(timeout) }
             if hasGotFar(error) { return error }
             timeout *= 2
-            try #require(timeout < Self.patience / 2, "\(error)")
+            try #require(timeout < TenonClient.Configuration.patient.timeout / 2, "\(error)")
         }
     }
 
@@ -39,7 +37,7 @@ import Testing
     ) async throws {
         let cluster = try await FakeCluster(nodes: nodes, border: border, host: host)
         do {
-            try await withTenonClient(endpoints: cluster.endpoints, configuration: Self.patient) {
+            try await withTenonClient(endpoints: cluster.endpoints, configuration: .patient) {
                 try await body(cluster, $0)
             }
         } catch {
@@ -75,6 +73,27 @@ import Testing
                 await #expect(throws: TenonError.self) { try await keys.get("alice") }
                 #expect(tenon.loop.eventLoop.inEventLoop)
             }.value
+        }
+    }
+
+    @Test(arguments: [1, 200])
+    func `Tasks get their own answers, and only tasks of the executor run on the client's thread`(
+        tasks: Int
+    )
+        async throws
+    {
+        try await withCluster { _, tenon in
+            try await withThrowingDiscardingTaskGroup { group in
+                for task in 1...tasks {
+                    let isOnLoop = task.isMultiple(of: 5)
+                    group.addTask(executorPreference: isOnLoop ? tenon.taskExecutor : nil) {
+                        let keys = tenon.keyspace("default")
+                        let version = try await keys.put("\(task)", "1")
+                        #expect(try await keys.get("\(task)")?.version == version)
+                        #expect(tenon.loop.eventLoop.inEventLoop == isOnLoop)
+                    }
+                }
+            }
         }
     }
 
@@ -416,7 +435,7 @@ import Testing
 
     @Test func `A client at its bound refuses as overloaded and goes on`() async throws {
         let cluster = try await FakeCluster(nodes: 1)
-        var configuration = Self.patient
+        var configuration = TenonClient.Configuration.patient
         configuration.callsInFlightMax = 1
         try await withTenonClient(endpoints: cluster.endpoints, configuration: configuration) {
             tenon in

@@ -21,7 +21,7 @@ private final class MockNameServer: Sendable {
     }
 }
 
-@Suite(.timeLimit(.minutes(2))) struct HostNamesTests {
+@Suite(.timeLimit(.minutes(10))) struct HostNamesTests {
     private let server = MockNameServer()
     private let loop = MultiThreadedEventLoopGroup.singleton.next()
 

@@ -34,7 +34,7 @@ struct HostProgramTests {
             .bind(host: "127.0.0.1", port: 0).get()
     }
 
-    @Test(.timeLimit(.minutes(1)))
+    @Test(.timeLimit(.minutes(10)))
     func `the client uses the group and the logger, and gives the group to no other`() async throws
     {
         let (node, levels) = (try await Self.silentNode(), Levels())

@@ -10,13 +10,10 @@ import Testing
     private func run(_ steps: [TransactionStep], session number: UInt64, on cluster: FakeCluster)
         async throws -> TransactionResult
     {
-        var patient = TenonClient.Configuration()
-        patient.timeout = .seconds(600)
-        (patient.connectTimeout, patient.silenceBound) = (patient.timeout, patient.timeout)
         let session = Session(
             client: ClientID(high: 1, low: number), sequence: SequenceNumber(1),
             firstIssue: Timestamp(1), lowWaterMark: SequenceNumber(1))
-        return try await withTenonClient(endpoints: cluster.endpoints, configuration: patient) {
+        return try await withTenonClient(endpoints: cluster.endpoints, configuration: .patient) {
             try await $0.keyspace("default").with(.replacingSession(of: nil, by: session))
                 .transaction(then: steps)
         }

@@ -16,11 +16,9 @@ import Testing
     ) async throws -> Result {
         let cluster = try await FakeCluster(nodes: 1, border: "m")
         cluster.become(id, keyspace: keyspace, logic: logic)
-        var patient = TenonClient.Configuration()
-        patient.timeout = .seconds(600)
-        (patient.connectTimeout, patient.silenceBound) = (patient.timeout, patient.timeout)
-        let result = try await withTenonClient(endpoints: cluster.endpoints, configuration: patient)
-        {
+        let result = try await withTenonClient(
+            endpoints: cluster.endpoints, configuration: .patient
+        ) {
             for key in ["a", "b", "z"] { try await $0.keyspace("default").put(key, "1") }
             return try await body($0.keyspace("default"), cluster)
         }

@@ -52,7 +52,7 @@ import Testing
         let cluster = try await FakeCluster(nodes: 1)
         cluster.set { $0.editDirectory = { $0.logic = ClusterLogic(.backups) } }
         let error = await #expect(throws: TenonError.self) {
-            try await withTenonClient(endpoints: cluster.endpoints) {
+            try await withTenonClient(endpoints: cluster.endpoints, configuration: .patient) {
                 try await $0.keyspace("default").transaction(timeout: .seconds(600)) {
                     try await $0.scan()
                 }

@@ -181,6 +181,10 @@ struct CommandPartTests {
         }
         // A hundred years are above the bound, and must not become milliseconds.
         #expect(TimeOption(argument: "52560000m") == nil)
+        #expect(TimeOption(argument: "1h30m")?.duration == .seconds(5_400))
+        #expect(TimeOption(argument: "30m1h") == nil && TimeOption(argument: "1h30") == nil)
+        #expect((try? TimeOption.lifetime("100y")) == Limits.lifetimeMax)
+        #expect((try? TimeOption.lifetime("100y1s")) == nil)
     }
 
     @Test("Lines come whole and numbered, however long, with and without a last line feed")

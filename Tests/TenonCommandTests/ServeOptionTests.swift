@@ -1,4 +1,5 @@
 import Foundation
+import TenonServer
 import Testing
 
 @testable import TenonLocalCluster
@@ -42,5 +43,20 @@ import Testing
             try await LocalCluster.start(directory: folder, as: request("--retenton", "1s"))
         }
         #expect(try LocalCluster.open(directory: folder).layout == made.layout)
+    }
+
+    @Test(arguments: ServeSettings.kinds.filter { $0.kind == .flag }.map(\.name))
+    func `true sets a flag, and false removes it`(flag: String) throws {
+        func options(_ settings: String...) throws -> [String] {
+            try ClusterLayout.serveOptions(settings: settings)
+        }
+        var layout = ClusterLayout(
+            addresses: [], tablets: nil, serveOptions: try options("\(flag)=true", "slow=false"))
+        #expect(layout.serveOptions == ["--\(flag)", "--slow", "false"])
+        layout.merge(serveOptions: try options("\(flag)=false"))
+        #expect(layout.serveOptions == ["--slow", "false"])
+        layout.merge(serveOptions: try options(flag, "\(flag)=false"))
+        #expect(layout.serveOptions == ["--slow", "false"])
+        #expect(throws: ClusterError.self) { try options("\(flag)=maybe") }
     }
 }

@@ -224,6 +224,20 @@ import Testing
         #expect(other.clearedChange().isEmpty)
     }
 
+    @Test func `without changes, the controller plans once a second`() throws {
+        var controller = DirectoryController()
+        controller.read(try DirectoryRecords().state, through: .zero)
+        func rounds(in tenths: Range<Int>, without dead: NodeID? = nil) -> Int {
+            tenths.count { tenth in
+                controller.beginRound(
+                    isAlive: { $0 != dead }, now: .zero + .milliseconds(100 * tenth))
+            }
+        }
+        #expect(rounds(in: 0..<100) == 100)
+        #expect(rounds(in: 100..<195) == 10)
+        #expect(rounds(in: 195..<205, without: NodeID(3)) == 10)
+    }
+
     @Test func `while elections wait, the controller plans only every ten seconds`() throws {
         var records = DirectoryRecords()
         records.take(try records.state.change(for: .remove(node: "n3", replacement: "n4")))

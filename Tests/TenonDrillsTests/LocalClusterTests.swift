@@ -132,6 +132,16 @@ struct LocalClusterTests {
         #expect(try !LoopbackPorts.isFree(try taken.localPort))
     }
 
+    @Test func `a released socket stops listening although its descriptor has a copy`() throws {
+        let listener = try LoopbackSocket.listening()
+        let copy = dup(listener.descriptor)
+        defer { close(copy) }
+        LoopbackPorts.release(listener.descriptor)
+        var (isListening, size): (Int32, socklen_t) = (1, 4)
+        _ = unsafe getsockopt(copy, SOL_SOCKET, SO_ACCEPTCONN, &isListening, &size)
+        #expect(isListening == 0)
+    }
+
     /// Without reservations, about ten of these 720 random ports would occur twice.
     @Test func `clusters whose nodes do not listen yet get different ports`() throws {
         let folder = NSTemporaryDirectory() + "tenon-ports-\(UUID().uuidString)"

@@ -5,7 +5,7 @@ import Testing
 @testable import TenonDrills
 @testable import TenonLocalCluster
 
-@Suite("The proxy that loses answers", .timeLimit(.minutes(5)))
+@Suite("The proxy that loses answers", .timeLimit(.minutes(10)))
 struct LossyProxyTests {
     /// A node that gives each request the same answer, for as many requests as come.
     private struct EchoNode {

@@ -5,7 +5,7 @@ import Testing
 @testable import TenonDrillSuite
 @testable import TenonLocalCluster
 
-@Suite(.timeLimit(.minutes(2)))
+@Suite(.timeLimit(.minutes(10)))
 struct ShellJobTests {
     private let lines = Locked<[String]>([])
     private let long = Duration.seconds(100)

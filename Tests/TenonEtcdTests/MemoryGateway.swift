@@ -152,9 +152,23 @@ struct MemoryGateway {
         -> RecordingCaller
     {
         let caller = try submit(request, permit)
+        await executor.renewals.answerWaiting()
         try await run { caller.count > 0 }
         _ = try caller.answers.withLock { $0[0] }.get()
         return caller
+    }
+
+    /// Puts the keys `prefix` 10000, 10001 and so on, each in its own revision.
+    func fill(_ prefix: String, count: Int, lease: Int64 = 0) async throws {
+        for number in 0..<count { try submit(.set("\(prefix)\(10_000 + number)", lease: lease)) }
+        try await call(.status)
+    }
+
+    /// Returns the number of rows that the gateway reads until it answers.
+    func rowsRead(by request: EtcdRequest) async throws -> Int {
+        rows.state.withLock { $0.rowsRead = 0 }
+        try await call(request)
+        return rows.state.withLock { $0.rowsRead }
     }
 
     /// Returns all keys and values at a revision.

@@ -134,19 +134,18 @@ struct RevisionTests {
 
     @Test func `no count rests on forgotten changes`() {
         let (counts, span) = (RangeCounts(after: 0, shiftBytesMax: 1_000), KeySpan.all())
-        counts.remember(total: 0, in: span, at: 0)
         for revision: Int64 in 1...40 {
             var record = KeyRecord()
             (record.modified, record.version) = (revision, 1)
             counts.note(
                 ["a", "b"].map { KeyChange(key: Bytes($0 + "\(revision)"), record: record) })
-            #expect(counts.count(in: span, at: revision) == 2 * revision)
+            #expect(counts.shifts(in: span, after: revision - 1, upTo: revision)?.growth == 2)
             for past in 0..<revision {
-                let found = counts.count(in: span, at: past)
-                #expect(found == nil || found == 2 * past)
+                let found = counts.shifts(in: span, after: past, upTo: revision)?.growth
+                #expect(found == nil || found == 2 * (revision - past))
             }
         }
-        #expect(counts.count(in: span, at: 1) == nil)
+        #expect(counts.shifts(in: span, after: 1, upTo: 40) == nil)
     }
 
     @Test func `new keys need no read, and the filter hides no stored key`() async throws {

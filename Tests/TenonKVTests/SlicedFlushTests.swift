@@ -1,8 +1,8 @@
 import TenonCore
-import TenonStore
 import Testing
 
 @testable import TenonKV
+@testable import TenonStore
 
 /// Writing sessions before a flush, and taking them back, in slices (Rule S9).
 @Suite("Sliced flushes")
@@ -67,11 +67,11 @@ struct SlicedFlushTests {
         #expect(tablet.state.unwrittenSessionRows >= 6_000)
         var slices = 0
         while tablet.state.unwrittenSessionRows > 256 {
-            let before = tablet.store.memtableBytes
+            let before = tablet.store.memtable.entryCount
             let rows = tablet.state.unwrittenSessionRows
             tablet.state.stageFlush(atMost: 256)
             #expect(tablet.state.unwrittenSessionRows < rows)
-            #expect(tablet.store.memtableBytes - before < 256 * 300)
+            #expect(tablet.store.memtable.entryCount - before <= 2 * 256)
             slices += 1
         }
         #expect(slices < 60)

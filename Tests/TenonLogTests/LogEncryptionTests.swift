@@ -62,6 +62,40 @@ import Testing
         #expect(digest.description == "ced2027ee6070ab7")
     }
 
+    @Test func `batches with and without nonce masks share a log, in a fixed format`() throws {
+        let disk = try makeDisk()
+        let log = try open(disk, [1]).log
+        try log.append([.metadata(key: 1, value: "unmasked")])
+        log.use(keyring([1]).maskingNonces)
+        let reference = try fill(log)
+        let digest = try files(disk).reduce(into: Digest()) { $0.combine($1) }
+        #expect(digest.description == "03485af72cb9468f")
+        for _ in 1...2 { #expect(try open(disk, [1]).recovery.isWhole(as: reference)) }
+    }
+
+    /// Lets two copies of a writer continue with different records. Returns their headers.
+    private func resumeTwice() throws -> [BatchHeader] {
+        let log = try open(makeDisk(), [1]).log
+        log.use(keyring([1]).maskingNonces)
+        return ["first", "other"].compactMap { (value: Bytes) in
+            var copy = log.writer
+            let planned = copy.plan([.given(.metadata(key: 1, value: value))])
+            return BatchHeader(decoding: planned.bytes, at: 0)
+        }
+    }
+
+    @Test func `two copies of a machine's memory repeat no nonce`() async throws {
+        let headers = try resumeTwice()
+        #expect(Set(headers.map(\.number)).count == 1 && Set(headers.map(\.nonceMask)).count == 2)
+        #if PLANTED_FAULTS
+            let result = await #expect(processExitsWith: .failure) {
+                unsafe plantedFault = .noncesUnmasked
+                _ = try LogEncryptionTests().resumeTwice()
+            }
+            if case .exitCode = result?.exitStatus { Issue.record("the process did not trap") }
+        #endif
+    }
+
     @Test func `a missing or wrong key changes no file, and encryption never ends`() throws {
         let disk = try makeDisk()
         _ = try fill(open(disk, [1]).log)

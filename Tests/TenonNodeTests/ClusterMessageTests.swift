@@ -31,11 +31,14 @@ import Testing
         .askMembership(TabletID(2), ReplicaID(7), newest: Generation(6)), .splitTablet(split),
         .locality("city=sh"),
         .load(load),
+        .disk(.init(spareBytes: 1, reserveBytes: 2, largestReplicaBytes: 3, isFull: true)),
+        .vacated(knowing: Timestamp(7)),
         .quotaUse(
             QuotaUse(
                 demands: [.init(keyspace: KeyspaceID(3), rate: 4)],
                 sizes: [.init(tablet: TabletID(2), generation: Generation(4), bytes: 5)])),
         .mergeBan(MergeBan(keyspace: KeyspaceID(3), lasts: .seconds(600))),
+        .comparison(.init(tablet: TabletID(4), ticket: 9, isAnswer: true, finding: .incomplete)),
         .requestSplit(
             SplitRequest(
                 tablet: TabletID(2), generation: Generation(4), at: "m", bytesBelow: 5,

@@ -16,7 +16,8 @@ import Testing
 
     private func orders() -> [Row] {
         let ofOperators: [DirectoryOrder] = [
-            .drain(node: "x"), .undrain(node: "x"), .remove(node: "x", replacement: nil),
+            .drain(node: "x"), .undrain(node: "x"), .site(SiteOrder(.drain, "x")),
+            .remove(node: "x", replacement: nil),
             .createKeyspace(name: "", KeyspaceSettings()),
             .alterKeyspace(name: "x", KeyspaceSettings()), .dropKeyspace(name: "x"),
             .moveReplica(TabletID(9), from: "x", to: "y"), .splitTablet(TabletID(9), at: "m"),
@@ -51,6 +52,8 @@ import Testing
             (.direct(.key(.rewrap)), ["security"]), (.keys(.export), ["security"]),
             (.keys(.list), Self.duties), (.keys(.forBackup), ["all-data"]),
             (.direct(.key(.enrolAgent)), ["all-data"]),
+            (.keys(.beginExport), ["security"]), (.keys(.confirmExport), ["security"]),
+            (.direct(.key(.custody(.notePlace(.init(host: "h", location: "b"))))), ["all-data"]),
             (.security(.receipt(ofDestroyed: .default)), Self.duties),
             (.transferLeadership(to: NodeID(9)), ["operator"]), (.contentDigest, ["operator"]),
             (.acceptClock, ["operator"]),

@@ -10,9 +10,11 @@ import Testing
 struct FolderRuleTests {
     private let cluster: SimulatedCluster
 
+    init() throws { try self.init(seed: 8) }
+
     /// Starts three founders. Machine 4 is spare.
-    init() throws {
-        var options = ClusterOptions(seed: 7)
+    private init(seed: UInt64) throws {
+        var options = ClusterOptions(seed: seed)
         options.spareCount = 1
         cluster = SimulatedCluster(options)
         try check(cluster.form() && cluster.put("a", "old") != nil, "the cluster forms")
@@ -40,6 +42,8 @@ struct FolderRuleTests {
         cluster.crash(2)
         let old = image(of: 3)
         try check(cluster.put("a", "new") != nil, "two nodes commit")
+        // A leader sends an entry before its own sync, so only its next frame reports that sync.
+        if cluster.leader() == 3 { cluster.run(for: .milliseconds(60)) }
         restore(old, on: 3)
         cluster.run(for: .milliseconds(100))
     }
@@ -63,6 +67,14 @@ struct FolderRuleTests {
         cluster.run(for: .seconds(5))
         cluster.resume(1)
         try check(cluster.text(of: "a") == "new", "writes stay")
+    }
+
+    @Test(arguments: UInt64(7)...14)
+    func `an image ends, whichever node has led`(seed: UInt64) throws {
+        let other = try FolderRuleTests(seed: seed)
+        try other.rollBack()
+        other.cluster.start(3)
+        try other.checkEndsForGood(3)
     }
 
     @Test func `a refusal outlasts a restart of the refusing node`() throws {

@@ -181,6 +181,8 @@ private struct Narrow {
             ($0.retainedLogBytes, $0.store.memtableBytesMax) = (1 << 10, 256 << 10)
         }
         #expect(narrow.catchUp() <= 115 && narrow.keepsLeader)
+        // The follower's report can still be on its way.
+        narrow.cluster.run(for: .milliseconds(50))
         #expect(narrow.cluster.host(narrow.leader).node?.counters.snapshotsSent == 1)
     }
 

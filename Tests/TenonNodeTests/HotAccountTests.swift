@@ -119,6 +119,22 @@ import Testing
         #expect((later + [waiting]).allSatisfy { $0.result != nil })
     }
 
+    @Test(arguments: [Int64(1), 10])
+    func `the commit of a scan waits only for earlier transfers`(perRound: Int64) {
+        settled(prepare(1, 0))
+        let scan = Transaction(
+            conditions: [], scanned: [KeyInterval(lower: "!", upper: "!m")], then: [])
+        let waiting = settled(write(2, .transaction(scan)))
+        // These transfers never end, so each would keep the range locked for a second.
+        for round in Int64(1)...3 {
+            for number in 0..<perRound { _ = prepare(round * 10 + number, 0) }
+            cluster.run(for: .milliseconds(20))
+        }
+        #expect(waiting.result == nil)
+        settled(prepare(1, 1))
+        #expect(waiting.result != nil)
+    }
+
     @Test func `a read ends the pool, so that steady transfers cannot starve it`() {
         settled(prepare(1, 0))
         let read = settled(start(.get(key: keys[0], at: nil), at: keys[0]))

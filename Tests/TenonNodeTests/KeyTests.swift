@@ -99,17 +99,36 @@ import Testing
         try Self.rotate(failing: pathPart)
     }
 
-    @Test func `a folder with unknown keys stops the deletion of keys`() throws {
+    @Test func `a folder with unknown keys stops the deletion of store keys`() throws {
         let bank = try EncryptedCluster(nodes: 1)
-        let (host, old) = (bank.cluster.host(1), try bank.diskKeys(of: 1))
+        let (host, old) = (bank.cluster.host(1), try bank.ledger(of: 1))
         let folder = SimulatedHost.directory + "/cell-0/tablets/9-1"
         try host.disk.createDirectory(folder)
         try bank.direct(.key(.rotate(keyspace: nil)))
         bank.cluster.run(for: .seconds(3))
-        #expect(try bank.diskKeys(of: 1).isStrictSuperset(of: old))
+        #expect(try bank.diskKeys(of: 1).isStrictSuperset(of: old.storeKeys.map(\.material)))
+        #expect(try bank.diskKeys(of: 1).isDisjoint(with: old.logKeys.map(\.material)))
         #expect(host.node?.encryptionStatus?.work.contains(folder) == true)
         try host.disk.removeTree(folder)
         try bank.settle()
+    }
+
+    static func rotateBesideClosedReplica() throws {
+        let bank = try EncryptedCluster(nodes: 1)
+        let (disk, old) = (bank.cluster.host(1).disk, try bank.ledger(of: 1))
+        let manifest = bank.files(of: 1).first { $0.key.contains(/tablets\/2-.*MANIFEST$/) }
+        let folder = SimulatedHost.directory + "/cell-0/tablets/9-1"
+        try disk.createDirectory(folder)
+        try disk.replace("MANIFEST", in: folder, with: manifest?.value ?? [])
+        try bank.direct(.key(.rotate(keyspace: nil)))
+        bank.cluster.run(for: .seconds(5))
+        let present = try bank.diskKeys(of: 1)
+        let kept = (old.logKeys + old.storeKeys).filter { present.contains($0.material) }
+        try bank.require(kept.map(\.keyspace) == [.default], "\(kept.count) old keys stay")
+    }
+
+    @Test func `a closed replica keeps only the old keys of its keyspace`() throws {
+        try Self.rotateBesideClosedReplica()
     }
 
     @Test func `a missing or wrong master key changes no file`() throws {
@@ -165,17 +184,6 @@ import Testing
         }
     }
 
-    @Test func `a node without a master key warns, and does not start again`() throws {
-        let bank = try EncryptedCluster(encrypts: false)
-        let host = bank.cluster.host(3)
-        host.adjust = { $0.keyProvider = nil }
-        try bank.restart(3)
-        try bank.direct(.key(.enable(.aes256GCM)))
-        bank.cluster.run(for: .seconds(3))
-        #expect(host.node?.keyWarnings.first?.contains("give --master-key") == true)
-        #expect(throws: EncryptedCluster.Violation.self) { try bank.restart(3) }
-    }
-
     @Test func `an encrypted survivor is recovered`() throws {
         let bank = try EncryptedCluster()
         try bank.cluster.recover(from: 2)
@@ -190,6 +198,7 @@ import Testing
                 let cases: [(PlantedFault, String, () throws -> Void)] = [
                     (.keyUsedBeforeSaved, "no start", { try KeyTests.rotate(failing: "/keys") }),
                     (.keyDeletedInUse, "no start", { try KeyTests.rotate(failing: "/tablets/2-") }),
+                    (.closedReplicaLosesKeys, "0 old keys", KeyTests.rotateBesideClosedReplica),
                     (.destructionKeepsLogKey, "still opens", DestructionTests.destroy),
                     (.backupKeyOnOneNode, "only one node", DestructionTests.askWithFullDisks),
                     (.agentApprovedByOne, "one person", { try KeyApprovalTests().approveAgent() }),

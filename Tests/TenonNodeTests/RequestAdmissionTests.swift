@@ -15,9 +15,11 @@ struct RequestAdmissionTests {
             epoch: .first, timeoutMilliseconds: 100, tablet: TabletID(2), generation: .first)
         let request = Request(header: header, body: .get(key: "k", at: nil))
         var waiters = (0...64).map { client.began(RequestID(.init($0)), bytes: 1, now: .zero) }
-        let started = (0...64).filter { admission.start(request, for: &waiters[$0], now: .zero) }
+        let started = (0...64).filter {
+            admission.start(request, of: .default, for: &waiters[$0], now: .zero)
+        }
         #expect(started == Array(0..<64) && admission.pressure == .busy)
-        #expect(admission.enqueue(request, waiters[64], now: .zero) == nil)
+        #expect(admission.enqueue(request, of: .default, waiters[64], now: .zero) == nil)
         #expect(admission.takeStartable(now: .zero).isEmpty && admission.pressure == .full)
 
         admission.finish(waiters[0].ticket, isServed: true)

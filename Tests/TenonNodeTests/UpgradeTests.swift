@@ -73,6 +73,7 @@ import Testing
         let orders: [DirectoryOrder] = [
             .recordDrill(drill, report: ReportDigests(json: digest, page: digest, picture: digest)),
             .recordVerification(VerificationRecord(tablets: 2, failed: 0)),
+            .repair(.delay(.seconds(9))),
         ]
         for node in 1...3 { install(new, on: node, cluster) }
         #expect(cluster.direct(.recordDrill(drill)) == nil)

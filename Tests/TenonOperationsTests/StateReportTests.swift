@@ -62,6 +62,16 @@ import Testing
         #expect(evidence().drills.evidence.last == "No signed record of d was read.")
     }
 
+    @Test mutating func `a scheduled comparison is evidence, and its difference a finding`() {
+        directory.comparison = ComparisonRecord(interval: .days(7))
+        directory.comparison?.last = ComparisonRecord.Pass(at: Sample.time)
+        directory.comparison?.last?.note(.equal, of: TabletID(1), at: Sample.time)
+        #expect(evidence().verification.state.name == "ok")
+        directory.comparison?.last?.note(.differing, of: TabletID(2), at: Sample.time)
+        #expect(evidence().verification.state.name == "attention")
+        #expect(StatusReport([], in: directory).table.contains("1 DIFFERED (such as tablet 2)"))
+    }
+
     @Test mutating func `a late backup and a failed verification need attention`() {
         directory.backups = [BackupRecord(name: "b", agent: "a", run: 1, interval: .seconds(60))]
         #expect(evidence().backups.findings == ["b has no full copy."])

@@ -246,6 +246,19 @@ import Testing
         }
     }
 
+    @Test func `a voter stays while the other voters could not commit without it`() throws {
+        var group = group()
+        group.isolated = [3]
+        try group[1].restateMembers(now: group.now)
+        group.advance(by: .seconds(2))
+        #expect(throws: MembershipChangeError.notCaughtUp(3)) {
+            try group[1].changeMembers(voters: members([1, 3]), learners: [], now: group.now)
+        }
+        try group[1].changeMembers(voters: members(1...2), learners: [], now: group.now)
+        group.advance(by: .milliseconds(100))
+        #expect(group[1].commit == group[1].lastPosition.index)
+    }
+
     @Test func `a learner becomes a voter only when its disk says that it is a member`() throws {
         var group = group()
         group.stalled = [4]
@@ -323,6 +336,23 @@ import Testing
         group.advance(by: .milliseconds(100))
         group[1].noteRelays { _ in true }
         try group[1].changeMembers(voters: members(2...3), learners: [], now: group.now)
+        group.advance(by: .milliseconds(200))
+        #expect([2, 3].contains(group.leader))
+    }
+
+    @Test(arguments: [1, 10])
+    func `steady writes do not delay a handover through a relay`(writesPerTrip: Int) throws {
+        var group = group()
+        group.advance(by: .milliseconds(100))
+        group[1].noteRelays { _ in true }
+        try group[1].changeMembers(voters: members(2...3), learners: [], now: group.now)
+        for _ in 0..<20 where group[1].transferTarget == nil {
+            for _ in 0..<writesPerTrip { _ = try group.propose("write", at: 1) }
+            group.collect()
+            for message in exchange(&group.network, with: []) { group.deliver(message) }
+            _ = group.completeWrites()
+        }
+        #expect(group[1].transferTarget != nil)
         group.advance(by: .milliseconds(200))
         #expect([2, 3].contains(group.leader))
     }

@@ -1,10 +1,11 @@
 import Foundation
 import TenonAuthority
 import TenonCore
-import TenonSecurity
 import TenonText
 import TenonWire
 import Testing
+
+@testable import TenonSecurity
 
 @Suite struct CertificateFileTests {
     private let authority: TestAuthority
@@ -14,6 +15,14 @@ import Testing
         authority = try TestAuthority()
         folder = CertificateFolder(authority.folder.path + "/n1", of: .node)
         try folder.save(authority.node())
+    }
+
+    @Test(arguments: ["node.pem", "node.key", "ca.pem"])
+    func `files are parsed again only after a change`(name: String) throws {
+        let first = try folder.load()
+        #expect(try folder.load(reusing: first).context === first.context)
+        try PrivateFile(name, in: folder.path).write(Bytes("damaged"))
+        #expect(throws: SecurityError.self) { try folder.load(reusing: first) }
     }
 
     @Test func `a certificate keeps its name, its hosts and its time of issue`() throws {

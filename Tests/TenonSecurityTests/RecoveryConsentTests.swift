@@ -7,6 +7,22 @@ import Testing
 
 /// The approvals of a forced recovery (Rule H2).
 @Suite struct RecoveryConsentTests {
+    @Test func `only the owner of the CA approves alone, and with a reason`() throws {
+        let authority = try TestAuthority()
+        var rules = AccessRules.founding
+        rules.safeguards.persons = ["admin", "bob"]
+        func persons(_ signer: Credentials, _ reason: String?) throws -> [String]? {
+            var consent = RecoveryConsent(to: "plan", beginning: .first, at: .now)
+            try consent.add(Bytes(consent.approval(by: signer, reason: reason)))
+            return try? consent.persons(by: rules) { try authority.node() }
+        }
+        let owner = try authority.client(BreakGlass.principal)
+        #expect(try persons(owner, "fire") == ["tenon-break-glass: fire"])
+        for reason in [nil, " ", "a\nb"] { #expect(try persons(owner, reason) == nil) }
+        #expect(try persons(authority.client("admin"), "fire") == nil)
+        #expect(try persons(TestAuthority().client(BreakGlass.principal), "fire") == nil)
+    }
+
     @Test func `only fresh approvals of this plan by two trusted persons count`() throws {
         let authority = try TestAuthority()
         let (node, alice, bob) = try (

@@ -128,6 +128,31 @@ import Testing
         #expect(!holds(try proof { $0.outcome = .failed }))
     }
 
+    @Test func `a put that its own transaction replaces is marked as skipped`() throws {
+        let key: Bytes = "order-4711"
+        let failed = OperationResult.conditionFailed(current: nil)
+        let cases: [(Operation, OperationResult, Bool)] = [
+            (.put(key: key, value: "pay 900", condition: .none), .written, true),
+            (.putExpiring(key: key, value: "1", lifetime: .seconds(9)), .written, true),
+            (.delete(key: key, condition: .none), .deleted(found: true), true),
+            (.deleteRange(from: "o", to: nil), .written, true),
+            (.add(Addition(key: key, amount: 1)), .value(nil), true),
+            (.put(key: key, value: "pay 900", condition: .absent), failed, false),
+            (.deleteRange(from: "a", to: key), .written, false),
+            (.get(key: key), .value(nil), false),
+        ]
+        for (later, result, isReplaced) in cases {
+            let steps = Operation.transaction(Transaction(conditions: [], then: [put, later]))
+            var evidence = try signature.verify(
+                signed(steps, by: client), by: client.chain, auditSecret: secret)
+            evidence.note(
+                .transaction(version: Timestamp(77), succeeded: true, results: [.written, result]),
+                of: steps)
+            let second = later.pair == nil ? [] : [result == failed]
+            #expect(evidence.puts.map(\.isSkipped) == [isReplaced] + second, "\(later)")
+        }
+    }
+
     @Test func `the largest transaction has a proof, whose records hold no key and no value`()
         throws
     {

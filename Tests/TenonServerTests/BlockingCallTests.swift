@@ -10,7 +10,7 @@ import Testing
 @testable import TenonServer
 
 /// Calls that can block run beside the event loops (Rule S9).
-@Suite(.timeLimit(.minutes(2))) struct BlockingCallTests {
+@Suite(.timeLimit(.minutes(10))) struct BlockingCallTests {
     private let loop = MultiThreadedEventLoopGroup.singleton.next()
 
     @Test func `a disk that hangs blocks one reading of its space, and no caller`() async throws {

@@ -24,8 +24,12 @@ final class FileCloserTests {
         return steps
     }
 
-    @Test func `a removed table frees its space in steps`() throws {
-        #expect(try removeAndClose() == [FileCloser.stepBytes, FileCloser.stepBytes, 100])
+    /// Runs in its own process: a starting child of another test would count as a second reader.
+    @Test func `a removed table frees its space in steps`() async {
+        await #expect(processExitsWith: .success) {
+            let steps = try FileCloserTests().removeAndClose()
+            #expect(steps == [FileCloser.stepBytes, FileCloser.stepBytes, 100])
+        }
     }
 
     @Test func `a removed table keeps its bytes while another store reads it`() throws {

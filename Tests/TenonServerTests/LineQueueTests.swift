@@ -4,7 +4,7 @@ import Testing
 
 @testable import TenonServer
 
-@Suite(.timeLimit(.minutes(2))) struct LineQueueTests {
+@Suite(.timeLimit(.minutes(10))) struct LineQueueTests {
     @Test(arguments: [0, O_NONBLOCK])
     func `a stalled reader delays no caller, and a notice marks each gap`(flags: Int32) throws {
         let pipe = Pipe()

@@ -35,6 +35,25 @@ struct LogCacheTests {
         }
     }
 
+    /// Direct I/O refuses the last two ranges.
+    @Test(arguments: [4_096..<8_192, 8_192..<600 << 10, 4_096..<300_001, 5..<77])
+    func `zeros replace cached bytes, and ordinary writes follow`(part: Range<Int>) throws {
+        let path = "/var/tmp/tenon-zeros-\(getpid())-\(part.count)"
+        let file = try files.open(path, .create)
+        defer { try? files.remove(path) }
+        var expected = [UInt8](repeating: 7, count: 400_000)
+        try file.write(expected, at: 0)
+
+        try file.writeZeros(part)
+        try file.write([9], at: 1)
+
+        expected.replaceSubrange(
+            part.clamped(to: expected.indices), with: [UInt8](repeating: 0, count: part.count))
+        expected[1] = 9
+        let isEqual = try file.read(at: 0, count: 1 << 20) == expected
+        #expect(isEqual)
+    }
+
     /// Returns how many of the first `count` bytes of a file are in the page cache.
     private func cachedBytes(ofFirst count: Int, in path: String) throws -> Int {
         let descriptor = unsafe open(path, O_RDONLY)

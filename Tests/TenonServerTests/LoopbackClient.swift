@@ -39,7 +39,7 @@ final class LoopbackClient {
 
     /// Connects to a port of 127.0.0.1 and sends a preface and a hello.
     init(port: Int, preface: [UInt8], _ hello: (inout ByteWriter) -> Void) throws {
-        descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+        descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         var address = sockaddr_in(port: port)
         let isConnected = unsafe withUnsafeBytes(of: &address) { raw in
             let generic = unsafe raw.baseAddress?.assumingMemoryBound(to: sockaddr.self)

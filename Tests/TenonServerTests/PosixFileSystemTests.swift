@@ -1,3 +1,4 @@
+import Foundation
 import Glibc
 import TenonCore
 import Testing
@@ -68,6 +69,23 @@ struct PosixFileSystemTests {
             #expect(try files.lock(folder + "/LOCK") == nil)
             first = nil
             #expect(try files.lock(folder + "/LOCK") != nil)
+        }
+    }
+
+    @Test func `a lock ends although a copy of its descriptor remains`() throws {
+        try inFolder { folder in
+            let path = folder + "/LOCK"
+            let copy = try withExtendedLifetime(files.lock(path)) {
+                let number = try files.list("/proc/self/fd").first {
+                    let link = "/proc/self/fd/" + $0
+                    return (try? FileManager.default.destinationOfSymbolicLink(atPath: link))
+                        == path
+                }
+                return fcntl(number.flatMap { Int32($0) } ?? -1, F_DUPFD_CLOEXEC, 0)
+            }
+            try #require(copy >= 0)
+            defer { close(copy) }
+            #expect(try files.lock(path) != nil)
         }
     }
 

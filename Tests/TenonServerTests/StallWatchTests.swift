@@ -1,4 +1,5 @@
 import Glibc
+import NIOCore
 import Testing
 
 @testable import TenonServer
@@ -15,6 +16,13 @@ struct StallWatchTests {
     @Test func `dropped packets and a lost route are stalls`() {
         #expect(isStall(timeouts: 2, silentMilliseconds: 700))
         #expect(isStall(probes: 2, silentMilliseconds: 700))
+    }
+
+    @Test func `links that write at different times share their looks`() {
+        let looks = [250, 251, 499, 500].map { (milliseconds: UInt64) in
+            StallWatch.nextLook(after: .uptimeNanoseconds(milliseconds * 1_000_000))
+        }
+        #expect(looks.map { $0.uptimeNanoseconds / 1_000_000 } == [500, 500, 500, 750])
     }
 
     @Test func `a far line, a lossy line and a paused peer are no stalls`() {

@@ -43,14 +43,33 @@ import Testing
         #expect(report.failure == nil)
         #expect(
             Set(Feature.allCases).subtracting(report.features) == [
-                .load, .quotas, .unevenCities, .nodeChanges, .tunnels,
+                .load, .quotas, .lifts, .unevenCities, .switchOvers, .nodeChanges, .repairs,
+                .tunnels, .batches,
             ])
+    }
+
+    @Test func `nodes return at each step of a repair`() {
+        var missing = Set(RepairOutages.steps)
+        var scenario = ScenarioCatalogue.repairs
+        scenario.operationsPerSecond = 20
+        for seed in UInt64(1)...20 where !missing.isEmpty {
+            let report = Simulation.run(seed: seed, scenario)
+            #expect(report.failure == nil, "seed \(seed)")
+            missing.subtract(report.marks.map(\.mark))
+        }
+        #expect(missing.isEmpty)
     }
 
     @Test func `clients behind a load balancer pass all checks through tunnels`() throws {
         let report = try run([.oneAddress: 1, .ledger: 1, .spanSeconds: 2])
         #expect(report.failure == nil)
         #expect(report.features.contains(.tunnels))
+    }
+
+    @Test func `calls that share batches pass all checks`() throws {
+        let report = try run([.batchMilliseconds: 100, .tablets: 1, .spanSeconds: 2])
+        #expect(report.failure == nil)
+        #expect(report.features.contains(.batches))
     }
 
     @Test func `cities of different sizes count as uneven`() throws {

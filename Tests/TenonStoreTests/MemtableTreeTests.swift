@@ -96,12 +96,49 @@ struct MemtableTreeTests {
         }
     }
 
+    @Test func `late writes in any order of versions keep the order of a sorted array`() {
+        let memtable = Memtable(after: .zero)
+        var generator = SeededGenerator(seed: 9)
+        var written: [Written] = []
+        for step in 0..<1_500 {
+            let key = StoreKey.user(Bytes("\(generator.below(3))"))
+            let version = UInt64(step / 9 + 20) - (step % 11 == 0 ? generator.below(20) : 0)
+            memtable.insertLate(key, Bytes("\(step)"), at: Timestamp(version))
+            written.append(Written(key: key.prefixed, version: version, step: step))
+        }
+        memtable.checkInvariants()
+        let first = memtable.firstNode(atOrAfter: [], .newest)
+        let nodes = first.map { Array(sequence(first: $0, next: memtable.node(after:))) }
+        #expect(nodes?.map(memtable.value) == written.sorted().map { Bytes("\($0.step)") })
+    }
+
+    @Test func `only one of sixteen overwrites searches the tree`() {
+        let memtable = Memtable(after: .zero)
+        _ = fill(memtable, .oneKey, count: 160)
+        #expect(memtable.anchorCount == 10)
+    }
+
+    @Test func `keys that overflow their slots of the index are found in the tree`() {
+        // These keys begin at the same slot of an index of up to 128 slots.
+        let all = (0...).lazy.map { StoreKey.user(Bytes("\($0)")) }
+        let keys = Array(all.filter { $0.quickHash % 128 == 0 }.prefix(80))
+        let memtable = Memtable(after: .zero)
+        for round in 1...UInt64(18) {
+            for key in keys { memtable.insert(key, "v", at: Timestamp(round)) }
+            #expect(
+                keys.allSatisfy { memtable.newest($0, $0.quickHash)?.version.rawValue == round })
+        }
+        #expect(memtable.newest(.user("1 absent"), 0) == nil)
+        memtable.checkInvariants()
+    }
+
     @Test("keys in rising order fill its nodes")
     func rising() {
         let memtable = Memtable(after: .zero)
         _ = fill(memtable, .rising, count: 20_000)
-        // 16 B before a key of 17 B and a value of at most 5 B, and 12.5 B of its leaf.
-        #expect(memtable.bytes < 20_000 * (16 + 17 + 5 + 14))
+        // 20 B before a key of 17 B and a value of at most 5 B, and 12.5 B of its leaf.
+        let indexBytes = 8 * 32_768
+        #expect(memtable.bytes - indexBytes < 20_000 * (20 + 17 + 5 + 14))
     }
 
     @Test("an empty one has no first and no last entry")

@@ -58,6 +58,28 @@ struct SnapshotTests {
         #expect(manifest.flush.index == LogIndex(401))
     }
 
+    @Test(arguments: [300, 3_000])
+    func `a cancelled compaction ends with one slice, and leaves no file`(keys: UInt64) throws {
+        let rig = try StoreRig(SimulatedDisk(seed: 1))
+        var (version, next): (UInt64, (any StoreJob)?) = (0, nil)
+        while next == nil {
+            for key in 0..<keys {
+                version += 1
+                rig.store.put(.user(Bytes("\(key)")), "value", at: Timestamp(version))
+            }
+            try rig.flush(index: version)
+            next = rig.store.nextJob()
+        }
+        let job = try #require(next as? MergeJob)
+        let (content, bytes) = (try rig.content(), rig.disk.usedBytes)
+        for _ in 0..<2 { try #require(try rig.runSlice(of: job) == nil) }
+        rig.store.cancel(job)
+        #expect(try rig.runSlice(of: job)?.hadManifest == false)
+        #expect(rig.store.jobsOut.isEmpty && rig.disk.usedBytes == bytes)
+        try rig.settle()
+        #expect(try rig.content() == content)
+    }
+
     @Test("a snapshot replaces the receiver's content, memtable included")
     func transfer() throws {
         let sender = try StoreRig(SimulatedDisk(seed: 1))

@@ -396,6 +396,7 @@ struct StoreBehaviourTests {
         rig.store.freezeMemtable(
             flush: FlushRecord(index: LogIndex(1), term: Term(1), payload: ""))
         #expect(rig.store.mayWrite(), "the next memtable is empty")
+        #expect(!rig.store.mayWrite(after: 10_000), "writes under way will fill it twice")
         for key in 0..<4 { rig.store.put(.user(Bytes("\(key)")), value, at: Timestamp(2)) }
         #expect(!rig.store.mayWrite())
         let flush = try #require(rig.store.nextJob())

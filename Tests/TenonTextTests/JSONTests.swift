@@ -70,6 +70,7 @@ struct JSONTests {
             "{" + (0..<width).map { "\"\($0)\":0" }.joined(separator: ",") + "}"
         }
         #expect(problem(wide(JSONParser.membersMax)) == nil)
+        #expect(problem(wide(200).dropLast() + #","x":1,"x":2}"#)?.contains("twice") == true)
         #expect(problem(wide(JSONParser.membersMax + 1))?.contains("members") == true)
     }
 

@@ -9,7 +9,7 @@ import Testing
         ("id,a,b\n1,2,3\n", 1, "--key"), ("a\t1\nb\tC:\\new\n", 2, "--dialect plain"),
         ("key,value\na,1,234\n", 2, "2 columns"), ("key,value\n\na\n", 3, "2 columns"),
         ("key,value\n,1\n", 2, "empty"), ("key,value\na,\"1\nb,2\n", 2, "never closed"),
-        ("key,value\na,\"1\"2\n", 2, "closing quote"), ("key,a,a\n1,2,3\n", 1, "twice"),
+        ("key,value\na,\"1\"2\n", 2, "closing quote"),
         ("key,value,value\n1,2,3\n", 1, "two columns"), ("Title\na,1\nb,2\n", 1, "--skip-lines"),
         ("key,value,expiresAt\na,1,60\n", 2, "--no-lifetimes"), (#"{"id":1}"#, 1, "--key"),
         (#"[{"key":"a","value":1}"#, 1, "incomplete"), ("[{}\n{}]", 2, "a comma"),
@@ -24,7 +24,7 @@ import Testing
         ("key,value\na, 1\n", 2, "--trim"), ("key,value\na,1\nTotal,1\n", 3, "total"),
         ("key,value\n-,EUR\na,1\nb,2\n", 2, "units"), ("key,value\na,1\na,2\n", 3, "line 2"),
         ("key,value\na\u{A0},1\n", 2, "invisible"), ("key,value,x\na,1,2\n", 1, "not stored"),
-        (#"{"key":"a","value":1,"ttl":5}"#, 1, "not stored"),
+        (#"{"key":"a","value":1,"ttl":5}"#, 1, "not stored"), ("key,a,a\n1,2,3\n", 1, "twice"),
     ]
 
     @Test(arguments: refused)

@@ -40,7 +40,8 @@ struct Reading: Equatable {
     private mutating func add(_ finding: Finding) {
         switch finding {
         case .record(let record, _): records.append(record)
-        case .warning(let text, let line): warnings.append("line \(line): \(text)")
+        case .warning(let text, let line), .skipped(let text, let line):
+            warnings.append("line \(line): \(text)")
         case .invalid(let text, let line): errors.append("line \(line): \(text)")
         }
     }

@@ -46,6 +46,7 @@ private enum Samples {
         .monitor(.report), .monitor(.log), .direct(.recordDrill(drill)),
         .direct(.recordDrill(drill, report: ReportDigests(json: sha, page: sha, picture: sha))),
         .direct(.recordVerification(VerificationRecord(tablets: 3, failed: 1))),
+        .direct(.repair(.delay(.seconds(9)))), .direct(.repair(.pause(.zero))),
         .direct(.drain(node: "n1")), .direct(.undrain(node: "n1")),
         .direct(.remove(node: "n1", replacement: "n4")),
         .direct(.remove(node: "n1", replacement: nil)),

@@ -34,6 +34,13 @@ import Testing
         #expect(try decoded(status) == status)
     }
 
+    @Test func `the check of the master key survives the wire`() throws {
+        var (status, health) = (plain, MasterKeyHealth())
+        (health.checks, health.canStart, health.replaced) = (3, false, ["master key 01"])
+        status.masterKey = health
+        #expect(try decoded(status) == status)
+    }
+
     @Test func `a status without later fields has no space`() throws {
         #expect(
             try decoded(plain) { $0 = $0.dropLast(17) + [0, 0, 0, 0] } == plain)

@@ -3,8 +3,8 @@
 # The parts run one after another, because many of them judge real time.
 
 # shellcheck disable=SC2034 # deploy/test reads it.
-readonly long_parts=(thread address fuzz s3 kubernetes patroni clients packages platforms
-    benchmarks cost hosts network drills verdicts responsiveness aging soak sweep)
+readonly long_parts=(thread address fuzz s3 vault kubernetes patroni clients packages platforms
+    benchmarks cost hosts network drills verdicts responsiveness aging soak layouts sweep)
 
 # Runs the command $@ with the release program as its last argument.
 with_release() {
@@ -18,7 +18,11 @@ long_address() { test_sanitized address; }
 long_fuzz() { step "fuzz the parsers" Tests/Fuzz/run; }
 
 long_s3() { step "restore from a real S3 server" Tests/S3/run; }
-long_kubernetes() { step "run Kubernetes on the gateway" Tests/Etcd/run kubernetes; }
+long_vault() { step "keep the master key in Vault" Tests/Vault/run; }
+long_kubernetes() {
+    step "run Kubernetes on the gateway" Tests/Etcd/run kubernetes
+    step "run the preflight of kubeadm" Tests/Etcd/run kubeadm
+}
 long_patroni() { step "run Patroni on the gateway" Tests/Etcd/run postgres; }
 long_clients() { step "use HTTP from other languages" Tests/HTTP/run clients; }
 
@@ -43,6 +47,9 @@ long_network() {
 
 long_drills() {
     step "run all drills and their controls" deploy/drills/all
+    step "drill the recovery key" deploy/drills/recovery-key
+    step "run the control of the recovery key" deploy/drills/recovery-key --negative-control
+    step "draw operators' steps with keys" Tests/Custody/run
     step "drill the gateway" deploy/drills/gateway
     step "run the control of the gateway" deploy/drills/gateway --negative-control
     step "drill a migration from etcd" deploy/drills/migrate
@@ -57,8 +64,15 @@ long_soak() {
     step "soak three nodes" deploy/soak
 }
 
+long_layouts() {
+    build_checked
+    TENON_ALL_LAYOUTS=1 step "lose each site of each layout" \
+        run_tests "${checked:?}" --filter LayoutSurvivalTests
+}
+
 long_sweep() {
     build_checked
+    step "replay all known failures" replay 1
     step "sweep all scenarios" sweep 9999 --minutes 10
     step "sweep combinations for longer" sweep 9999 --minutes 10 --scenario combined
 }

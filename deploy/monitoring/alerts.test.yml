@@ -339,6 +339,23 @@ tests:
       - {series: 'tenon_elections_total{job="tenon",instance="n1"}', values: '0 500x7'}
     alert_rule_test: [{alertname: TenonFrequentElections, eval_time: 6m, exp_alerts: []}]
 
+  - name: TenonMasterKeyFails fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_master_key_failing{job="tenon",instance="n1"}', values: '1x5'}
+    alert_rule_test:
+      - alertname: TenonMasterKeyFails
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon, instance: n1}
+            exp_annotations: {summary: 'n1 could not start again: keep it running, and restore its master key or rewrap', runbook_url: 'Runbooks.md#a-master-key-fails'}
+  - name: TenonMasterKeyFails is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_master_key_failing{job="tenon",instance="n1"}', values: '0 1 0 1 0'}
+    alert_rule_test: [{alertname: TenonMasterKeyFails, eval_time: 3m, exp_alerts: []}]
+
   - name: TenonCertificateExpires fires
     external_labels: {tenon_runbooks: Runbooks.md}
     interval: 1m
@@ -372,6 +389,91 @@ tests:
     input_series:
       - {series: 'tenon_audit_events_lost_total{job="tenon",instance="n1"}', values: '7x5'}
     alert_rule_test: [{alertname: TenonAuditEventsLost, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonMemoryBudgetExceeded fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_memory_excess_bytes{job="tenon",instance="n1"}', values: '1x8'}
+    alert_rule_test:
+      - alertname: TenonMemoryBudgetExceeded
+        eval_time: 7m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon, instance: n1}
+            exp_annotations: {summary: 'n1 refuses writes for lack of memory', runbook_url: 'Runbooks.md#memory-is-short'}
+  - name: TenonMemoryBudgetExceeded is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_memory_excess_bytes{job="tenon",instance="n1"}', values: '0x4 1x4'}
+    alert_rule_test: [{alertname: TenonMemoryBudgetExceeded, eval_time: 7m, exp_alerts: []}]
+
+  - name: TenonNoBackup fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_backups{job="tenon",instance="n1"}', values: '0x80'}
+    alert_rule_test:
+      - alertname: TenonNoBackup
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon}
+            exp_annotations: {summary: 'The cluster has no backup', runbook_url: 'Runbooks.md#no-backup-exists'}
+  - name: TenonNoBackup is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_backups{job="tenon",instance="n1"}', values: '0x30 1x50'}
+    alert_rule_test: [{alertname: TenonNoBackup, eval_time: 70m, exp_alerts: []}]
+
+  - name: TenonReplicasDiffered fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_comparison_tablets{job="tenon",instance="n1",result="differing"}', values: '1x5'}
+    alert_rule_test:
+      - alertname: TenonReplicasDiffered
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon}
+            exp_annotations: {summary: 'The scheduled comparison has found unequal replicas', runbook_url: 'Runbooks.md#replicas-differ-or-are-not-compared'}
+  - name: TenonReplicasDiffered is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_comparison_tablets{job="tenon",instance="n1",result="differing"}', values: '0x5'}
+    alert_rule_test: [{alertname: TenonReplicasDiffered, eval_time: 3m, exp_alerts: []}]
+
+  - name: TenonComparisonIncomplete fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_comparison_tablets{job="tenon",instance="n1",result="incomplete"}', values: '1x25'}
+    alert_rule_test:
+      - alertname: TenonComparisonIncomplete
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon}
+            exp_annotations: {summary: 'Some replicas could not be compared', runbook_url: 'Runbooks.md#replicas-differ-or-are-not-compared'}
+  - name: TenonComparisonIncomplete is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_comparison_tablets{job="tenon",instance="n1",result="incomplete"}', values: '1x9 0x16'}
+    alert_rule_test: [{alertname: TenonComparisonIncomplete, eval_time: 20m, exp_alerts: []}]
+
+  - name: TenonComparisonOverdue fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_comparison_due_timestamp_seconds{job="tenon",instance="n1"}', values: '-90000x5'}
+    alert_rule_test:
+      - alertname: TenonComparisonOverdue
+        eval_time: 3m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon}
+            exp_annotations: {summary: 'The comparison of replicas is a day late', runbook_url: 'Runbooks.md#replicas-differ-or-are-not-compared'}
+  - name: TenonComparisonOverdue is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_comparison_due_timestamp_seconds{job="tenon",instance="n1"}', values: '-80000x5'}
+    alert_rule_test: [{alertname: TenonComparisonOverdue, eval_time: 3m, exp_alerts: []}]
 
   - name: TenonBackupOld fires
     external_labels: {tenon_runbooks: Runbooks.md}
@@ -408,6 +510,23 @@ tests:
     input_series:
       - {series: 'tenon_backup_closed_timestamp_seconds{job="tenon",instance="n1",backup="main"}', values: '0x600 1x200'}
     alert_rule_test: [{alertname: TenonBackupIncomplete, eval_time: 13h, exp_alerts: []}]
+
+  - name: TenonBackupKeyNotStored fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_backup_key_not_stored{job="tenon",instance="n1"}', values: '1x20'}
+    alert_rule_test:
+      - alertname: TenonBackupKeyNotStored
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon}
+            exp_annotations: {summary: 'No stored key opens the newest backups', runbook_url: 'Runbooks.md#no-stored-key-opens-a-backup'}
+  - name: TenonBackupKeyNotStored is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_backup_key_not_stored{job="tenon",instance="n1"}', values: '1x10 0x10'}
+    alert_rule_test: [{alertname: TenonBackupKeyNotStored, eval_time: 16m, exp_alerts: []}]
 
   - name: TenonCityDrillOverdue fires
     external_labels: {tenon_runbooks: Runbooks.md}

@@ -172,12 +172,58 @@ groups:
           summary: 'A {{ $labels.role }} certificate at {{ $labels.instance }} expires within 30 days'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-certificate-expires'
 
+      - alert: TenonMasterKeyFails
+        expr: tenon_master_key_failing == 1
+        for: 2m
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $labels.instance }} could not start again: keep it running, and restore its master key or rewrap'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-master-key-fails'
+
       - alert: TenonAuditEventsLost
         expr: increase(tenon_audit_events_lost_total[1h]) > 0
         labels: {severity: ticket}
         annotations:
           summary: '{{ $labels.instance }} has lost events of the audit log'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#audit-events-are-lost'
+
+      - alert: TenonMemoryBudgetExceeded
+        expr: tenon_memory_excess_bytes > 0
+        for: 5m
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $labels.instance }} refuses writes for lack of memory'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#memory-is-short'
+
+      - alert: TenonNoBackup
+        expr: max by (job) (tenon_backups) == 0
+        for: 1h
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The cluster has no backup'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#no-backup-exists'
+
+      - alert: TenonReplicasDiffered
+        expr: max by (job) (tenon_comparison_tablets{result="differing"}) > 0
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The scheduled comparison has found unequal replicas'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#replicas-differ-or-are-not-compared'
+
+      - alert: TenonComparisonIncomplete
+        expr: min by (job) (tenon_comparison_tablets{result="incomplete"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'Some replicas could not be compared'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#replicas-differ-or-are-not-compared'
+
+      - alert: TenonComparisonOverdue
+        expr: time() - max by (job) (tenon_comparison_due_timestamp_seconds != 0) > 86400
+        labels: {severity: ticket}
+        annotations:
+          summary: 'The comparison of replicas is a day late'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#replicas-differ-or-are-not-compared'
 
       - alert: TenonBackupOld
         expr: >-
@@ -196,6 +242,14 @@ groups:
         annotations:
           summary: 'The backup {{ $labels.backup }} has no full copy after 12 hours'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-backup-is-old'
+
+      - alert: TenonBackupKeyNotStored
+        expr: max by (job) (tenon_backup_key_not_stored) == 1
+        for: 15m
+        labels: {severity: page}
+        annotations:
+          summary: 'No stored key opens the newest backups'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#no-stored-key-opens-a-backup'
 
       # In a cluster of several cities, the time is 0 until a city drill has passed.
       - alert: TenonCityDrillOverdue

@@ -3,11 +3,29 @@
 #include <openssl/evp.h>
 #include <openssl/kdf.h>
 #include <openssl/pem.h>
+#include <openssl/rsa.h>
 #include <openssl/ssl.h>
 #include <openssl/x509v3.h>
 #include <string.h>
 
 static inline EVP_PKEY *copenssl_new_p256_key(void) { return EVP_EC_gen("P-256"); }
+
+static inline EVP_PKEY *copenssl_new_rsa_key(size_t bits) { return EVP_RSA_gen(bits); }
+
+// Encrypts or decrypts with RSAES-OAEP and SHA-256 (RFC 8017). Returns 1 on success.
+static inline int copenssl_oaep(EVP_PKEY *key, int encrypts, const void *label, size_t label_bytes,
+    const unsigned char *in, size_t bytes, unsigned char *out, size_t *out_bytes) {
+    OSSL_PARAM settings[] = {OSSL_PARAM_utf8_string("pad-mode", "oaep", 4),
+        OSSL_PARAM_utf8_string("digest", "SHA256", 6),
+        OSSL_PARAM_utf8_string("mgf1-digest", "SHA256", 6),
+        OSSL_PARAM_octet_string("oaep-label", (void *)label, label_bytes), OSSL_PARAM_END};
+    EVP_PKEY_CTX *context = EVP_PKEY_CTX_new_from_pkey(NULL, key, NULL);
+    int result = context
+        && (encrypts ? EVP_PKEY_encrypt_init_ex : EVP_PKEY_decrypt_init_ex)(context, settings) > 0
+        && (encrypts ? EVP_PKEY_encrypt : EVP_PKEY_decrypt)(context, out, out_bytes, in, bytes) > 0;
+    EVP_PKEY_CTX_free(context);
+    return result;
+}
 
 static inline int copenssl_begin_hmac(EVP_MAC_CTX *context, const unsigned char *key, size_t bytes) {
     OSSL_PARAM settings[] = {OSSL_PARAM_utf8_string("digest", "SHA256", 6), OSSL_PARAM_END};

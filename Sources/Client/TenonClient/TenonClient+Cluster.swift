@@ -88,9 +88,12 @@ extension TenonClient {
     {
         try order.check()
         // An older node could not read the order.
-        if case .access(.safeguard) = order, try await describeAtLeader().logic.inForce < .aging {
+        if case .access(.safeguard(let own)) = order,
+            try await describeAtLeader().logic.inForce < own.logicVersion
+        {
             throw TenonError(
-                .invalid, .notApplied, "safeguards need logic version 4: run `tenon upgrade finish`"
+                .invalid, .notApplied,
+                "safeguards need logic version \(own.logicVersion): run `tenon upgrade finish`"
             )
         }
         let deadline = deadline(after: timeout)

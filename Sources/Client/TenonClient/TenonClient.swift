@@ -105,12 +105,14 @@ public final class TenonClient: Sendable {
         loop = try ClientLoop(
             endpoints: endpoints, configuration: configuration, certificates: certificates,
             eventLoop: shared ?? ClientThreads.borrow(), seed: random.next())
-        taskExecutor = LoopExecutor(loop.eventLoop)
+        taskExecutor = loop.executor
     }
 
     /// Returns a new client of the same cluster, with the same settings and its own connections.
-    package func sibling() throws -> TenonClient {
-        try TenonClient(endpoints: endpoints, configuration: configuration)
+    package func sibling(sharingThread: Bool = false) throws -> TenonClient {
+        try TenonClient(
+            endpoints: endpoints, configuration: configuration,
+            on: sharingThread ? loop.eventLoop : nil)
     }
 
     /// Returns a keyspace. If it does not exist, the first call that uses it fails.
@@ -127,7 +129,7 @@ public final class TenonClient: Sendable {
                 ending
                 ?? Task { [loop, isLoopBorrowed, configuration] in
                     await loop.shutdown()
-                    if configuration.eventLoopGroup != nil { await loop.attempts.waitForAll() }
+                    if configuration.eventLoopGroup != nil { await loop.outsideWork.waitForAll() }
                     if isLoopBorrowed { ClientThreads.giveBack(loop.eventLoop) }
                 }
             ending = task

@@ -8,17 +8,26 @@ extension TimeSpan {
         ("d", 86_400_000), ("h", 3_600_000), ("m", 60_000), ("s", 1_000), ("ms", 1),
     ]
 
-    /// The longest accepted length, about 31 years.
-    private static let millisecondsMax = 1e12
-
-    /// Reads a text such as `1.5m`, rounded up to milliseconds. Returns nil if the text has no
-    /// unit, or if the length is not above 0.
-    package init?(text: String) {
-        guard let unit = TimeSpan.units.last(where: { text.hasSuffix($0.suffix) }),
-            let count = Double(text.dropLast(unit.suffix.count)), count > 0,
-            count * Double(unit.milliseconds) <= TimeSpan.millisecondsMax
-        else { return nil }
-        self = .milliseconds(Int((count * Double(unit.milliseconds)).rounded(.up)))
+    /// Reads a text such as `1.5m` or `1h30m`, rounded up to milliseconds. A year has 365.25 days.
+    /// Returns nil if a number has no unit, or if the length is not above 0.
+    ///
+    /// - Parameter most: the longest accepted length; by default about 31 years.
+    package init?(text: String, atMost most: TimeSpan = .seconds(1_000_000_000)) {
+        var (rest, total, smaller) = (text[...], 0.0, 0.0)
+        while !rest.isEmpty {
+            let units = TimeSpan.units + [("y", 31_557_600_000)]
+            guard let unit = units.last(where: { rest.hasSuffix($0.suffix) }),
+                Double(unit.milliseconds) > smaller
+            else { return nil }
+            rest.removeLast(unit.suffix.count)
+            let digits = rest.suffix(rest.reversed().prefix { !"ydhms".contains($0) }.count)
+            guard let count = Double(digits), count >= 0 else { return nil }
+            rest.removeLast(digits.count)
+            smaller = Double(unit.milliseconds)
+            total += count * smaller
+        }
+        guard total > 0, total <= Double(most.wholeMilliseconds) else { return nil }
+        self = .milliseconds(Int(total.rounded(.up)))
     }
 
     /// The length in the largest unit that needs no fraction: `90s`, but `2m`.

@@ -8,6 +8,7 @@
 #include <sys/resource.h>
 #include <sys/statfs.h>
 #include <sys/uio.h>
+#include <unistd.h>
 
 // Magic numbers of statfs(2), from the kernel's magic.h.
 #define TENON_TMPFS_MAGIC 0x01021994
@@ -25,6 +26,27 @@ int64_t ctenon_read_without_waiting(int descriptor, void *bytes, size_t length, 
     struct iovec part = {bytes, length};
     ssize_t count = preadv2(descriptor, &part, 1, offset, RWF_NOWAIT);
     return count >= 0 ? count : -errno;
+}
+
+int64_t ctenon_write_zeros(int descriptor, int64_t offset, size_t length) {
+    // Never written. Without `const`, the array takes no space in the program's file.
+    static _Alignas(4096) char zeros[256 << 10];
+    int flags = fcntl(descriptor, F_GETFL);
+    if (flags < 0 || fcntl(descriptor, F_SETFL, flags | O_DIRECT) != 0) return 0;
+    size_t done = 0;
+    int failure = 0;
+    while (done < length) {
+        size_t count = length - done < sizeof zeros ? length - done : sizeof zeros;
+        ssize_t step = pwrite(descriptor, zeros, count, offset + (int64_t)done);
+        if (step < 0) failure = errno;
+        if (step <= 0) break;
+        done += (size_t)step;
+    }
+    if (fcntl(descriptor, F_SETFL, flags) != 0) return -errno;
+    // A repeated write must not hide a failed disk (Rule L6).
+    int isHarmless = failure == 0 || failure == EINVAL || failure == EOPNOTSUPP ||
+                     failure == EINTR || failure == ENOSPC || failure == EDQUOT;
+    return isHarmless ? (int64_t)done : -failure;
 }
 
 int ctenon_begin_writeback(int descriptor, int64_t offset, int64_t length) {

@@ -19,24 +19,24 @@ package enum DecodingError: Error, Equatable, Sendable {
 /// paths of the store.
 @usableFromInline
 package struct ByteReader: Sendable {
-    // The readers of numbers are inlinable, because a call costs more than the read.
+    // The small readers are inlinable, because a call costs more than the read.
     @usableFromInline let bytes: [UInt8]
     @usableFromInline var offset: Int
     @usableFromInline let end: Int
 
-    package init(_ bytes: [UInt8]) {
+    @inlinable package init(_ bytes: [UInt8]) {
         self.bytes = bytes
         offset = 0
         end = bytes.count
     }
 
-    package init(_ bytes: Bytes) {
+    @inlinable package init(_ bytes: Bytes) {
         self.bytes = bytes.storage
         offset = bytes.range.lowerBound
         end = bytes.range.upperBound
     }
 
-    package init(_ bytes: [UInt8], in range: Range<Int>) {
+    @inlinable package init(_ bytes: [UInt8], in range: Range<Int>) {
         precondition(
             range.lowerBound >= 0 && range.upperBound <= bytes.count,
             "reading \(range) of \(bytes.count) B")
@@ -46,10 +46,10 @@ package struct ByteReader: Sendable {
     }
 
     /// The number of unread bytes.
-    package var remaining: Int { end - offset }
+    @inlinable package var remaining: Int { end - offset }
     /// The offset of the next byte in the underlying buffer.
-    package var position: Int { offset }
-    package var isAtEnd: Bool { offset == end }
+    @inlinable package var position: Int { offset }
+    @inlinable package var isAtEnd: Bool { offset == end }
 
     @inlinable
     package mutating func integer<Integer: FixedWidthInteger & BitwiseCopyable>(
@@ -79,7 +79,7 @@ package struct ByteReader: Sendable {
     package mutating func uint64() throws(DecodingError) -> UInt64 { try integer(UInt64.self) }
 
     /// Reads a byte that must be 0 or 1.
-    package mutating func flag(_ field: String) throws(DecodingError) -> Bool {
+    @inlinable package mutating func flag(_ field: String) throws(DecodingError) -> Bool {
         let byte = try uint8()
         guard byte <= 1 else { throw .unknownKind(field: field, value: UInt64(byte)) }
         return byte == 1
@@ -93,7 +93,7 @@ package struct ByteReader: Sendable {
         Identifier(try integer(Identifier.RawValue.self))
     }
 
-    package mutating func identifier<Identifier: RandomIdentifier>(
+    @inlinable package mutating func identifier<Identifier: RandomIdentifier>(
         _ type: Identifier.Type
     ) throws(DecodingError) -> Identifier {
         let high = try uint64()
@@ -101,7 +101,7 @@ package struct ByteReader: Sendable {
     }
 
     /// Returns the next `count` bytes, which share the underlying buffer.
-    @inline(__always)
+    @inlinable @inline(__always)
     package mutating func bytes(_ count: Int) throws(DecodingError) -> Bytes {
         guard count >= 0, end - offset >= count else { throw .truncated }
         offset += count
@@ -110,7 +110,7 @@ package struct ByteReader: Sendable {
 
     /// Reads a 32-bit length and that many bytes. Throws if the length exceeds `bound` or the
     /// unread bytes.
-    @inline(__always)
+    @inlinable @inline(__always)
     package mutating func lengthPrefixedBytes(
         _ field: String, atMost bound: Int
     ) throws(DecodingError) -> Bytes {
@@ -140,19 +140,19 @@ package struct ByteReader: Sendable {
         return count
     }
 
-    package mutating func skip(_ count: Int) throws(DecodingError) {
+    @inlinable package mutating func skip(_ count: Int) throws(DecodingError) {
         guard count >= 0, end - offset >= count else { throw .truncated }
         offset += count
     }
 
     /// Returns all unread bytes.
-    package mutating func rest() -> Bytes {
+    @inlinable package mutating func rest() -> Bytes {
         defer { offset = end }
         return Bytes(sharing: bytes, in: offset..<end)
     }
 
     /// Throws if unread bytes remain.
-    package func finish() throws(DecodingError) {
+    @inlinable package func finish() throws(DecodingError) {
         guard offset == end else { throw .trailingBytes(end - offset) }
     }
 }

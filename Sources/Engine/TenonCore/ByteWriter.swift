@@ -2,7 +2,7 @@
 @usableFromInline
 package struct ByteWriter: Sendable {
     /// The bytes written so far.
-    package private(set) var bytes: [UInt8]
+    @usableFromInline package private(set) var bytes: [UInt8]
 
     package init(capacity: Int = 0) {
         bytes = []
@@ -12,8 +12,8 @@ package struct ByteWriter: Sendable {
     /// Creates a writer that appends to `bytes`.
     package init(appendingTo bytes: consuming [UInt8]) { self.bytes = bytes }
 
-    package var count: Int { bytes.count }
-    package var isEmpty: Bool { bytes.isEmpty }
+    @inlinable package var count: Int { bytes.count }
+    @inlinable package var isEmpty: Bool { bytes.isEmpty }
 
     /// The smallest allocation. A smaller buffer would move several times for the first fields.
     private static let firstCapacity = 96
@@ -40,10 +40,10 @@ package struct ByteWriter: Sendable {
         }
     }
 
-    package mutating func uint8(_ value: UInt8) { bytes.append(value) }
-    package mutating func uint16(_ value: UInt16) { integer(value) }
-    package mutating func uint32(_ value: UInt32) { integer(value) }
-    package mutating func uint64(_ value: UInt64) { integer(value) }
+    @usableFromInline package mutating func uint8(_ value: UInt8) { bytes.append(value) }
+    @usableFromInline package mutating func uint16(_ value: UInt16) { integer(value) }
+    @usableFromInline package mutating func uint32(_ value: UInt32) { integer(value) }
+    @usableFromInline package mutating func uint64(_ value: UInt64) { integer(value) }
     package mutating func flag(_ value: Bool) { bytes.append(value ? 1 : 0) }
 
     /// Inlinable, because a generic call from another module looks up metadata for each field.
@@ -54,7 +54,7 @@ package struct ByteWriter: Sendable {
     }
 
     /// Appends the lowest 1, 2, 4 or 8 bytes of `value`.
-    @usableFromInline
+    @inlinable @inline(__always)
     mutating func unsigned(_ value: UInt64, width: Int) {
         switch width {
         case 8: uint64(value)
@@ -65,9 +65,9 @@ package struct ByteWriter: Sendable {
         }
     }
 
-    package mutating func identifier<Identifier: RandomIdentifier>(_ value: Identifier) {
-        integer(value.high)
-        integer(value.low)
+    @inlinable package mutating func identifier<Identifier: RandomIdentifier>(_ value: Identifier) {
+        uint64(value.high)
+        uint64(value.low)
     }
 
     package mutating func raw(_ value: Bytes) {

@@ -13,7 +13,7 @@ public struct Bytes: Sendable {
     @usableFromInline package let upperBound: UInt32
 
     /// Creates bytes from an array of less than 4 GiB.
-    public init(_ array: [UInt8]) {
+    @inlinable public init(_ array: [UInt8]) {
         precondition(array.count <= UInt32.max, "Bytes of \(array.count) B: over 4 GiB")
         storage = array
         lowerBound = 0
@@ -26,12 +26,12 @@ public struct Bytes: Sendable {
     }
 
     /// Creates an empty sequence.
-    public init() {
+    @inlinable public init() {
         self.init([UInt8]())
     }
 
     /// Creates bytes that share the part `range` of `storage`.
-    package init(sharing storage: [UInt8], in range: Range<Int>) {
+    @inlinable package init(sharing storage: [UInt8], in range: Range<Int>) {
         precondition(
             range.lowerBound >= 0 && range.upperBound <= storage.count
                 && range.upperBound <= UInt32.max,
@@ -42,16 +42,16 @@ public struct Bytes: Sendable {
     }
 
     /// The number of bytes.
-    public var count: Int { Int(upperBound) - Int(lowerBound) }
+    @inlinable public var count: Int { Int(upperBound) - Int(lowerBound) }
 
     /// Whether the sequence is empty.
-    public var isEmpty: Bool { lowerBound == upperBound }
+    @inlinable public var isEmpty: Bool { lowerBound == upperBound }
 
     /// The position of these bytes in ``storage``.
     @inlinable package var range: Range<Int> { Int(lowerBound)..<Int(upperBound) }
 
     /// The byte at `offset` from the start.
-    public subscript(offset: Int) -> UInt8 {
+    @inlinable public subscript(offset: Int) -> UInt8 {
         precondition(offset >= 0 && offset < count, "byte \(offset) of \(count)")
         return storage[Int(lowerBound) + offset]
     }
@@ -73,7 +73,7 @@ public struct Bytes: Sendable {
     }
 
     /// Returns the same bytes in a buffer that contains no other bytes.
-    package func compacted() -> Bytes {
+    @inlinable package func compacted() -> Bytes {
         count == storage.count ? self : Bytes(array)
     }
 

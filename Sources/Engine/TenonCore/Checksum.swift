@@ -5,7 +5,7 @@ internal import CTenon
 /// Source: RFC 3720, appendix B.4.
 ///
 /// - Complexity: O(n). A processor with a CRC-32C instruction handles 8 bytes per instruction.
-package struct CRC32C: Hashable, Sendable {
+@usableFromInline package struct CRC32C: Hashable, Sendable {
     package let rawValue: UInt32
     package init(rawValue: UInt32) { self.rawValue = rawValue }
 

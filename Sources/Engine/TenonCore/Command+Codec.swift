@@ -1,6 +1,6 @@
 /// The numbers of command kinds on disk and on the wire. A number is never reused for another
 /// meaning.
-package enum CommandKind: UInt8, Sendable {
+@usableFromInline package enum CommandKind: UInt8, Sendable {
     case put = 1
     case delete = 2
     case deleteRange = 3
@@ -288,6 +288,19 @@ extension Command {
     package static func isDelete(_ encoded: Bytes) -> Bool {
         guard !encoded.isEmpty, let kind = CommandKind(rawValue: encoded[0]) else { return false }
         return kind == .delete || kind == .deleteRange
+    }
+
+    /// Whether an encoded command is a transaction, or a part of one, that writes no value. A full
+    /// disk accepts these too (Rule L6). - Complexity: O(steps).
+    package static func isTransactionWithoutValues(_ encoded: Bytes) -> Bool {
+        var reader = ByteReader(encoded)
+        guard let steps = (try? Command(from: &reader))?.operation.steps,
+            !isPlanted(.fullDiskRefusesTransactions)
+        else { return false }
+        let kinds = steps.allSteps.map(\.kind)
+        // The session table would store the values of mere gets. Another part may have the deletes.
+        return kinds.allSatisfy { [.delete, .deleteRange, .get].contains($0) }
+            && (isPrepare(encoded) || kinds.isEmpty || kinds.contains { $0 != .get })
     }
 
     /// Whether the command that begins at `offset` has tagged fields.

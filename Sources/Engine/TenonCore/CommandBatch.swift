@@ -110,6 +110,25 @@ package struct CommandBatchBuilder: Sendable {
         count += 1
     }
 
+    /// Appends a leader's steps as commands without a session. The caller bounds their number.
+    package mutating func append(steps: [CommitStep]) {
+        let commitBytes = 39
+        writer.reserve(CommandBatch.headerBytes + steps.count * commitBytes)
+        for step in steps {
+            if isEmpty { writer.zeros(CommandBatch.headerBytes) }
+            let start = writer.count
+            writer.uint32(0)
+            writer.uint8(step.kind.rawValue)
+            writer.uint8(0)
+            step.encodeBody(to: &writer)
+            writer.patch(uint32: UInt32(writer.count - start - 4), at: start)
+            count += 1
+        }
+        precondition(
+            count <= Limits.entryCommandsMax && byteCount <= Limits.entryBytesMax,
+            "an entry of \(count) steps and \(byteCount) B")
+    }
+
     /// Removes and returns the payload. The commands get consecutive versions from `base` on.
     package mutating func finish(base: Timestamp) -> [UInt8] {
         if isEmpty { writer.zeros(CommandBatch.headerBytes) }

@@ -25,12 +25,12 @@ package struct DurationHistogram: Sendable {
     /// The number of all durations.
     package var count: UInt64 { buckets.indices.reduce(0) { $0 &+ buckets[$1] } }
 
-    /// Counts a duration. - Complexity: O(1).
-    package mutating func record(_ span: TimeSpan) {
+    /// Counts a duration, `times` times. - Complexity: O(1).
+    package mutating func record(_ span: TimeSpan, times: UInt64 = 1) {
         let nanoseconds = min(max(span.nanoseconds, 1), 32 * Self.second)
         let firstBoundsBelow = ((nanoseconds << Self.firstExponent) - 1) / Self.second
-        buckets[UInt64.bitWidth - firstBoundsBelow.leadingZeroBitCount] &+= 1
-        sumMicroseconds &+= span.nanoseconds / 1_000
+        buckets[UInt64.bitWidth - firstBoundsBelow.leadingZeroBitCount] &+= times
+        sumMicroseconds &+= span.nanoseconds / 1_000 &* times
     }
 
     /// Adds all durations of `other`.

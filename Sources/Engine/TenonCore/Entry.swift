@@ -1,5 +1,5 @@
 /// The kind of a log entry, which decides the format of its payload.
-package enum EntryKind: UInt8, Sendable, Hashable {
+@usableFromInline package enum EntryKind: UInt8, Sendable, Hashable {
     /// No payload: the first entry of a new leader's term.
     case noop = 1
     /// Commands for the state machine (``CommandBatch``).

@@ -54,6 +54,9 @@ package protocol File: AnyObject, Sendable {
     /// Writes all of `bytes` at `offset`, and extends the file if necessary. ``sync()`` makes the
     /// bytes durable.
     func write(_ bytes: [UInt8], at offset: Int) throws(FileError)
+    /// Writes zeros like ``write(_:at:)``, but past the page cache if the file system can do so.
+    /// No other thread may use the file during the call.
+    func writeZeros(_ part: Range<Int>) throws(FileError)
     /// Asks the disk to start writing a part of the file, so that ``sync()`` has less to do later.
     /// The call makes nothing durable.
     func beginWriteback(_ part: Range<Int>) throws(FileError)
@@ -66,6 +69,13 @@ package protocol File: AnyObject, Sendable {
     func dropFromCache(_ part: Range<Int>) throws(FileError)
     func size() throws(FileError) -> Int
     func truncate(to size: Int) throws(FileError)
+}
+
+extension File {
+    /// Writes the zeros through the page cache.
+    package func writeZeros(_ part: Range<Int>) throws(FileError) {
+        try write([UInt8](repeating: 0, count: part.count), at: part.lowerBound)
+    }
 }
 
 /// A lock on a data folder. The lock ends when the last reference is released.

@@ -47,21 +47,21 @@ public struct TabletID: NumericIdentifier {
     /// The tablet with this number.
     public init(_ rawValue: UInt64) { self.rawValue = rawValue }
     /// The directory: the tablet with all nodes, keyspaces and tablets.
-    public static let directory = TabletID(1)
+    @inlinable public static var directory: Self { TabletID(1) }
 }
 
 /// One node's copy of a tablet. A tablet never uses a number twice (Rule I3). 0 means no replica.
 @usableFromInline package struct ReplicaID: NumericIdentifier {
     @usableFromInline package let rawValue: UInt64
     @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
-    package static let none = ReplicaID(0)
+    @inlinable package static var none: Self { ReplicaID(0) }
 }
 
 /// A term of a Raft group. Each term has at most one leader.
 @usableFromInline package struct Term: NumericIdentifier {
     @usableFromInline package let rawValue: UInt64
     @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
-    package static let zero = Term(0)
+    @inlinable package static var zero: Self { Term(0) }
 }
 
 /// The position of an entry in a Raft log. The first entry has index 1, and 0 is the position
@@ -69,7 +69,7 @@ public struct TabletID: NumericIdentifier {
 @usableFromInline package struct LogIndex: NumericIdentifier {
     @usableFromInline package let rawValue: UInt64
     @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
-    package static let zero = LogIndex(0)
+    @inlinable package static var zero: Self { LogIndex(0) }
 
     /// The previous index. Traps at zero.
     @inlinable package var previous: LogIndex { LogIndex(rawValue - 1) }
@@ -78,7 +78,7 @@ public struct TabletID: NumericIdentifier {
     }
     /// Returns the number of steps from this index to `other`, which is negative if `other` is
     /// lower.
-    package func distance(to other: LogIndex) -> Int {
+    @inlinable package func distance(to other: LogIndex) -> Int {
         Int(Int64(bitPattern: other.rawValue &- rawValue))
     }
 }
@@ -101,7 +101,7 @@ public struct Generation: NumericIdentifier {
     /// The first generation of a tablet.
     public static let first = Generation(1)
     /// A value below all generations.
-    package static let none = Generation(0)
+    @inlinable package static var none: Self { Generation(0) }
     /// A value above all generations.
     package static let last = Generation(.max)
 }
@@ -134,13 +134,13 @@ public struct KeyspaceID: NumericIdentifier {
     package static let first = LogicVersion(2)
     /// Adds the requests and records of backups, the command `raiseSessionFloor`, and a follower's
     /// report of a backlog in its log.
-    package static let backups = LogicVersion(3)
+    @inlinable package static var backups: Self { LogicVersion(3) }
     /// Adds table format 2, the request `compact`, lifetimes that reads and additions can see, and
     /// scans in transactions.
-    package static let aging = LogicVersion(4)
+    @inlinable package static var aging: Self { LogicVersion(4) }
     /// Adds range deletions in transactions over tablets, merges that copy lifetimes beside the
     /// values, and closed keyspaces.
-    package static let combining = LogicVersion(5)
+    @inlinable package static var combining: Self { LogicVersion(5) }
     /// The newest version that this build knows. Only a new cluster begins with this version. In
     /// any other cluster, an operator raises the version (Rule U1).
     package static let newest = combining
@@ -151,7 +151,7 @@ public struct KeyspaceID: NumericIdentifier {
 @usableFromInline package struct WriteTicket: NumericIdentifier {
     @usableFromInline package let rawValue: UInt64
     @inlinable package init(_ rawValue: UInt64) { self.rawValue = rawValue }
-    package static let zero = WriteTicket(0)
+    @inlinable package static var zero: Self { WriteTicket(0) }
 }
 
 /// The number of a client's write, assigned by the client. The low-water mark of the client passes
@@ -214,7 +214,7 @@ public struct ClusterID: RandomIdentifier {
         self.low = low
     }
     /// No cluster: the value for a data folder that has not taken part in a formation.
-    public static let none = ClusterID(high: 0, low: 0)
+    @inlinable public static var none: Self { ClusterID(high: 0, low: 0) }
 }
 
 /// A node's data folder. The identifier is drawn when the folder is created (Rule I2).
@@ -228,10 +228,10 @@ package struct FolderID: RandomIdentifier {
 }
 
 /// A client that sends writes with a session (Rule S3).
-package struct ClientID: RandomIdentifier {
-    package let high: UInt64
-    package let low: UInt64
-    package init(high: UInt64, low: UInt64) {
+@usableFromInline package struct ClientID: RandomIdentifier {
+    @usableFromInline package let high: UInt64
+    @usableFromInline package let low: UInt64
+    @inlinable package init(high: UInt64, low: UInt64) {
         self.high = high
         self.low = low
     }

@@ -15,7 +15,8 @@ package struct KeyInterval: Hashable, Sendable {
     package var isEmpty: Bool { upper.map { $0 <= lower } ?? false }
 
     package func contains(_ key: Bytes) -> Bool {
-        key >= lower && upper.map { key < $0 } ?? true
+        guard lower.isEmpty || key >= lower else { return false }
+        return upper.map { key < $0 } ?? true
     }
 
     /// Returns a copy that does not keep a larger buffer in memory.

@@ -1,12 +1,12 @@
 /// Limits of keys, values and requests. The client checks them before it sends a request.
 public enum Limits {
     /// The longest key, in bytes.
-    public static let keyBytesMax = 64 << 10
+    @inlinable public static var keyBytesMax: Int { 64 << 10 }
     /// The longest key at which a tablet can begin or end, in bytes. The bound is low, because
     /// every node and client stores the borders of all tablets.
     package static let borderBytesMax = 1_024
     /// The longest value, in bytes.
-    public static let valueBytesMax = 4 << 20
+    @inlinable public static var valueBytesMax: Int { 4 << 20 }
     /// The largest number of conditions and steps of a transaction.
     public static let transactionOperationsMax = 4_096
     /// The largest size of a transaction, in bytes.
@@ -27,19 +27,19 @@ public enum Limits {
     /// values, because its condition can name the old value. The rest is for keys, session and
     /// tagged fields. A large command has an entry of its own, so this bound also limits the
     /// smallest log segment.
-    package static let commandBytesMax = 2 * valueBytesMax + (128 << 10)
+    @inlinable package static var commandBytesMax: Int { 2 * valueBytesMax + (128 << 10) }
     /// The exclusive upper bound of log indexes, terms, versions (``Timestamp``), generations and
     /// file numbers. The decoders of Raft messages, logs and stores refuse higher numbers, so that
     /// later increments never overflow.
     package static let numberBound: UInt64 = 1 << 62
     /// The largest number of commands in one entry (Rule S6).
-    package static let entryCommandsMax = 4_096
+    @inlinable package static var entryCommandsMax: Int { 4_096 }
     /// The size at which an entry closes, in bytes (Rule S6). A larger command gets an entry of its
     /// own.
-    package static let entryBytesMax = 1 << 20
+    @inlinable package static var entryBytesMax: Int { 1 << 20 }
     /// The longest body of a frame on the wire, in bytes. A transaction or a page of a scan fits
     /// into one frame.
-    package static let frameBytesMax = 16 << 20
+    @inlinable package static var frameBytesMax: Int { 16 << 20 }
     /// The longest name of a node or a keyspace, in bytes.
     package static let nameBytesMax = 128
     /// Whether `text` is a valid name of a keyspace, a principal or a role: letters, digits, `-`

@@ -48,6 +48,14 @@ package struct Locality: Hashable, Sendable, CustomStringConvertible {
         tiers.first { $0.level == level }?.name
     }
 
+    /// The names of the sites that contain the node: `shanghai` and `shanghai/sh1`. Without a city,
+    /// a datacenter has only its own name.
+    package var sites: [String] {
+        let (city, datacenter) = (name(at: "city"), name(at: "dc"))
+        guard let city, let datacenter else { return [city ?? datacenter].compactMap { $0 } }
+        return [city, "\(city)/\(datacenter)"]
+    }
+
     package var description: String {
         tiers.map { "\($0.level)=\($0.name)" }.joined(separator: ",")
     }

@@ -96,7 +96,17 @@ package enum Mark: Int, CaseIterable, Sendable {
     case removalRefused
     case membersRestated
     case memberChangeDeferred
+    case deadVoterReplaced
+    case fullVoterReplaced
+    case returnedBeforeRepair
+    case returnedToTarget
+    case returnedToLearner
+    case returnedToJointVoters
+    case returnedBeforeReport
+    case returnedAfterRepair
     case acknowledgementRefused
+    /// A leader has dropped its acknowledgement rule by an operator's order (Rule C13).
+    case acknowledgementLifted
     case strangerReplicaAsked
     case clockAnswerLate
     case clockBegun

@@ -1,9 +1,10 @@
 /// The placement rules of a keyspace: the loss that the keyspace must survive, and the cities that
 /// lead its tablets. The directory stores the policy as the operator typed it.
 package struct PlacementPolicy: Hashable, Sendable {
-    /// A city that leads all keys that begin with `prefix`.
+    /// A site that leads all keys that begin with `prefix`.
     package struct Home: Hashable, Sendable {
         package var prefix: Bytes
+        /// A city, or a datacenter such as `shanghai/sh1`.
         package var city: String
 
         package init(prefix: Bytes, city: String) {

@@ -176,6 +176,22 @@ package enum PlantedFault: Sendable {
     case closedKeyspaceServes
     /// A drop ends although the absent replicas of a tablet are a majority (Rule D3).
     case dropLeavesMajority
+    /// The voters of a dead node are never replaced (Rule R1).
+    case deadNodeKeepsVoters
+    /// A repair takes any node, whatever the policy says (Rule R1).
+    case repairLowersSurvival
+    /// Tablets are repaired in the order of their numbers (Rule R1).
+    case repairIgnoresDanger
+    /// The voters of a silent city are replaced in other cities (Rule R2).
+    case repairCopiesLostCity
+    /// Neither a pause nor a drain holds a repair back (Rule R2).
+    case repairIgnoresMaintenance
+    /// The planner does not know the free space of disks (Rule R3).
+    case placementIgnoresSpace
+    /// A node in a crash loop gets leaderships (Rule R4).
+    case crashLoopLeads
+    /// The directory's records alone end a node, or a replica with lost entries (Rule R5).
+    case removalTrustsRecords
     /// The history floor rises above the version of a running scan (Rule S4).
     case historyNotHeld
     /// A leader accepts writes however much the store still has to merge.
@@ -200,6 +216,12 @@ package enum PlantedFault: Sendable {
     case silentLeaderKept
     /// The planner places voters near the home, even if one city or datacenter then has a majority.
     case exposedLayoutAllowed
+    /// A tablet takes all voters that it asks for, even if fewer would survive more (Rule G1).
+    case votersBeforeSurvival
+    /// A site that is drained with its voters keeps its majorities (Rule G2).
+    case drainedMajorityStays
+    /// The planner places replicas outside the cities that a keyspace allows (Rule G3).
+    case residencyIgnored
     /// The planner does not return leadership to the home city.
     case leadersStayAway
     /// The planner neither splits nor moves a tablet for its load.
@@ -207,6 +229,12 @@ package enum PlantedFault: Sendable {
     /// A majority within one site acknowledges writes, although the configuration requires two
     /// sites (Rule C6).
     case acknowledgedWithinSite
+    /// The directory restores a lifted rule before all tablets have taken the lift (Rule C13).
+    case liftEndsEarly
+    /// A leader takes a lift that its tablet has passed already (Rule C13).
+    case liftRepeated
+    /// A recovery plan states no loss, although a remote voter has not reported (Rule C13).
+    case unseenVoterIgnored
     /// A leader that hears from no quorum does not step down (no check-quorum).
     case deafLeaderStays
     /// Each election timeout raises the term: no pre-vote, no loyalty to a live leader, no relays.
@@ -300,6 +328,16 @@ package enum PlantedFault: Sendable {
     case approvalFitsNamesake
     /// One person's approval gives an agent the keys of backups (Rule H2).
     case agentApprovedByOne
+    /// Replaced values vanish under a legal hold (Rule H1).
+    case heldHistoryEnds
+    /// Holds and default lifetimes treat a gateway like any other client (Rule H1).
+    case gatewayUnrecognised
+    /// A covered range deletion or export needs no approval (Rule H4).
+    case coverIgnored
+    /// Any client can break the glass (Rule H5).
+    case anybodyBreaksGlass
+    /// A node without its copy of the access rules serves by older ones (Rule P1).
+    case lostRulesGuessed
     /// A keyspace that requires signatures takes a write without one (Rule H3).
     case unsignedWritePasses
     /// A node leaves garbage to the compactions that new writes cause (Rule S13).
@@ -344,6 +382,24 @@ package enum PlantedFault: Sendable {
     case admissionOff
     /// All principals of a keyspace wait in one queue (Rule Q1).
     case principalsShareQueue
+    /// Watches, backups and status requests pass without admission (Rule Q1).
+    case sideRequestsUnbounded
+    /// The requests of a batch pass without rights and audit (Rule Q8).
+    case batchSkipsRules
+    /// A repeated put in a batch is answered like its new neighbours (Rule Q8).
+    case batchSharesOutcome
+    /// One principal may fill a session table, also with writes of the future (Rule Q6).
+    case sessionsUnshared
+    /// Only the stated age decides which principal gets a lock (Rule Q6).
+    case locksUnshared
+    /// A transaction keeps its locks although admission has refused a part (Rule Q6).
+    case refusedPartAwaited
+    /// A node takes all writes while it exceeds its memory budget (Rule Q7).
+    case memoryExcessIgnored
+    /// A full disk refuses transactions that only delete (Rule L6).
+    case fullDiskRefusesTransactions
+    /// The history floor passes the digests of a scheduled comparison (Rule S5).
+    case comparisonLosesHistory
     /// All keyspaces get equal shares of a busy node (Rule Q1).
     case weightIgnored
     /// Each node allows a keyspace its whole rate (Rule Q2).
@@ -364,10 +420,30 @@ package enum PlantedFault: Sendable {
     case keyUsedBeforeSaved
     /// A node deletes an old key that a table still needs (Rule K2).
     case keyDeletedInUse
+    /// A node deletes the keys of a replica that is not open (Rule K2).
+    case closedReplicaLosesKeys
+    /// A running node never tries its master key (Rule K5).
+    case masterKeyUnchecked
+    /// `--old-master-key` helps to check a new root key (Rule K5).
+    case rewrapCheckedByOldKey
+    /// A node without a key keeps running in an encrypted cluster (Rule K6).
+    case keylessNodeRuns
+    /// The nonces of a batch follow from its number alone (Rule L8).
+    case noncesUnmasked
     /// A rotation deletes the old keys, but rewrites no tables (Rule K2).
     case rotationSkipsTables
     /// A destruction keeps the key of the log, which opens the keyspace's entries (Rule K3).
     case destructionKeepsLogKey
+    /// One person sets the recovery key under the two-person rule (Rule B3).
+    case recoveryKeyUnguarded
+    /// An agent wraps only the keys of its first round for the recovery key (Rule B3).
+    case laterKeysNotWrapped
+    /// An agent removes the last rounds that an export opens (Rule B3).
+    case pruningIgnoresExports
+    /// Keys count as exported before their file is durable (Rule B3).
+    case exportCountsAtOnce
+    /// A backup keeps the wrapped keys of a destroyed keyspace (Rule B4).
+    case wrappedKeysOutliveDestruction
     /// A backup gets a key that only one node has saved (Rule K4).
     case backupKeyOnOneNode
     /// A new program writes entries of its newest logic version at once (Rule U1).
@@ -401,64 +477,6 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
                 return nil
             }
             self = fault
-        }
-
-        /// Whether only a drill with real processes can detect the fault. The simulator detects
-        /// wrong answers, but not late answers.
-        package var isForDrills: Bool {
-            switch self {
-            case .acknowledgedInMemory, .transferTargetNotTold, .fullLogPassesForWritten,
-                .stalledLeaderStays, .isolatedLeaderServes, .silentLeaderKept,
-                .exposedLayoutAllowed, .leadersStayAway, .gatewayHeadUnchecked, .loadIgnored,
-                .rotationSkipsTables,
-                .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts, .epochFenceOff,
-                .oldAuthorityTrusted, .deadClientAwaited, .newestLogicAtOnce, .backupSkipsPage,
-                .lastAddressForgotten, .logReaderAwaited:
-                true
-            default: false
-            }
-        }
-
-        /// Whether only a dedicated test creates the conditions for the fault. No simulation is
-        /// known to reach them within a few seeds (Docs/Concepts/Simulation.md).
-        package var isForTests: Bool {
-            switch self {
-            case .restartEndsAdoption, .mergeMissesLateLifetimes, .mergeRenewsPastLifetimes,
-                .frozenSourceSearches, .backupKeepsPosition, .mergedTabletCountsAsLost:
-                true
-            case .timersIgnoreDistance, .successionByChance: true
-            case .mergeKeepsForeignKeys, .frozenTabletServes, .thawedByTimeout,
-                .mergeForgetsSessions, .mergeWhileOpen, .mergedTabletSilent, .scanCrossesSeam,
-                .mergeEndsHistory, .sourceRemovedEarly:
-                true
-            case .admissionOff, .principalsShareQueue, .weightIgnored, .rateUndivided,
-                .remoteSizesIgnored, .snapshotsUnpaced:
-                true
-            case .passedEntriesRepeated, .relayTakesFullLink, .writesIgnoreLines: true
-            case .loadIgnoresPolicy: true
-            case .loadSplitsUnasked, .loadSplitsStay, .closedKeyspaceServes, .dropLeavesMajority:
-                true
-            case .approvalFitsNamesake, .agentApprovedByOne: true
-            case .scanRestartsTablet, .oldReadersIgnored: true
-            case .timeNeedsMostClocks, .timeWaitsForClocks, .oneNodeMovesTime: true
-            case .copyRemovedEarly, .foundersNotSaved: true
-            case .watchWaitsBeyondRetention: true
-            case .freeSpaceTrusted: true
-            case .snapshotStartsAgain, .snapshotSkipsLostChunks, .assignedReplicasIgnored: true
-            case .newLifeUnasked, .outdatedFolderRuns, .bootsForgotten, .refusalNotSaved,
-                .rivalConcealed, .joinedMemberIgnored, .newestHeaderOverwritten:
-                true
-            case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
-                true
-            case .mergeKeepsOwnOutcome: true
-            case .waitingAmountsNotFlushed, .readInsidePool, .lostVoteCountsAsNo: true
-            case .witnessEntriesCut, .savedDirectoryIgnored, .unrecordedSplitIgnored: true
-            case .keyUsedBeforeSaved, .keyDeletedInUse, .destructionKeepsLogKey,
-                .backupKeyOnOneNode:
-                true
-            case .repeatedAppendRefused, .resetBeforeRecord, .identityMigratedFirst: true
-            default: false
-            }
         }
     }
 #endif

@@ -3,19 +3,19 @@
     @usableFromInline package let nanoseconds: UInt64
 
     @inlinable package init(nanoseconds: UInt64) { self.nanoseconds = nanoseconds }
-    package static let zero = Instant(nanoseconds: 0)
-    package static let distantFuture = Instant(nanoseconds: .max)
+    @inlinable package static var zero: Self { Instant(nanoseconds: 0) }
+    @inlinable package static var distantFuture: Self { Instant(nanoseconds: .max) }
 
     @inlinable package static func < (left: Instant, right: Instant) -> Bool {
         left.nanoseconds < right.nanoseconds
     }
     /// Adds a span. The result saturates at ``distantFuture``.
-    package static func + (instant: Instant, span: TimeSpan) -> Instant {
+    @inlinable package static func + (instant: Instant, span: TimeSpan) -> Instant {
         let (sum, overflow) = instant.nanoseconds.addingReportingOverflow(span.nanoseconds)
         return Instant(nanoseconds: overflow ? .max : sum)
     }
     /// Returns the time from `earlier` to this moment; zero if `earlier` is later.
-    package func since(_ earlier: Instant) -> TimeSpan {
+    @inlinable package func since(_ earlier: Instant) -> TimeSpan {
         TimeSpan(
             nanoseconds: nanoseconds > earlier.nanoseconds
                 ? nanoseconds - earlier.nanoseconds : 0)
@@ -27,18 +27,18 @@
     @usableFromInline package let nanoseconds: UInt64
 
     @inlinable package init(nanoseconds: UInt64) { self.nanoseconds = nanoseconds }
-    package static let zero = TimeSpan(nanoseconds: 0)
-    package static func microseconds(_ count: Int) -> TimeSpan {
+    @inlinable package static var zero: Self { TimeSpan(nanoseconds: 0) }
+    @inlinable package static func microseconds(_ count: Int) -> TimeSpan {
         TimeSpan(nanoseconds: UInt64(count) * 1_000)
     }
-    package static func milliseconds(_ count: Int) -> TimeSpan {
+    @inlinable package static func milliseconds(_ count: Int) -> TimeSpan {
         TimeSpan(nanoseconds: UInt64(count) * 1_000_000)
     }
     package static func days(_ count: Int) -> TimeSpan { .seconds(86_400 * count) }
-    package static func seconds(_ count: Int) -> TimeSpan {
+    @inlinable package static func seconds(_ count: Int) -> TimeSpan {
         TimeSpan(nanoseconds: UInt64(count) * 1_000_000_000)
     }
-    package var wholeMilliseconds: Int { Int(nanoseconds / 1_000_000) }
+    @inlinable package var wholeMilliseconds: Int { Int(nanoseconds / 1_000_000) }
     @inlinable package static func < (left: TimeSpan, right: TimeSpan) -> Bool {
         left.nanoseconds < right.nanoseconds
     }
@@ -46,22 +46,22 @@
         TimeSpan(nanoseconds: left.nanoseconds + right.nanoseconds)
     }
     /// Multiplies a span. The result saturates at the longest span.
-    package static func * (span: TimeSpan, factor: Int) -> TimeSpan {
+    @inlinable package static func * (span: TimeSpan, factor: Int) -> TimeSpan {
         let (product, overflow) = span.nanoseconds.multipliedReportingOverflow(by: UInt64(factor))
         return TimeSpan(nanoseconds: overflow ? .max : product)
     }
-    package static func / (span: TimeSpan, divisor: Int) -> TimeSpan {
+    @inlinable package static func / (span: TimeSpan, divisor: Int) -> TimeSpan {
         TimeSpan(nanoseconds: span.nanoseconds / UInt64(divisor))
     }
 }
 
 /// A moment in Unix time, in milliseconds. The value can come from one clock, which may be wrong,
 /// or from the agreed clock (Rule S2).
-package struct WallTime: Hashable, Comparable, Sendable {
-    package let milliseconds: UInt64
+@usableFromInline package struct WallTime: Hashable, Comparable, Sendable {
+    @usableFromInline package let milliseconds: UInt64
 
-    package init(milliseconds: UInt64) { self.milliseconds = milliseconds }
-    package static func < (left: WallTime, right: WallTime) -> Bool {
+    @inlinable package init(milliseconds: UInt64) { self.milliseconds = milliseconds }
+    @inlinable package static func < (left: WallTime, right: WallTime) -> Bool {
         left.milliseconds < right.milliseconds
     }
 }
@@ -102,7 +102,7 @@ package struct SeededGenerator: RandomNumberGenerator, Sendable {
 
 extension WallTime {
     /// The end date of a right without an end: the first moment of the year 10000.
-    package static let never = WallTime(milliseconds: 253_402_300_800_000)
+    @inlinable package static var never: Self { WallTime(milliseconds: 253_402_300_800_000) }
 
     /// Returns the time after `span`, but at most ``never``.
     package func later(by span: TimeSpan) -> WallTime {

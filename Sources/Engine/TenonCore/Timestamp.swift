@@ -11,26 +11,28 @@ public struct Timestamp: NumericIdentifier {
     public init(_ rawValue: UInt64) { self.rawValue = rawValue }
 
     /// The version before all others.
-    public static let zero = Timestamp(0)
+    @inlinable public static var zero: Self { Timestamp(0) }
     /// The version after all others. Inside a store, a read at this version returns the newest
     /// value. A client's read at this version fails: to get the newest value, omit the version.
-    public static let newest = Timestamp(UInt64.max)
+    @inlinable public static var newest: Self { Timestamp(UInt64.max) }
 
     /// The number of bits of the counter.
-    static let logicalBitCount = 16
+    @inlinable static var logicalBitCount: Int { 16 }
 
     /// Creates the first version of a millisecond.
-    package init(_ wall: WallTime) { rawValue = wall.milliseconds << Timestamp.logicalBitCount }
+    @inlinable package init(_ wall: WallTime) {
+        rawValue = wall.milliseconds << Timestamp.logicalBitCount
+    }
 
     /// The time of the version, without the counter.
-    package var wallTime: WallTime {
+    @inlinable package var wallTime: WallTime {
         WallTime(milliseconds: rawValue >> Timestamp.logicalBitCount)
     }
 
-    package func advanced(by steps: UInt64) -> Timestamp { Timestamp(rawValue + steps) }
+    @inlinable package func advanced(by steps: UInt64) -> Timestamp { Timestamp(rawValue + steps) }
 
     /// The version before this one; ``zero`` stays zero.
-    package var previous: Timestamp { Timestamp(max(1, rawValue) - 1) }
+    @inlinable package var previous: Timestamp { Timestamp(max(1, rawValue) - 1) }
 
     /// Returns the version that is earlier by `span`, but at least ``zero``.
     package func earlier(by span: TimeSpan) -> Timestamp {

@@ -1,4 +1,5 @@
 package import TenonCore
+import TenonPlacement
 package import TenonWire
 
 /// The rules floor that a tablet has applied, as its leader reports it (Rule P1).
@@ -143,7 +144,7 @@ extension DirectoryState {
         guard let numbers, directory.keyspaces.last?.id != .audit else { return nil }
         // An append checks its predecessor in the same transaction, so the log has a single tablet.
         let keyspace = Directory.Keyspace(
-            id: .audit, name: AuditKeys.keyspace, replicas: DirectoryController.directoryReplicas,
+            id: .audit, name: AuditKeys.keyspace, replicas: VoterLayout.systemReplicas,
             splitAboveBytes: 0)
         var change = DirectoryChange(self)
         do throws(Refusal) {

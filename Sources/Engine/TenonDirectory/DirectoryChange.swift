@@ -113,10 +113,22 @@ package struct DirectoryChange {
         put(.leftover(tablet.id), writer)
     }
 
+    mutating func put(_ repair: RepairRecord) {
+        var writer = ByteWriter()
+        repair.encode(to: &writer)
+        put(.repair, writer)
+    }
+
     mutating func put(_ drills: [DrillRecord]) {
         var writer = ByteWriter()
         writer.list(drills)
         put(.drills, writer)
+    }
+
+    mutating func put(_ comparison: ComparisonRecord) {
+        var writer = ByteWriter()
+        comparison.encode(to: &writer)
+        put(.comparison, writer)
     }
 
     mutating func put(_ verification: VerificationRecord) {
@@ -135,6 +147,12 @@ package struct DirectoryChange {
         var writer = ByteWriter()
         plan.encode(to: &writer)
         put(.encryption, writer)
+    }
+
+    mutating func put(_ custody: KeyCustody) {
+        var writer = ByteWriter()
+        custody.encode(to: &writer)
+        put(.custody, writer)
     }
 
     mutating func put(_ logic: ClusterLogic) {
@@ -187,5 +205,14 @@ package struct DirectoryChange {
     package mutating func delete(_ key: DirectoryKey) {
         conditions.append(KeyCondition(key: key.bytes, condition: state.condition(on: key)))
         operations.append(.delete(key: key.bytes, condition: .none))
+    }
+}
+
+extension DirectoryState {
+    /// Returns the change that stores the progress of the scheduled comparison.
+    package func change(storing comparison: ComparisonRecord) -> DirectoryChange {
+        var change = DirectoryChange(self)
+        change.put(comparison)
+        return change
     }
 }

@@ -6,6 +6,7 @@ import TenonWire
 extension DirectoryController {
     /// Returns the planner's next steps, and the records that these steps change.
     mutating func plan(now: Instant) -> (steps: [Placement.Step], change: DirectoryChange) {
+        let placement = self.placement
         let steps = placement.steps(&moves, now: now)
         var change = DirectoryChange(state)
         for step in steps where !change.isFull {
@@ -30,6 +31,7 @@ extension DirectoryController {
             case .advance, .transfer: continue
             }
         }
+        if let record = repairs.record(after: steps, of: placement) { change.put(record) }
         return (steps, change)
     }
 
@@ -46,30 +48,33 @@ extension DirectoryController {
         }.inOrder
     }
 
+    private var repairs: RepairRound {
+        RepairRound(directory: state.directory, findings: findings, time: time)
+    }
+
     private var placement: Placement {
         let directory = state.directory
-        let nodes = directory.nodes.map { Placement.Node($0, isAlive: isAlive($0.id)) }
-        let ownPolicy = DirectoryController.directoryPolicy(nodes)
-        // The audit log has the policy of the directory.
-        let policies = Dictionary(
-            directory.keyspaces.filter { !$0.id.isSystem }.map { ($0.id, $0.policy) },
-            uniquingKeysWith: { one, _ in one })
+        let nodes = directory.nodes.map { [repairs] in repairs.planned($0, isAlive: isAlive($0.id))
+        }
+        let goals = PlacementGoals(directory)
         // The planner ignores tablets that are still being created, and tablets of dropped
         // keyspaces.
         let tablets = directory.tablets.filter { !$0.voters.isEmpty && !isDropped($0) }
         return Placement(
             nodes: nodes,
             tablets: tablets.map { tablet in
-                Placement.Tablet(
-                    id: tablet.id, replicas: replicas(of: tablet), voters: tablet.voters,
+                var planned = Placement.Tablet(
+                    id: tablet.id, replicas: goals.replicas(of: tablet.keyspace),
+                    voters: tablet.voters,
                     learners: tablet.learners, isJoint: tablet.isJoint, target: tablet.target,
                     targetLearners: tablet.targetLearners, gone: gone(of: tablet),
                     acknowledgement: tablet.acknowledgement,
                     targetAcknowledgement: tablet.targetAcknowledgement,
                     nextReplica: tablet.nextReplica,
                     leader: reportedLeader(of: tablet.id) ?? NodeID(0), isHeld: isHeld(tablet),
-                    policy: policies[tablet.keyspace]?.tablet(
-                        from: tablet.lower, to: tablet.upper) ?? ownPolicy)
+                    policy: goals.policy(of: tablet))
+                planned.followsClusterSize = tablet.keyspace.isSystem
+                return planned
             }.sorted { $0.id < $1.id })
     }
 
@@ -77,24 +82,6 @@ extension DirectoryController {
     /// or an earlier leader of the directory has removed these replicas.
     private func gone(of tablet: TabletDescriptor) -> [Member] {
         (tablet.target + tablet.targetLearners).filter { hasReportedRemoval($0, of: tablet.id) }
-    }
-
-    /// Voters of tablet 1 and of the audit log, if the cluster has enough nodes.
-    static let directoryReplicas = 5
-
-    /// Returns the policy of tablet 1, which survives the largest loss that these nodes allow.
-    static func directoryPolicy(_ nodes: [Placement.Node]) -> Placement.Policy {
-        let layout = VoterLayout(nodes)
-        let able = layout.nodes.indices.filter { layout.nodes[$0].keepsReplicas }
-        let count = Placement.votersWanted(
-            directoryReplicas, nodes: Placement.usable(able.map { layout.nodes[$0].isWitness }))
-        return Placement.Policy(survive: layout.highestLevel(count) { able.contains($0) })
-    }
-
-    private func replicas(of tablet: TabletDescriptor) -> Int {
-        if tablet.id == .directory { return DirectoryController.directoryReplicas }
-        return state.directory.keyspace(tablet.keyspace)?.replicas
-            ?? Directory.Keyspace.replicasDefault
     }
 }
 

@@ -46,6 +46,7 @@ extension DirectoryController {
         let orders = splitOrders + losses(of: lost).cuts(in: state)
         var steps = orders.map { Step.split($0.order, nodes: $0.nodes) }
         steps += creations + removals + mergeSteps(now: now)
+        if !steps.isEmpty { lastChange = now }
         guard beginPlan(areElectionsWaiting: areElectionsWaiting, now: now) else { return steps }
         let plan = plan(now: now)
         if !orders.isEmpty || !plan.steps.isEmpty || !plan.change.isEmpty { hasNews = true }

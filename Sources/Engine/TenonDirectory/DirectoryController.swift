@@ -21,17 +21,28 @@ package struct DirectoryController {
     /// The time between two rounds for each tablet, if there are thousands. A round takes a tenth of
     /// this time, and must leave the event loop free for the tablets themselves.
     private static let intervalPerTablet = TimeSpan.microseconds(50)
-    /// With this many tablets, a round takes milliseconds. The controller then skips rounds while
-    /// its inputs do not change.
+    /// With this many tablets, a round takes milliseconds. The controller then skips rounds as soon
+    /// as its inputs do not change.
     private static let manyTablets = 256
     /// The longest time between two rounds, even if no input changes. Some steps depend on time
     /// alone.
     private static let quietInterval = TimeSpan.seconds(10)
+    /// The same with fewer than ``manyTablets``.
+    private static let shortQuietInterval = TimeSpan.seconds(1)
+    /// The time after a change for which a small cluster skips no round. The short waits of the
+    /// planner end within this time.
+    private static let watchSpan = TimeSpan.seconds(10)
 
     /// The content of tablet 1 as this node last read it.
     package private(set) var state = DirectoryState()
     /// The last entry of tablet 1 that ``state`` contains.
     package private(set) var stateIndex = LogIndex.zero
+    /// The state of the nodes, from this node's ``FailureDetector``.
+    private(set) var findings: [NodeID: FailureDetector.Finding] = [:]
+    /// The time of the cluster at the last ``findings``.
+    private(set) var time: WallTime?
+    /// For each leaving node without replicas, the version of the directory that it knew then.
+    private var vacated: [NodeID: Timestamp] = [:]
     /// The entry of the last change that this controller proposed in ``term``. The next change
     /// waits until this entry is applied.
     private var proposedIndex = LogIndex.zero
@@ -41,6 +52,8 @@ package struct DirectoryController {
     package private(set) var nextRound = Instant.zero
     /// Whether the inputs changed since the last round, or the last round returned steps.
     var hasNews = true
+    /// The last round with changed inputs or with steps.
+    var lastChange = Instant.zero
     /// The nodes that answered at the last round.
     private var alive: [NodeID] = []
     /// The start of the last round.
@@ -92,6 +105,7 @@ package struct DirectoryController {
         addresses = [:]
         otherAddresses = [:]
         folders = [:]
+        vacated = [:]
         removed = []
         proposedIndex = .zero
         moves = MoveHistory()
@@ -141,6 +155,19 @@ package struct DirectoryController {
         }
         reports[report.id] = report
         hasNews = true
+    }
+
+    /// Takes the state of the nodes, and the time of the cluster if it is known.
+    package mutating func take(_ new: [NodeID: FailureDetector.Finding], at time: WallTime?) {
+        self.time = time
+        guard new != findings else { return }
+        if new.mapValues(\.troubles) != findings.mapValues(\.troubles) { hasNews = true }
+        (findings, lastChange) = (new, lastRound)
+    }
+
+    /// Notes that a leaving node has no working replica, and creates no learner (Rule R5).
+    package mutating func note(vacated node: NodeID, knowing version: Timestamp) {
+        if vacated.updateValue(version, forKey: node) != version { hasNews = true }
     }
 
     /// Takes the locality that a node was started with.
@@ -217,16 +244,20 @@ package struct DirectoryController {
 
     // MARK: Rounds
 
-    /// Starts a round and returns true. With many tablets, returns false if nothing has changed
-    /// since a recent round.
+    /// Whether nothing has changed for a while, so that no round is urgent.
+    package var isCalm: Bool { !hasNews && lastRound >= lastChange + Self.watchSpan }
+
+    /// Starts a round and returns true. Returns false if nothing has changed since a recent round.
     mutating func beginRound(isAlive: (NodeID) -> Bool, now: Instant) -> Bool {
         nextRound = now + max(Self.interval, Self.intervalPerTablet * state.directory.tablets.count)
         let alive = state.directory.nodes.map(\.id).filter(isAlive)
-        let isDue =
-            hasNews || alive != self.alive
-            || state.directory.tablets.count < DirectoryController.manyTablets
-            || now >= lastRound + DirectoryController.quietInterval
-        guard isDue else { return false }
+        if hasNews || alive != self.alive {
+            lastChange = now
+        } else if state.directory.tablets.count >= Self.manyTablets {
+            guard now >= lastRound + Self.quietInterval else { return false }
+        } else if isCalm {
+            guard now >= lastRound + Self.shortQuietInterval else { return false }
+        }
         hasNews = false
         self.alive = alive
         lastRound = now
@@ -253,9 +284,13 @@ package struct DirectoryController {
     ///
     /// The records alone do not prove this, because a leader may not have reported an earlier
     /// change of members. So every tablet's leader must have reported after it learned that the
-    /// node is leaving.
+    /// node is leaving. A deposed leader can report old members, so a running node must agree.
     func hasLeft(_ node: NodeID) -> Bool {
         guard let since = state.version(of: .node(node)) else { return false }
+        let isRunning = isAlive(node) && findings[node]?.isHeard == true
+        if isRunning, vacated[node] ?? .zero < since, !isPlanted(.removalTrustsRecords) {
+            return false
+        }
         return state.directory.tablets.allSatisfy { tablet in
             let isConfirmed =
                 tablet.voters.isEmpty || isDropped(tablet)

@@ -59,6 +59,7 @@ extension DirectoryState {
             try changeSafeguards(order, by: holder, at: time, &next.safeguards, &change)
         }
         endApprovals(in: &next, after: order, at: time)
+        notePersons(in: &next.safeguards, after: order)
         try check(next, after: order)
         change.put(next, at: time, isRestricting: next.restricts(before))
     }
@@ -189,6 +190,17 @@ extension AccessRules {
             && Set(tokens).isSuperset(of: earlier.tokens)
             && Set(revocations).isSubset(of: earlier.revocations)
             && Set(audited).isSubset(of: earlier.audited)
-            && Set(safeguards.keyspaces) == Set(earlier.safeguards.keyspaces))
+            && Set(safeguards.keyspaces) == Set(earlier.safeguards.keyspaces)
+            && earlier.safeguards.approvals.allSatisfy {
+                safeguards.approvals.contains($0) || !earlier.safeguards.opensData($0)
+            })
+    }
+}
+
+extension Safeguards {
+    /// Whether an approval lets requests for data pass (Rule H4).
+    fileprivate func opensData(_ approval: Approval) -> Bool {
+        approval.action.kind.concernsData
+            || approval.action.kind == .backup && keyspaces.contains(where: \.guardsExports)
     }
 }

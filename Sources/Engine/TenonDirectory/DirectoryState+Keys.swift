@@ -6,9 +6,10 @@ extension DirectoryState {
     func changeKeys(
         _ order: KeyOrder, by holder: Holder, at time: WallTime, _ change: inout DirectoryChange
     ) throws(Refusal) {
-        var plan = try plan(before: order)
-        plan.revision = max(plan.revision + 1, time.milliseconds)
+        if case .custody(let order) = order { return try changeCustody(order, at: time, &change) }
+        var plan = try nextPlan(for: order, at: time)
         switch order {
+        case .custody: return
         case .enable(let cipher):
             guard directory.encryption?.cipher != cipher else { return }
             (plan.cipher, plan.generation, plan.rotations) = (cipher, plan.revision, [])
@@ -34,6 +35,13 @@ extension DirectoryState {
         change.put(plan)
     }
 
+    /// Returns the present plan with the revision of a new order.
+    func nextPlan(for order: KeyOrder, at time: WallTime) throws(Refusal) -> EncryptionPlan {
+        var plan = try plan(before: order)
+        plan.revision = max(plan.revision + 1, time.milliseconds)
+        return plan
+    }
+
     private func plan(before order: KeyOrder) throws(Refusal) -> EncryptionPlan {
         if let plan = directory.encryption { return plan }
         guard case .enable(let cipher) = order else {
@@ -44,8 +52,10 @@ extension DirectoryState {
 
     /// Refuses a number that no keyspace of users has had, or whose keyspace has another name.
     func requireKeyspace(_ id: KeyspaceID, mayBeNamed name: String) throws(Refusal) {
-        let listed = directory.keyspace(id)
-        guard let numbers, id < numbers.keyspace, !id.isSystem, listed?.name ?? name == name else {
+        let known =
+            directory.keyspace(id)?.name
+            ?? directory.custody.dropped.last { $0.keyspace == id }?.name
+        guard let numbers, id < numbers.keyspace, !id.isSystem, known ?? name == name else {
             throw invalid("\(name) is not keyspace \(id) of users: see `tenon keyspace list`")
         }
     }

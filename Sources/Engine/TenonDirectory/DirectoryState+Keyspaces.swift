@@ -62,6 +62,7 @@ extension DirectoryState {
         guard !keyspace.isDropped else { throw invalid("\(name) is being dropped") }
         let before = keyspace
         keyspace.policy = settings.applied(to: keyspace.policy)
+        if settings.acknowledgement != nil { keyspace.lift = nil }
         keyspace.retention = settings.retention ?? keyspace.retention
         keyspace.splitAboveBytes = settings.splitAboveBytes ?? keyspace.splitAboveBytes
         keyspace.options = try options(of: keyspace, after: settings.options)
@@ -74,25 +75,33 @@ extension DirectoryState {
         // if the present nodes no longer fit the policy.
         var same = before.policy
         same.reads = keyspace.policy.reads
-        if keyspace.replicas != before.replicas || keyspace.policy != same {
+        if keyspace.replicas != before.replicas || keyspace.policy != same
+            || keyspace.onlyIn != before.onlyIn
+        {
             try check(keyspace)
             change.dependOnNodes()
         }
         change.put(keyspace)
     }
 
-    /// Checks that the cluster can keep the policies of all keyspaces without the node `leaving`.
-    /// Policies that are impossible even with this node are ignored.
-    func requirePolicies(without leaving: Directory.Node, adding new: [Directory.Node] = [])
+    /// Checks that the cluster can keep the policies of all keyspaces without the nodes `leaving`.
+    /// Policies that are impossible even with these nodes are ignored.
+    func requirePolicies(without leaving: [Directory.Node], adding new: [Directory.Node] = [])
         throws(Refusal)
     {
         let all = (directory.nodes + new).map { Placement.Node($0, isAlive: true) }
-        for keyspace in directory.keyspaces where !keyspace.isDropped && !keyspace.id.isSystem {
-            guard let problem = problem(of: keyspace, on: all.filter { $0.id != leaving.id }),
+        let staying = all.filter { node in !leaving.contains { $0.id == node.id } }
+        for var keyspace in directory.keyspaces where !keyspace.isDropped && !keyspace.id.isSystem {
+            // The keyspace may keep its policy with fewer voters than it asks for (Rule G1).
+            while keyspace.replicas >= 5, problem(of: keyspace, on: all) != nil {
+                keyspace.replicas -= 2
+            }
+            guard let problem = problem(of: keyspace, on: staying),
                 self.problem(of: keyspace, on: all) == nil
             else { continue }
+            let names = leaving.prefix(20).map(\.name).joined(separator: ", ")
             throw invalid(
-                "without \(leaving.name) the policy of keyspace \(keyspace.name) cannot be kept: "
+                "without \(names) the policy of keyspace \(keyspace.name) cannot be kept: "
                     + "\(problem.message); add a node first, or alter the keyspace")
         }
     }
@@ -104,7 +113,7 @@ extension DirectoryState {
     ) -> PolicyProblem? {
         do throws(PolicyProblem) {
             try keyspace.policy.check(
-                replicas: keyspace.replicas, on: nodes,
+                replicas: keyspace.replicas, onlyIn: keyspace.onlyIn, on: nodes,
                 names: { id in directory.node(id)?.name ?? "node \(id)" })
             return nil
         } catch {
@@ -151,7 +160,15 @@ extension DirectoryState {
             throw invalid("--home: a prefix has at most \(Limits.borderBytesMax) bytes")
         }
         let nodes = directory.nodes.map { Placement.Node($0, isAlive: true) }
-        if let problem = problem(of: keyspace, on: nodes) { throw invalid(problem.message) }
+        if let problem = problem(of: keyspace, on: nodes) {
+            let advice = keyspace.policy.alternative(onlyIn: keyspace.onlyIn, on: nodes)
+            throw invalid(problem.message + (advice.map { ". \($0)" } ?? ""))
+        }
+        let leading = keyspace.policy.homes.map(\.city) + keyspace.policy.failover
+        if directory.logic.inForce < .combining, leading.contains(where: { $0.contains("/") }) {
+            throw invalid(
+                "a datacenter as a home needs a finished upgrade: see `tenon upgrade status`")
+        }
         if keyspace.policy.localReadsWithin != nil {
             guard nodes.contains(where: { $0.locality.name(at: "city") != nil }) else {
                 throw invalid(
@@ -179,6 +196,7 @@ extension DirectoryState {
         try rules.safeguards[keyspace.id].requireNoHold(on: name)
         keyspace.isDropped = true
         change.put(keyspace)
+        rememberDrop(of: keyspace, &change)
     }
 }
 
@@ -188,13 +206,20 @@ struct FirstMembers {
     /// The number of replicas on each node, by index in ``layout``. This includes the replicas
     /// chosen so far.
     private var loads: [Int]
+    private let logic: LogicVersion
 
     init(_ directory: Directory, isAlive: (NodeID) -> Bool) {
         layout = VoterLayout(
             directory.nodes.filter { $0.state == .serving }.map {
                 Placement.Node($0, isAlive: isAlive($0.id))
             })
-        loads = layout.nodes.map { node in directory.tablets.count { $0.isOn(node.id) } }
+        logic = directory.logic.inForce
+        loads = layout.nodes.map { node in
+            // Among equally placed nodes, one with a problem is the last choice (Rule R3).
+            let troubles = directory.repair.troubles(of: node.id)
+            let rank = troubles.isEmpty ? 0 : troubles.isDisjoint(with: [.full, .absent]) ? 1 : 2
+            return directory.tablets.count { $0.isOn(node.id) } + rank * Directory.tabletsMax
+        }
     }
 
     /// Returns the record of an empty tablet, which has no voters yet. The controller creates the
@@ -216,7 +241,7 @@ struct FirstMembers {
     private mutating func members(
         of keyspace: Directory.Keyspace, from lower: Bytes, to upper: Bytes?
     ) throws(Refusal) -> ([Member], Acknowledgement) {
-        let view = layout.under(keyspace.policy.tablet(from: lower, to: upper))
+        let view = layout.under(keyspace.placement(from: lower, to: upper, logic))
         let (nodes, loads) = (layout.nodes, self.loads)
         let alive = nodes.indices.filter { nodes[$0].isAlive }
         let others = nodes.indices.filter { !nodes[$0].isAlive }
@@ -233,12 +258,13 @@ struct FirstMembers {
     private mutating func members(
         of keyspace: Directory.Keyspace, _ view: PolicyLayout, on able: [Int]
     ) throws(Refusal) -> ([Member], Acknowledgement) {
-        let count = Placement.votersWanted(
-            keyspace.replicas, nodes: Placement.usable(layout.nodes.map(\.isWitness)))
+        let admitted = layout.nodes.indices.filter(view.admits).map { layout.nodes[$0].isWitness }
+        let count = Placement.votersWanted(keyspace.replicas, nodes: Placement.usable(admitted))
         let loads = loads
         guard let places = view.best(count, isAble: { able.contains($0) }, load: { loads[$0] })
         else {
-            throw Refusal(.invalid, "no node serves: undrain one first")
+            let cities = keyspace.onlyIn.isEmpty ? "" : " in the cities of --only-in"
+            throw Refusal(.invalid, "no node serves\(cities): undrain one first")
         }
         guard view.cost(of: places).misplaced == 0 else {
             throw Refusal(
@@ -282,6 +308,7 @@ extension Placement.Node {
             mayLead: node.state == .serving && !node.isWitness, isAlive: isAlive,
             replacement: node.replacement, locality: locality ?? .unknown,
             isWitness: node.isWitness)
+        yieldsMajority = node.yieldsMajority
     }
 }
 

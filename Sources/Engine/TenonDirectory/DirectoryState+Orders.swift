@@ -44,14 +44,20 @@ extension DirectoryState {
         case .undrain(let name): try undrain(node(named: name), &change)
         case .remove(let name, let replacement):
             try remove(name, replacement, &change)
+        case .site(let order): try changeSite(order, &change)
         case .createKeyspace(let name, let settings):
             try createKeyspace(name, settings, numbers, isAlive: isAlive, &change)
             var rules = self.rules
             rules.lastKeyspace = max(rules.lastKeyspace, numbers.keyspace)
             change.put(rules, at: time)
+        case .alterKeyspace(let name, .lift): try liftRule(of: name, &change)
         case .alterKeyspace(let name, let settings):
+            if let rule = settings.acknowledgement {
+                try requireChange(of: keyspace(named: name), to: rule, isAlive: isAlive)
+            }
             try alterKeyspace(name, settings, &change)
         case .dropKeyspace(let name): try dropKeyspace(name, &change)
+        case .repair(let order): change.put(try repair(after: order, at: time))
         case .moveReplica(let tablet, let from, let to): try move(tablet, from, to, &change)
         case .mergeTablet(let tablet): try merge(tablet, &change)
         case .splitTablet(let tablet, let key): try split(tablet, at: key, numbers, &change)
@@ -164,7 +170,7 @@ extension DirectoryState {
         guard old.isWitness == successor.isWitness else {
             throw invalid("the old and the new \(old.name) must agree in --witness")
         }
-        try requirePolicies(without: old, adding: [successor])
+        try requirePolicies(without: [old], adding: [successor])
         var node = old
         node.name = "replaced-\(old.id)"
         (node.address, node.otherAddresses) = ("", [])
@@ -211,6 +217,7 @@ extension DirectoryState {
     ) throws(Refusal) {
         var leaving = try node(named: name)
         try requireOther(than: leaving, "remove")
+        if leaving.yieldsMajority { leaving.replacement = NodeID(0) }
         if let replacement {
             let other = try node(named: replacement)
             guard other.id != leaving.id, other.state == .serving else {
@@ -223,9 +230,19 @@ extension DirectoryState {
             }
             leaving.replacement = other.id
         }
+        try requireCopies(without: [leaving], named: name)
+        guard leaving.state != .leaving || replacement != nil else { return }
+        try requirePolicies(without: [leaving])
+        leaving.state = .leaving
+        change.put(leaving)
+        change.dependOnNodes()
+    }
+
+    /// Checks that the other nodes suffice for the copies of each tablet.
+    func requireCopies(without leaving: [Directory.Node], named name: String) throws(Refusal) {
         // Witnesses store no data, so only other nodes count.
-        let left = directory.nodes.count {
-            $0.state != .leaving && $0.id != leaving.id && !$0.isWitness
+        let left = directory.nodes.count { node in
+            node.state != .leaving && !node.isWitness && !leaving.contains { $0.id == node.id }
         }
         let most = directory.keyspaces.filter { !$0.isDropped && !$0.id.isSystem }.max {
             $0.replicas < $1.replicas
@@ -240,13 +257,10 @@ extension DirectoryState {
         guard left >= copies else {
             throw invalid(
                 "without \(name) there would be \(left) nodes, and tablets have \(copies) "
-                    + "copies: add a node first (tenon node invite)")
+                    + "copies: add a node first (tenon node invite)"
+                    + (left >= 3 ? ", or lower --replicas of keyspace \(most?.name ?? "")" : ""))
         }
-        guard leaving.state != .leaving || replacement != nil else { return }
-        try requirePolicies(without: leaving)
-        leaving.state = .leaving
-        change.put(leaving)
-        change.dependOnNodes()
+        try requireWorkingNodes(copies, without: leaving, named: name)
     }
 
     // MARK: Tablets
@@ -276,6 +290,13 @@ extension DirectoryState {
         }
         guard destination.state == .serving else {
             throw invalid("\(to) is \(destination.state.name): undrain it, or name another node")
+        }
+        guard !directory.repair.troubles(of: destination.id).contains(.full) else {
+            throw invalid("the disk of \(to) is full: name another node")
+        }
+        if let keyspace = directory.keyspace(tablet.keyspace), !keyspace.admits(destination) {
+            throw invalid(
+                "\(to) is outside the cities of \(keyspace.name) (--only-in): name another node")
         }
         let number =
             isPlanted(.replicaAddedUnderOldID)

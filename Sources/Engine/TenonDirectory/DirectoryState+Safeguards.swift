@@ -1,22 +1,26 @@
 package import TenonCore
 package import TenonWire
 
-/// Orders about life cycles, signatures and the two-person rule (Rules H1 to H3).
+/// Orders about life cycles, signatures and the two-person rule (Rules H1 to H5).
 extension DirectoryState {
     /// Carries out an order on the safeguards in `next`.
     func changeSafeguards(
         _ order: SafeguardOrder, by holder: Holder, at time: WallTime, _ next: inout Safeguards,
         _ change: inout DirectoryChange
     ) throws(Refusal) {
-        guard directory.logic.inForce >= .aging else {
-            throw invalid("safeguards need logic version 4: run `tenon upgrade finish`")
+        guard directory.logic.inForce >= order.logicVersion else {
+            throw invalid(
+                "safeguards need logic version \(order.logicVersion): run `tenon upgrade finish`")
         }
         switch order {
         case .setDefaultLifetime(let name, let lifetime):
             next[try keyspace(named: name).id].defaultLifetime = lifetime
-        case .hold(let name, let hold): try place(hold, on: keyspace(named: name), &next, &change)
+        case .hold(let name, let hold):
+            try place(hold, on: keyspace(named: name), at: time, &next, &change)
         case .release(let name, let hold):
-            next[try keyspace(named: name).id].holds.removeAll { $0 == hold }
+            let id = try keyspace(named: name).id
+            next[id].holds.removeAll { $0 == hold }
+            if next[id].holds.isEmpty { next[id].heldSince = .zero }
         case .requireSignatures(let name, let isRequired):
             next[try keyspace(named: name).id].requiresSignatures = isRequired
         case .setPersons(let names): try appoint(Set(names).sorted(), at: time, &next)
@@ -26,12 +30,39 @@ extension DirectoryState {
             }
             guard span <= Approval.lifetimeMax else { throw invalid("--for: give at most 7d") }
             try add(Approval(bind(action), by: person, until: time.later(by: span)), &next)
+            next.revokedPersons.removeAll { $0 == person }
         case .withdraw(let action): next.approvals.removeAll { action.covers($0.action) }
+        case .cover(let kind, let name): try cover(kind, in: name, &next)
+        case .breakGlass(let reason):
+            guard BreakGlass.isReason(reason) else { throw invalid("give a short --reason") }
+            next.endRule()
+        }
+    }
+
+    private func cover(_ kind: GuardedAction.Kind, in name: String, _ next: inout Safeguards)
+        throws(Refusal)
+    {
+        guard !next.persons.isEmpty else {
+            throw invalid("the two-person rule is off: run `tenon approval on` first")
+        }
+        switch kind {
+        case .prune: next.guardsPruning = true
+        case .deleteRange: next[try keyspace(named: name).id].guardsRangeDeletions = true
+        case .export:
+            let hasAgent = next.approvals.contains { $0.isStanding && $0.action.kind == .backup }
+            if let backup = directory.backups.first, !hasAgent {
+                throw invalid(
+                    "the backup \(backup.name) would stop: two persons must first run `tenon "
+                        + "approval give backup PRINCIPAL`")
+            }
+            next[try keyspace(named: name).id].guardsExports = true
+        default: throw invalid("the rule can be extended only to delete-range, export and prune")
         }
     }
 
     private func place(
-        _ hold: String, on keyspace: Directory.Keyspace, _ next: inout Safeguards,
+        _ hold: String, on keyspace: Directory.Keyspace, at time: WallTime,
+        _ next: inout Safeguards,
         _ change: inout DirectoryChange
     ) throws(Refusal) {
         try requireName(hold, of: "hold")
@@ -39,6 +70,9 @@ extension DirectoryState {
         let others = next[keyspace.id].holds.filter { $0 != hold }
         guard others.count < KeyspaceSafeguards.holdsMax else {
             throw invalid("\(keyspace.name) has \(others.count) holds: release one first")
+        }
+        if next[keyspace.id].holds.isEmpty, directory.logic.inForce >= .combining {
+            next[keyspace.id].heldSince = Timestamp(time)
         }
         next[keyspace.id].holds = (others + [hold]).sorted()
         // The hold must fail if a drop commits first.
@@ -56,12 +90,16 @@ extension DirectoryState {
         for person in persons where Rights(of: person, in: rules, at: time).duties.isEmpty {
             throw invalid("\(person) has no duty, and could not approve: see `tenon access grant`")
         }
-        (next.persons, next.approvals) = (persons, [])
+        next.endRule()
+        next.persons = persons
     }
 
     /// Checks the subject of an action, and returns the action with the number of its keyspace.
     private func bind(_ action: GuardedAction) throws(Refusal) -> GuardedAction {
         for argument in action.arguments { try requireName(argument, of: "subject") }
+        guard action.kind != .prune || action.keptTime != nil else {
+            throw invalid("give the agent's --keep, such as 30d")
+        }
         guard let name = action.keyspace else { return action }
         // A dropped keyspace still has keys to destroy.
         if action.kind == .destroy, let id = action.number {
@@ -94,7 +132,7 @@ extension DirectoryState {
         }
         next.approvals.append(approval)
         let places = next.approvals.indices.filter { next.approvals[$0].action == action }
-        guard action.kind == .backup, places.count >= 2 else { return }
+        guard action.kind.isStanding, places.count >= 2 else { return }
         for place in places { next.approvals[place].until = .never }
     }
 
@@ -107,6 +145,19 @@ extension DirectoryState {
             guard !$0.isStanding else { return false }
             return revoked == .client($0.person)
                 || Rights(of: $0.person, in: next, at: time).duties.isEmpty
+        }
+    }
+
+    /// Notes which persons may lack a valid certificate, for the warning of a lock-out.
+    func notePersons(in next: inout Safeguards, after order: AccessOrder) {
+        guard directory.logic.inForce >= .combining else { return }
+        switch order {
+        case .revokeCertificates(let revocation):
+            next.revokedPersons = next.persons.filter { [next] in
+                revocation.holder == .client($0) || next.revokedPersons.contains($0)
+            }
+        case .grant(let grant): next.revokedPersons.removeAll { $0 == grant.principal }
+        default: break
         }
     }
 
@@ -141,7 +192,7 @@ extension DirectoryState {
     {
         guard case .access(.safeguard(let order)) = order else { return }
         switch order {
-        case .approve, .withdraw:
+        case .approve, .withdraw, .cover:
             if !rules.safeguards.persons.isEmpty { _ = try rules.safeguards.person(of: actor) }
         case .setPersons([]): break
         case .setPersons, .requireSignatures(_, true):
@@ -156,7 +207,12 @@ extension DirectoryState {
         switch order {
         case .dropKeyspace(let name):
             return GuardedAction(.drop, name).bound(to: directory.keyspace(named: name)?.id)
+        case .alterKeyspace(let name, .lift):
+            return directory.keyspace(named: name)?.lift == nil ? GuardedAction(.lift, name) : nil
         case .key(.export): return GuardedAction(.exportKey)
+        case .key(.custody(.setRecipient(let recipient))):
+            return recipient.isSameKey(as: directory.custody.recipient)
+                || isPlanted(.recoveryKeyUnguarded) ? nil : GuardedAction(.exportKey)
         case .key(.destroy(let name, let id)):
             return directory.encryption?.isDestroyed(id) == true
                 ? nil : GuardedAction(.destroy, name).bound(to: id)

@@ -38,7 +38,14 @@ package struct DirectoryState {
     package init(
         _ records: some Sequence<(key: Bytes, value: StoredValue)>, at version: Timestamp
     ) throws(DecodingError) {
-        directory.version = version
+        try add(records)
+        finish(at: version)
+    }
+
+    /// Decodes the next pairs of tablet 1. The state is usable only after ``finish(at:)``.
+    package mutating func add(
+        _ records: some Sequence<(key: Bytes, value: StoredValue)>
+    ) throws(DecodingError) {
         for record in records {
             let key = try DirectoryKey(record.key)
             versions[key] = record.value.version
@@ -56,9 +63,12 @@ package struct DirectoryState {
             case .leftover: leftovers.append(try TabletDescriptor(from: &reader))
             case .split: splits.append(try TabletSplit(from: &reader))
             case .access: rules = try AccessRules(from: &reader)
+            case .repair: directory.repair = try RepairRecord(from: &reader)
             case .drills: directory.drills = try reader.list("drills", atMost: DrillRecord.keptMax)
             case .verification: directory.verification = try VerificationRecord(from: &reader)
+            case .comparison: directory.comparison = try ComparisonRecord(from: &reader)
             case .encryption: directory.encryption = try EncryptionPlan(from: &reader)
+            case .custody: directory.custody = try KeyCustody(from: &reader)
             case .logic: directory.logic = try ClusterLogic(from: &reader)
             case .backups:
                 directory.backups = try reader.list("backups", atMost: BackupRecord.keptMax)
@@ -69,12 +79,18 @@ package struct DirectoryState {
             }
             try reader.finish()
         }
+    }
+
+    /// Completes the state after the last call of ``add(_:)``.
+    package mutating func finish(at version: Timestamp) {
+        directory.version = version
         directory.drops = directory.keyspaces.filter(\.isDropped).map { [versions] in
             KeyspaceDrop(of: $0.id, at: versions[.keyspace($0.id)] ?? version)
         }
         directory.safeguards = rules.safeguards
         events.sort { $0.event.number < $1.event.number }
         directory.tablets.sort { ($0.keyspace, $0.lower) < ($1.keyspace, $1.lower) }
+        indexes.reserveCapacity(directory.tablets.count)
         for index in directory.tablets.indices { indexes[directory.tablets[index].id] = index }
         skipUsedNumbers()
     }
@@ -85,7 +101,8 @@ package struct DirectoryState {
         for node in directory.nodes { free.node = max(free.node, node.id.next) }
         // Nodes erase the keys of each keyspace that has the number of a destroyed one.
         let destroyed = directory.encryption?.destructions.map(\.keyspace) ?? []
-        for id in directory.keyspaces.map(\.id) + destroyed where !id.isSystem {
+        let dropped = directory.custody.dropped.map(\.keyspace)
+        for id in directory.keyspaces.map(\.id) + destroyed + dropped where !id.isSystem {
             free.keyspace = max(free.keyspace, id.next)
         }
         for id in (directory.tablets + leftovers).map(\.id) + splits.map(\.newTablet) {

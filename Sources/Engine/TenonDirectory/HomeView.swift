@@ -1,4 +1,5 @@
 package import TenonCore
+import TenonPlacement
 package import TenonWire
 
 /// The cities that should lead each tablet, from a copy of the directory.
@@ -6,7 +7,8 @@ package struct HomeView {
     /// The tablets whose keyspaces have preferred cities.
     private let tablets: [TabletID: TabletDescriptor]
     private let policies: [KeyspaceID: PlacementPolicy]
-    private let cities: [NodeID: String]
+    /// The sites of each node that may lead.
+    private let sites: [NodeID: [String]]
 
     /// - Complexity: O(nodes + keyspaces + tablets).
     package init(_ directory: Directory) {
@@ -19,26 +21,26 @@ package struct HomeView {
         for tablet in directory.tablets where policies[tablet.keyspace] != nil {
             tablets[tablet.id] = tablet
         }
-        var cities: [NodeID: String] = [:]
-        for node in directory.nodes where !policies.isEmpty {
-            // An unreadable locality counts as unknown.
-            cities[node.id] = (try? Locality(parsing: node.locality))?.name(at: "city")
+        var sites: [NodeID: [String]] = [:]
+        for node in directory.nodes where !policies.isEmpty && node.state == .serving {
+            sites[node.id] = node.sites
         }
         self.policies = policies
         self.tablets = tablets
-        self.cities = cities
+        self.sites = sites
     }
 
-    /// Whether another voter of the tablet is in a more preferred city than `node`.
+    /// Whether no keyspace has preferred cities.
+    package var isEmpty: Bool { policies.isEmpty }
+
+    /// Whether another voter of the tablet is in a more preferred site than `node`.
     package func isRemote(
         _ node: NodeID, _ id: TabletID, ignoring isLost: (NodeID) -> Bool = { _ in false }
     ) -> Bool {
         guard let tablet = tablets[id], let policy = policies[tablet.keyspace] else { return false }
         let home = policy.home(from: tablet.lower, to: tablet.upper)?.city
-        let order = [home].compactMap { $0 } + policy.failover
-        func rank(_ node: NodeID) -> Int {
-            cities[node].flatMap { order.firstIndex(of: $0) } ?? order.count
-        }
+        let preference = LeaderPreference(home: home, failover: policy.failover)
+        func rank(_ node: NodeID) -> Int { preference.rank(of: sites[node] ?? []) }
         let own = rank(node)
         return tablet.voters.contains { rank($0.node) < own && !isLost($0.node) }
     }

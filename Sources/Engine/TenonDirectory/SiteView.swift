@@ -17,8 +17,8 @@ package struct SiteView {
         var levels: [KeyspaceID: FailureLevel] = [:]
         for keyspace in directory.keyspaces { levels[keyspace.id] = keyspace.policy.survive }
         if directory.nodes.contains(where: \.isWitness) {
-            let nodes = directory.nodes.map { Placement.Node($0, isAlive: true) }
-            levels[.directory] = DirectoryController.directoryPolicy(nodes).survive
+            let goal = PlacementGoals(directory).system.survive
+            (levels[.directory], levels[.audit]) = (goal, goal)
             for level in FailureLevel.allCases {
                 sites[level] = SiteView.sites(of: directory.nodes, at: level)
             }

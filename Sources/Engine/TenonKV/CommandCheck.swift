@@ -60,6 +60,18 @@ extension StateMachine {
         let operation: Operation
         do throws(DecodingError) {
             header = try CommandHeader(from: &reader)
+            if header.kind == .transaction, command.count <= Limits.transactionBytesMax,
+                let checked = checkPlain(header, reader, in: bounds, origin)
+            {
+                return checked
+            }
+            if header.kind == .prepare, command.count <= Limits.commandBytesMax,
+                let checked = AdjustingPrepare.read(reader, after: header)?.check(
+                    header, in: bounds),
+                (try? check(header, origin)) != nil
+            {
+                return checked
+            }
             operation = try Operation(kind: header.kind, from: &reader)
             try reader.finish()
         } catch {
@@ -83,6 +95,19 @@ extension StateMachine {
             }
             if header.kind == .prepare, steps.deletesRange { checked.logicVersion = .combining }
         }
+        return checked
+    }
+
+    /// Checks a ``PlainTransaction``. Returns nil for other transactions, and instead of a refusal.
+    private static func checkPlain(
+        _ header: CommandHeader, _ body: ByteReader, in bounds: KeyInterval, _ origin: CommandOrigin
+    ) -> CheckedCommand? {
+        guard let plain = PlainTransaction(body), plain.isInside(bounds),
+            (try? check(header, origin)) != nil
+        else { return nil }
+        var checked = CheckedCommand(session: header.session, keysRead: [])
+        plain.appendReads(to: &checked.keysRead)
+        if plain.adjusts { checked.logicVersion = .aging }
         return checked
     }
 
@@ -125,10 +150,9 @@ extension StateMachine {
             for range in transaction.scanned where range.clipped(to: bounds) != range {
                 throw .outsideTablet(key: range.lower)
             }
-            for operations in [transaction.then, transaction.else] {
-                // A transaction contains no transactions, so the recursion ends here.
-                for operation in operations { try check(operation, in: bounds) }
-            }
+            // A transaction contains no transactions, so the recursion ends here.
+            for step in transaction.then { try check(step, in: bounds) }
+            for step in transaction.else { try check(step, in: bounds) }
         case .raiseHistoryFloor, .raiseRulesFloor, .raiseSessionFloor, .contentDigest, .expire,
             .step:
             break

@@ -18,6 +18,8 @@ struct LogWriter: Sendable {
     private(set) var use: SegmentUse
     /// The key of the active segment; nil if the segment is not encrypted.
     private var key: FileKey?
+    /// The source of random bits for nonces; nil while the batches must have version 2.
+    var maskSource: (any Keyring)?
     /// The content that the file of the active segment had before this use.
     private var remains = BlockSums()
     /// The sum of ``remains`` from ``offset`` on.
@@ -69,7 +71,10 @@ struct LogWriter: Sendable {
     var overheadBytes: Int { headerBytes + (key == nil ? 0 : KeyStamp.tagBytes) }
 
     /// Bytes of a header after its record list.
-    private var trailerBytes: Int { key == nil ? 4 : BatchHeader.keyFieldsBytes + 4 }
+    private var trailerBytes: Int {
+        guard key != nil else { return 4 }
+        return (maskSource == nil ? 0 : BatchHeader.maskBytes) + BatchHeader.keyFieldsBytes + 4
+    }
 
     /// Continues in a new use of a segment file.
     ///
@@ -151,10 +156,24 @@ struct LogWriter: Sendable {
         return .lz4
     }
 
-    private mutating func encryptBody() {
+    /// Returns the nonce mask for a batch whose content is final.
+    ///
+    /// A machine that resumes twice from a snapshot of its memory repeats the key and the batch
+    /// numbers. If it also repeats this mask, it encrypts the same content, which reveals nothing.
+    /// The low bits stay a counter, and the high bit avoids the nonce of the segment header.
+    private func drawNonceMask() -> UInt64 {
+        guard key != nil, let maskSource else { return 0 }
+        let random = maskSource.makeSalt()[..<8].reversed().reduce(UInt64(0)) {
+            $0 << 8 | UInt64($1)
+        }
+        let nonceCount = 2 * (segmentBytes / Block.bytes - 1)
+        return random << UInt64(Int.bitWidth - nonceCount.leadingZeroBitCount) | 1 << 63
+    }
+
+    private mutating func encryptBody(nonceMask: UInt64) {
         guard let key, buffer.count > headerBytes else { return }
         let sealed = key.sealer.seal(
-            Bytes(buffer.bytes)[headerBytes..<buffer.count], nonce: nextBatch.bodyNonce,
+            Bytes(buffer.bytes)[headerBytes..<buffer.count], nonce: nextBatch.bodyNonce ^ nonceMask,
             authenticating: Bytes())
         buffer.truncate(to: headerBytes)
         buffer.raw(sealed)
@@ -163,7 +182,8 @@ struct LogWriter: Sendable {
     private mutating func finishBatch(
         algorithm: BatchHeader.Algorithm, bodyBytes: Int, recordCount: Int
     ) -> PlannedWrite {
-        encryptBody()
+        let nonceMask = drawNonceMask()
+        encryptBody(nonceMask: nonceMask)
         if key != nil {
             restSum &-= remains.sum(from: offset, to: offset + Block.roundedUp(buffer.count))
         }
@@ -173,7 +193,7 @@ struct LogWriter: Sendable {
             recordCount: recordCount, previousChecksum: previousChecksum,
             bodyChecksum: CRC32C(buffer.bytes, in: headerBytes..<buffer.count).rawValue,
             previousDirectory: previousDirectory, checksum: 0, keyStamp: key?.stamp,
-            restSum: restSum)
+            restSum: restSum, nonceMask: nonceMask)
         previousChecksum = header.stamp(&buffer, key: key)
         buffer.raw(Bytes(sharing: Block.zeros, in: 0..<header.batchBytes - buffer.count))
         precondition(

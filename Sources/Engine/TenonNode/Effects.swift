@@ -118,6 +118,7 @@ package enum JobOutcome: Sendable {
     case scrubbed(bytes: Int)
     case freeSpace(bytes: Int)
     case rootKey(Result<RootKey, MasterKeyError>)
+    indirect case masterKeyChecked(MasterKeyCheck)
     case surveyed(FolderSurvey)
     case done
     case storeFailure(StoreError)

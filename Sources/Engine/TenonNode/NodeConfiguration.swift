@@ -104,6 +104,8 @@ package struct NodeConfiguration: Sendable {
     package var queueWait = TimeSpan.milliseconds(200)
     /// Whether entries are compressed on full lines. Their lengths then depend on their content.
     package var compressesLinks = false
+    /// Whether a busy leader sends in batches to the followers that its quorum does not need.
+    package var isThrifty = true
     /// The cost of the requests that may run at once however slow the node is, in small puts.
     package var admissionWindowMin = 2_048
     /// The number of requests per connection that may wait for an answer. The node refuses further
@@ -135,6 +137,10 @@ package struct NodeConfiguration: Sendable {
     package var scrubBytesPerSecond = 4 << 20
     /// The pause between two passes of the scrubber over the tables of a tablet.
     package var scrubInterval = TimeSpan.seconds(3_600)
+    /// The pause between two scheduled comparisons of all replicas; nil for none (Rule S5). The
+    /// value on the directory's leader counts.
+    package var comparisonInterval: TimeSpan? = standardComparisonInterval
+    package static let standardComparisonInterval = TimeSpan.days(7)
     /// The time between two full purges, which remove even the smallest garbage (Rule S13).
     package var fullPurgeInterval = TimeSpan.days(1)
     /// Bounds that decide the outcomes of writes. They belong to the logic version (Rule S6), so
@@ -148,6 +154,8 @@ package struct NodeConfiguration: Sendable {
     package var keyProvider: (any KeyProvider)?
     /// Bytes of events that may wait for the audit log. The node only counts further events.
     package var auditBytesMax = 64 << 20
+    /// The keyspaces that the node treats as held, because a recovery may have lost their holds.
+    package var assumedHolds: [String] = []
 
     /// The duration from which a request counts as a slow operation.
     package var slowBound = TimeSpan.milliseconds(100)
@@ -234,6 +242,10 @@ package struct NodeConfiguration: Sendable {
         }
         guard (.milliseconds(10)...TimeSpan.seconds(10)).contains(queueWait) else {
             throw NodeConfigurationError(setting: "queue-wait", problem: "give 10ms to 10s")
+        }
+        guard comparisonInterval.map(ComparisonRecord.intervals.contains) ?? true else {
+            throw NodeConfigurationError(
+                setting: "compare-every", problem: "give 1s to 365d, or never")
         }
         guard retention >= .milliseconds(100) else {
             throw NodeConfigurationError(setting: "retention", problem: "under 100 ms")

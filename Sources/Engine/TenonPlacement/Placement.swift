@@ -15,8 +15,11 @@ package struct Placement: Sendable {
         /// Whether the node may lead tablets. False for a drained node, a leaving node and a
         /// witness.
         package var mayLead: Bool
+        /// Whether each tablet should have a majority without this node (Rule G2).
+        package var yieldsMajority = false
         /// Whether the node was heard recently. An absent node gets no new replicas.
         package var isAlive: Bool
+        package var health = Health()
         /// The node that should take over the voters of this leaving node, or 0 for any node. The
         /// planner places learners without regard to this value.
         package var replacement: NodeID
@@ -44,7 +47,7 @@ package struct Placement: Sendable {
     package struct Policy: Hashable, Sendable {
         /// The largest loss that the tablet must survive.
         package var survive: FailureLevel
-        /// The city that should lead the tablet, or nil for any city.
+        /// The city or datacenter that should lead the tablet, or nil for any site.
         package var home: String?
         /// The cities that should lead if the home is lost, in this order.
         package var failover: [String]
@@ -54,6 +57,14 @@ package struct Placement: Sendable {
         /// Whether every city with nodes should have a copy of the data. A city without a voter
         /// then gets a learner.
         package var hasLocalReads: Bool
+        /// The only cities that may have replicas; empty if all cities may (Rule G3).
+        package var onlyIn: [String] = []
+        /// Whether the tablet gets fewer voters if only these survive the loss (Rule G1). False
+        /// during an upgrade, because an older planner would add the voters again.
+        package var putsSurvivalFirst = false
+        /// Whether an operator has lifted the acknowledgement rule (Rule C13). The voters stay
+        /// where the rule needs them.
+        package var isLifted = false
 
         package init(
             survive: FailureLevel = .node, home: String? = nil, failover: [String] = [],
@@ -98,6 +109,8 @@ package struct Placement: Sendable {
         /// Whether the members must not change now, because the tablet is being split. The leader
         /// may change.
         package var isHeld: Bool
+        /// Whether the cluster chooses the number of voters, as for the directory.
+        package var followsClusterSize = false
         package var policy: Policy
 
         package init(
@@ -176,6 +189,7 @@ package struct Placement: Sendable {
         history.note(tablets, now: now)
         var planner = Planner(self)
         planner.advanceThoseUnderWay(history, now: now)
+        planner.rescue(&history, now: now)
         planner.repair()
         planner.bringToPolicy(&history, now: now)
         planner.bringToAcknowledgement()
@@ -188,5 +202,14 @@ package struct Placement: Sendable {
         planner.sendLeadersHome(&history, now: now)
         planner.balanceLeaders(&history, now: now)
         return planner.steps
+    }
+}
+
+extension Placement.Tablet {
+    /// Whether the target would undo a lift, or drop the rule of the policy (Rule C13).
+    var hasOutdatedRule: Bool {
+        guard targetAcknowledgement == .majority else { return policy.isLifted }
+        return !policy.isLifted && !isJoint && acknowledgement != .majority
+            && acknowledgement.rule == policy.acknowledgement
     }
 }

@@ -6,7 +6,8 @@ extension Planner {
     /// limits do not matter, because an operator is waiting.
     mutating func transferFromNodesThatMayNotLead() {
         for place in tablets.indices {
-            guard let leader = node(tablets[place].leader), !leader.mayLead,
+            guard let leader = node(tablets[place].leader),
+                !leader.mayLead || leader.health.isInCrashLoop,
                 let to = bestLeader(for: tablets[place])
             else { continue }
             transfer(place, to: to)
@@ -91,7 +92,10 @@ extension Planner {
         func rank(_ place: Int) -> (Int, Int, Int) {
             (view.rank(of: place), leaderCounts[place], place)
         }
-        return able.min { rank($0) < rank($1) }
+        // A node in a crash loop takes over only from a node that must not lead (Rule R4).
+        let stable = able.filter { !nodes[$0].health.isInCrashLoop }
+        let isForced = stable.isEmpty && node(tablet.leader)?.mayLead == false
+        return (isForced ? able : stable).min { rank($0) < rank($1) }
     }
 
     /// Adds the step that transfers the leadership of a tablet to a node.

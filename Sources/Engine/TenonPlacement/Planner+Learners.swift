@@ -40,7 +40,7 @@ extension Planner {
     private func isSurplus(_ learner: Member, of tablet: Placement.Tablet) -> Bool {
         guard tablet.policy.hasLocalReads, !tablet.gone.contains(learner),
             let node = node(learner.node), node.keepsReplicas, !node.isWitness,
-            let city = node.city
+            let city = node.city, admits(node.id, tablet)
         else { return true }
         let earlier = tablet.targetLearners.prefix { $0 != learner }
         return (tablet.votersWithData + earlier).contains { self.node($0.node)?.city == city }
@@ -48,12 +48,14 @@ extension Planner {
 
     /// Drops a wanted learner that cannot exist. Either its replica number is used up, or its node
     /// has a voter that the directory did not know. A node has at most one replica of a tablet.
+    /// A learner outside the allowed cities must not exist either (Rule G3).
     ///
     /// - Returns: whether a learner was dropped.
     mutating func dropImpossibleLearner(_ place: Int) -> Bool {
         let tablet = tablets[place]
         let misplaced = tablet.targetLearners.first { learner in
             tablet.gone.contains(learner) || tablet.voters.contains { $0.node == learner.node }
+                || !admits(learner.node, tablet)
         }
         guard let misplaced else { return false }
         keepLearners(place, tablet.targetLearners.filter { $0 != misplaced })
@@ -70,7 +72,8 @@ extension Planner {
         guard tablet.policy.hasLocalReads else { return nil }
         let copies = tablet.votersWithData + tablet.targetLearners
         let served = Set(copies.compactMap { node($0.node)?.city })
-        return ableToCopy.compactMap { nodes[$0].city }.filter { !served.contains($0) }.min()
+        return ableToCopy.filter { admits(nodes[$0].id, tablet) }.compactMap { nodes[$0].city }
+            .filter { !served.contains($0) }.min()
     }
 
     /// Returns the node in `city` with the fewest replicas, among the nodes without a replica of
@@ -78,18 +81,20 @@ extension Planner {
     private func nodeForCopy(of tablet: Placement.Tablet, in city: String) -> Int? {
         let taken = (tablet.voters + tablet.targetLearners).map(\.node)
         return ableToCopy.filter { nodes[$0].city == city && !taken.contains(nodes[$0].id) }
-            .min { (replicaCounts[$0], $0) < (replicaCounts[$1], $1) }
+            .min { (burden($0), $0) < (burden($1), $1) }
     }
 
-    /// Replaces a learner whose node has been away for long by a learner on another node of the
+    /// Replaces a learner whose node is long away or nearly full by one on another node of the
     /// city. If the whole city is away, no client there needs a copy, and nothing happens.
     private mutating func replaceAbsentLearner(
         _ place: Int, _ history: inout MoveHistory, now: Instant
     ) {
         let tablet = tablets[place]
-        for learner in tablet.targetLearners where history.isLongAway(learner.node, now: now) {
-            guard let city = node(learner.node)?.city,
+        for learner in tablet.targetLearners {
+            guard let old = node(learner.node), let city = old.city,
+                old.health.losesVoters || history.isLongAway(old.id, now: now),
                 let node = nodeForCopy(of: tablet, in: city),
+                !old.isAlive || nodes[node].health.takesLoad,
                 history.beginLearnerMove(of: tablet.id, now: now)
             else { continue }
             return addLearner(place, on: node, insteadOf: learner)

@@ -19,6 +19,7 @@ struct Planner {
     let ableToTake: [Int]
     private let placesByID: [NodeID: Int]
     private var views: [Placement.Policy: PolicyLayout] = [:]
+    private var voterCounts: [Placement.Policy: [Int: Int]] = [:]
     private var leastCosts: [Placement.Policy: [Int: LayoutCost]] = [:]
 
     init(_ placement: Placement) {
@@ -28,7 +29,9 @@ struct Planner {
         replicaCounts = Array(repeating: 0, count: nodes.count)
         leaderCounts = replicaCounts
         isHandled = Array(repeating: false, count: tablets.count)
-        ableToTake = nodes.indices.filter { nodes[$0].keepsReplicas && nodes[$0].isAlive }
+        ableToTake = nodes.indices.filter {
+            nodes[$0].keepsReplicas && nodes[$0].isAlive && !nodes[$0].health.isFull
+        }
         placesByID = Dictionary(uniqueKeysWithValues: nodes.indices.map { (nodes[$0].id, $0) })
         for tablet in tablets {
             for member in tablet.wanted + tablet.targetLearners { count(member.node, 1) }
@@ -123,6 +126,9 @@ struct Planner {
                 // configuration. Raft ends a joint configuration by itself. The leader removes
                 // unwanted learners when it gets the current voters as the target.
                 retarget(place, tablet.voters, tablet.nextReplica)
+            } else if tablet.hasOutdatedRule {
+                let fits = tablet.policy.isLifted || mayHave(tablet.target, tablet)
+                retarget(place, fits ? tablet.target : tablet.voters, tablet.nextReplica)
             } else if tablet.target == tablet.voters, !tablet.isJoint,
                 tablet.learners == tablet.targetLearners,
                 tablet.targetAcknowledgement == tablet.acknowledgement
@@ -141,7 +147,7 @@ struct Planner {
 
     private func cannotCome(_ member: Member, to tablet: Placement.Tablet) -> Bool {
         guard !tablet.voters.contains(member) else { return false }
-        if tablet.gone.contains(member) { return true }
+        if tablet.gone.contains(member) || !admits(member.node, tablet) { return true }
         // The node already has a voter of this tablet, from an earlier target. The directory did
         // not know this voter when it chose the new replica. The new replica would replace the
         // voter.
@@ -153,10 +159,12 @@ struct Planner {
         let isLearner = tablet.learners.contains(member)
         let wasBefore = !isLearner && tablet.voters.contains { member.replica < $0.replica }
         if wasBefore, !isPlanted(.replicaAddedUnderOldID) { return true }
-        return node(member.node).map { !$0.isAlive || !$0.keepsReplicas } ?? true
+        return node(member.node).map { !$0.isAlive || !$0.keepsReplicas || $0.health.isFull }
+            ?? true
     }
 
-    private mutating func retarget(
+    /// Adds the step that gives a tablet a new target.
+    mutating func retarget(
         _ place: Int, _ target: [Member], _ nextReplica: ReplicaID
     ) {
         for member in tablets[place].wanted { count(member.node, -1) }
@@ -182,7 +190,8 @@ struct Planner {
     private func acknowledgement(
         of target: [Member], for tablet: Placement.Tablet
     ) -> Acknowledgement {
-        layout.acknowledgement(
+        if tablet.policy.isLifted { return .majority }
+        return layout.acknowledgement(
             of: target.map(\.node), asked: tablet.policy.acknowledgement,
             inForce: tablet.acknowledgement.rule) ?? tablet.acknowledgement
     }
@@ -195,9 +204,17 @@ struct Planner {
 
     /// Whether a tablet may have voters on `nodes`, by the same condition as ``mayHave(_:_:)``.
     func mayStand(on nodes: [NodeID], _ tablet: Placement.Tablet) -> Bool {
-        layout.acknowledgement(
-            of: nodes, asked: tablet.policy.acknowledgement,
-            inForce: tablet.acknowledgement.rule) != nil
+        nodes.allSatisfy { id in admits(id, tablet) || tablet.voters.contains { $0.node == id } }
+            && layout.acknowledgement(
+                of: nodes, asked: tablet.policy.acknowledgement,
+                inForce: tablet.acknowledgement.rule) != nil
+    }
+
+    /// Whether a node is in a city that may have replicas of a tablet (Rule G3).
+    func admits(_ id: NodeID, _ tablet: Placement.Tablet) -> Bool {
+        let cities = tablet.policy.onlyIn
+        return cities.isEmpty || isPlanted(.residencyIgnored)
+            || node(id)?.locality.name(at: "city").map(cities.contains) == true
     }
 
     // MARK: Repair
@@ -220,7 +237,7 @@ struct Planner {
     /// A round replaces at most one voter of a leaving node, so the tablet never has too few
     /// voters. Missing voters are added together, because an even number of voters survives no more
     /// losses than the next lower odd number.
-    private func repaired(
+    private mutating func repaired(
         _ tablet: Placement.Tablet, _ view: PolicyLayout
     ) -> (voters: [Member], nextReplica: ReplicaID)? {
         var target = tablet.voters.filter { node($0.node)?.keepsReplicas ?? false }
@@ -231,6 +248,7 @@ struct Planner {
         while target.count > wanted, let surplus = surplus(of: target, of: tablet, view) {
             target.removeAll { $0 == surplus }
         }
+        guard target.count < wanted || mayShrink(tablet, to: target, view) else { return nil }
         // If no node can replace a leaving voter, the voter stays. Fewer copies would be worse.
         var going = tablet.voters.filter { !(node($0.node)?.keepsReplicas ?? false) }
         going.removeLast(max(0, going.count - (wanted - target.count)))
@@ -254,15 +272,20 @@ struct Planner {
         target = (target + going).inOrder
         let isEven = target.count % 2 == 0 && target.count > tablet.voters.count
         guard target != tablet.voters, !target.isEmpty, !isEven else { return nil }
-        return (target, next)
+        return losesSurvival(tablet, growingTo: target, view) ? nil : (target, next)
     }
 
     /// Returns the right number of voters for a tablet. Nodes that are down count, because they
     /// will probably return.
-    private func votersWanted(_ tablet: Placement.Tablet) -> Int {
-        Placement.votersWanted(
-            tablet.replicas,
-            nodes: Placement.usable(nodes.filter(\.keepsReplicas).map(\.isWitness)))
+    private mutating func votersWanted(_ tablet: Placement.Tablet) -> Int {
+        let (policy, replicas) = (tablet.policy, tablet.replicas)
+        let count = voterCounts[policy]?[replicas] ?? layout.voterCount(replicas, under: policy)
+        voterCounts[policy, default: [:]][replicas] = count
+        guard !policy.onlyIn.isEmpty, count < tablet.voters.count else { return count }
+        // If the allowed cities have too few nodes, the tablet keeps its copies and waits for more.
+        let able = nodes.indices.filter { nodes[$0].keepsReplicas && admits(nodes[$0].id, tablet) }
+        let kept = Placement.votersWanted(replicas, nodes: tablet.voters.count)
+        return layout.usable(able) < kept ? kept : count
     }
 
     /// Returns the voter that the tablet can best do without. If several voters are equal, the
@@ -270,11 +293,12 @@ struct Planner {
     private func surplus(
         of voters: [Member], of tablet: Placement.Tablet, _ view: PolicyLayout
     ) -> Member? {
-        func rank(_ member: Member) -> (LayoutCost, Int, Int, UInt64) {
+        func rank(_ member: Member) -> (LayoutCost, Int, Int, Int, UInt64) {
             // If the rest is equal, the leader is the last choice, because its removal needs a
             // transfer.
             (
-                view.cost(of: places(voters.filter { $0 != member })), -load(member.node),
+                view.cost(of: places(voters.filter { $0 != member })), takesWrites(member) ? 1 : 0,
+                -load(member.node),
                 member.node == tablet.leader ? 1 : 0, UInt64.max - member.replica.rawValue
             )
         }
@@ -294,7 +318,9 @@ struct Planner {
         let replaced = leaving.flatMap { index(of: $0.id) }
         let misplaced = view.cost(of: taken).misplaced
         var able = ableToTake.filter { place in
-            guard !taken.contains(place), place != replaced else { return false }
+            guard !taken.contains(place), place != replaced, view.admits(place) else {
+                return false
+            }
             // A witness has no data, so a witness cannot replace a copy.
             if nodes[place].isWitness, let leaving, !leaving.isWitness { return false }
             return view.cost(of: taken + [place]).misplaced <= misplaced
@@ -306,7 +332,7 @@ struct Planner {
             return leaving.replacement
         }
         func rank(_ place: Int) -> (LayoutCost, Int, Int) {
-            (view.cost(of: taken + [place]), replicaCounts[place], place)
+            (view.cost(of: taken + [place]), burden(place), place)
         }
         return able.min { rank($0) < rank($1) }.map { nodes[$0].id }
     }
@@ -329,12 +355,13 @@ struct Planner {
             // of the time of a round.
             let least = leastCost(current.count, under: tablets[place].policy, view)
             if let least, view.cost(of: current) <= least { continue }
-            let better = view.exchange(in: current, for: ableToTake) { replicaCounts[$0] }
+            let better = view.exchange(in: current, for: ableToTake) { burden($0) }
             guard let better,
                 let leaving = current.first(where: { !better.contains($0) }),
                 let coming = better.first(where: { !current.contains($0) })
             else { continue }
             let isAtRisk = view.cost(of: current).isRiskier(than: view.cost(of: better))
+            guard isAtRisk || !nodes[coming].health.hasLowSpace else { continue }
             let (id, node) = (tablets[place].id, nodes[coming].id)
             exchange(place, nodes[leaving].id, for: node) {
                 isAtRisk || history.beginPolicyMove(of: id, to: node, now: moment)
@@ -400,6 +427,7 @@ struct Planner {
         guard tablet.isSettled, places(voters).count == voters.count else { return nil }
         let before = view.cost(of: places(voters))
         let down = voters.filter { !isAlive($0) }
+        if down.contains(where: { node($0.node)?.health.isExpectedBack == true }) { return nil }
         var best: (rank: (Int, Int, UInt64), from: NodeID, to: NodeID)?
         for member in down.isEmpty ? voters : down where member.node != staying {
             for place in ableToTake where !voters.contains(where: { $0.node == nodes[place].id }) {
@@ -408,7 +436,7 @@ struct Planner {
                     difference, member.node == tablet.leader ? 0 : 1, member.replica.rawValue
                 )
                 guard difference >= 2, best.map({ rank > $0.rank }) ?? true,
-                    evensOut(tablet, member.node, nodes[place].id)
+                    nodes[place].health.takesLoad, evensOut(tablet, member.node, nodes[place].id)
                 else { continue }
                 let others = places(voters.filter { $0 != member })
                 guard view.cost(of: others + [place]) <= before else { continue }

@@ -12,11 +12,14 @@ extension PlacementPolicy {
     /// - Throws: ``PolicyProblem`` for the first problem. If no placement survives the loss, the
     ///   message names a loss that the best placement does not survive.
     package func check(
-        replicas: Int, on nodes: [Placement.Node], names: (NodeID) -> String
+        replicas: Int, onlyIn: [String] = [], on nodes: [Placement.Node], names: (NodeID) -> String
     ) throws(PolicyProblem) {
         try checkHomes()
         try checkCities(of: nodes)
-        let layout = VoterLayout(nodes.filter(\.keepsReplicas))
+        var staying = try admitted(of: nodes.filter(\.keepsReplicas), onlyIn, replicas: replicas)
+        // A drain ends, so it makes no policy impossible.
+        for place in staying.indices { staying[place].yieldsMajority = false }
+        let layout = VoterLayout(staying)
         let count = Placement.votersWanted(
             replicas, nodes: Placement.usable(layout.nodes.map(\.isWitness)))
         try checkWitness(count, layout, names)
@@ -28,6 +31,36 @@ extension PlacementPolicy {
         }
         try PlacementPolicy.checkReach(policy, places, layout, names)
         try PlacementPolicy.checkAcknowledgement(policy, places, layout, names)
+    }
+
+    /// Returns the nodes in `cities`, which must suffice for the homes and the voters (Rule G3).
+    private func admitted(of nodes: [Placement.Node], _ cities: [String], replicas: Int)
+        throws(PolicyProblem) -> [Placement.Node]
+    {
+        guard !cities.isEmpty else { return nodes }
+        let option = "--only-in \(cities.joined(separator: ","))"
+        let known = Set(nodes.compactMap { $0.locality.name(at: "city") }).sorted()
+        if let city = cities.first(where: { !known.contains($0) }) {
+            throw PolicyProblem(
+                message:
+                    "\(option): no node is in a city \(city); `tenon node list` shows the cities")
+        }
+        for site in homes.map(\.city) + failover
+        where !cities.contains(LeaderPreference.city(of: site)) {
+            throw PolicyProblem(
+                message:
+                    "\(site) cannot lead with \(option): change --home and --then, or add the city")
+        }
+        let inside = nodes.filter { $0.locality.name(at: "city").map(cities.contains) == true }
+        let usable = Placement.usable(inside.map(\.isWitness))
+        let wanted = Placement.votersWanted(
+            replicas, nodes: Placement.usable(nodes.map(\.isWitness)))
+        guard usable >= wanted else {
+            throw PolicyProblem(
+                message: "\(option) has nodes for \(usable) of \(wanted) voters: add nodes or "
+                    + "cities, or give fewer --replicas")
+        }
+        return inside
     }
 
     private func checkHomes() throws(PolicyProblem) {
@@ -49,11 +82,11 @@ extension PlacementPolicy {
     }
 
     private func checkCities(of nodes: [Placement.Node]) throws(PolicyProblem) {
-        let known = Set(
-            nodes.filter { $0.keepsReplicas && !$0.isWitness }.compactMap {
-                $0.locality.name(at: "city")
-            })
-        for city in homes.map(\.city) + failover where !known.contains(city) {
+        let sites = nodes.filter {
+            $0.keepsReplicas && !$0.isWitness && $0.locality.name(at: "city") != nil
+        }.flatMap(\.locality.sites)
+        for city in homes.map(\.city) + failover where !sites.contains(city) {
+            let known = Set(sites.filter { $0.contains("/") == city.contains("/") })
             let list =
                 known.isEmpty
                 ? "no node's locality names a city (serve --locality city=…,dc=…)"
@@ -82,11 +115,15 @@ extension PlacementPolicy {
                     + "\(policy.survive.name) of every node: start "
                     + "\(unknown.joined(separator: ", ")) with --locality city=…,dc=…")
         }
+        let sites = policy.survive == .dc ? "datacenters" : "cities"
+        let remedy =
+            topology.domains(at: policy.survive).count < 3
+            ? "Nodes in three or more different \(sites) are needed"
+            : places.count < 3 ? "Three voters are needed" : "The smaller \(sites) need more nodes"
         throw PolicyProblem(
             message: "no placement survives the loss of any \(policy.survive.name): with the best "
                 + "one, voters \(list), the loss of \(loss.domain) leaves \(loss.left.count) and a "
-                + "majority is \(loss.majority). Nodes in three or more different "
-                + "\(policy.survive == .dc ? "datacenters" : "cities") are needed")
+                + "majority is \(loss.majority). \(remedy)")
     }
 
     /// Checks the acknowledgement rule, which may need a voter in another site (Rule C6). Writes
@@ -107,7 +144,7 @@ extension PlacementPolicy {
             "\(asked) acknowledges a write when a voter of another \(place) has it, too; with the "
             + "best placement, voters \(voters.map(names).joined(separator: ", ")), "
         let change =
-            "Add nodes in more \(level == .dc ? "datacenters" : "cities"), give more --replicas, or ask "
+            "Add nodes in more \(level == .dc ? "datacenters" : "cities"), or ask "
             + "for \(level == .city ? "--ack dc or --ack majority" : "--ack majority")"
         // A witness has no data, so its acknowledgement does not count (Rule C7).
         let domains = places.filter { !layout.nodes[$0].isWitness }.compactMap {

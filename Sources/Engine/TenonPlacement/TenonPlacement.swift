@@ -34,6 +34,7 @@
 // - The planner places at most one witness in a tablet, and never in its home (Rule C7).
 // - While four tablets that can commit change their members, the planner begins no other move
 //   (`Placement.concurrentMovesMax`). After five minutes, a change no longer counts.
+//   Only two replacements of dead voters may come on top.
 // - A move for the policy always lowers the `LayoutCost`, so voters do not move back and forth.
 //
 // ## Where to read first

@@ -15,6 +15,8 @@ package struct VoterLayout: Sendable {
     /// For each node, whether its replicas have no data (Rule C7).
     fileprivate let isWitness: [Bool]
     fileprivate let cityNames: [String]
+    /// For each node, the names of its city and its datacenter.
+    fileprivate let siteNames: [[String]]
     fileprivate static let unknown = -1
 
     package init(_ nodes: [Placement.Node]) {
@@ -34,6 +36,7 @@ package struct VoterLayout: Sendable {
         // If no node names a city, datacenters are told apart by their own names.
         let haveCities = cityNames.contains { !$0.isEmpty }
         self.cityNames = cityNames
+        siteNames = nodes.map(\.locality.sites)
         isWitness = nodes.map(\.isWitness)
         cities = numbers(cityNames)
         datacenters = numbers(names(haveCities ? ["city", "dc"] : ["dc"]))
@@ -41,16 +44,24 @@ package struct VoterLayout: Sendable {
 
     /// Returns the same nodes, ranked by a policy.
     ///
+    /// - Parameter ignoringDrains: whether to rank the nodes as if no site were drained.
     /// - Complexity: O(nodes · cities).
-    package func under(_ policy: Placement.Policy) -> PolicyLayout {
-        var order: [String] = []
-        for city in [policy.home].compactMap({ $0 }) + policy.failover where !order.contains(city) {
-            order.append(city)
-        }
-        let ranks = cityNames.map { order.firstIndex(of: $0) ?? order.count }
+    package func under(_ policy: Placement.Policy, ignoringDrains: Bool = false) -> PolicyLayout {
+        let preference = LeaderPreference(home: policy.home, failover: policy.failover)
+        let isOpen = policy.onlyIn.isEmpty || isPlanted(.residencyIgnored)
+        let hasDrains =
+            !ignoringDrains && nodes.contains(where: \.yieldsMajority)
+            && !isPlanted(.drainedMajorityStays)
         return PolicyLayout(
             layout: self, survive: policy.survive, acknowledgement: policy.acknowledgement,
-            home: policy.home, ranks: ranks)
+            home: policy.home, ranks: siteNames.map(preference.rank),
+            isAdmitted: cityNames.map { isOpen || policy.onlyIn.contains($0) }, hasDrains: hasDrains
+        )
+    }
+
+    /// Whether the locality of the node at `place` names its domain at `level`.
+    func isKnown(_ place: Int, at level: FailureLevel) -> Bool {
+        domains(at: level)[place] != VoterLayout.unknown
     }
 
     /// Returns, for each node, the number of its domain at `level`.
@@ -95,7 +106,7 @@ package struct VoterLayout: Sendable {
     /// - Parameter isAble: whether the node at an index may have a voter.
     package func highestLevel(_ count: Int, isAble: (Int) -> Bool) -> FailureLevel {
         FailureLevel.allCases.last { level in
-            let layout = under(Placement.Policy(survive: level))
+            let layout = under(Placement.Policy(survive: level), ignoringDrains: true)
             let best = layout.best(count, isAble: isAble) { _ in 0 }
             guard let best else { return false }
             let cost = layout.cost(of: best)
@@ -107,9 +118,13 @@ package struct VoterLayout: Sendable {
 /// The disadvantages of a set of voters under a policy. Lower is better. The fields are sorted by
 /// weight: a lower value in an earlier field outweighs all later fields.
 package struct LayoutCost: Comparable, Sendable {
+    /// Voters outside the cities that the policy allows (Rule G3).
+    package var outside = 0
     /// Witnesses that are not allowed (Rule C7). A witness must not be in the home or beside
     /// another witness, and needs at least two voters with data.
     package var misplaced = 0
+    /// Voters that must still leave the drained sites, so that the others can commit (Rule G2).
+    package var stranded = 0
     /// Voters above the safe number in each datacenter or city, added up. If the sum is 0, a
     /// majority remains after every loss that the policy must survive.
     package var exposed = 0
@@ -118,6 +133,9 @@ package struct LayoutCost: Comparable, Sendable {
     package var missingElsewhere = 0
     /// Witnesses. If another node can hold a copy, the copy is better.
     package var witnesses = 0
+    /// Voters above the safe number in each datacenter, if writes wait for two cities. In two
+    /// cities, such a policy often cannot promise every datacenter, but should survive most.
+    package var concentrated = 0
     /// The sum of the ranks of all voters (``PolicyLayout/rank(of:)``). 0 if all voters are at
     /// home.
     package var distance = 0
@@ -127,15 +145,18 @@ package struct LayoutCost: Comparable, Sendable {
     /// Whether these voters survive less than the voters of `other`. The remaining fields only
     /// compare locations.
     func isRiskier(than other: LayoutCost) -> Bool {
-        (exposed, missingElsewhere) > (other.exposed, other.missingElsewhere)
+        (outside, stranded, exposed, missingElsewhere)
+            > (other.outside, other.stranded, other.exposed, other.missingElsewhere)
+    }
+
+    private var duties: (Int, Int, Int, Int, Int) {
+        (outside, misplaced, stranded, exposed, missingElsewhere)
     }
 
     package static func < (one: LayoutCost, other: LayoutCost) -> Bool {
-        let head = (one.misplaced, one.exposed, one.missingElsewhere)
-        let otherHead = (other.misplaced, other.exposed, other.missingElsewhere)
-        guard head == otherHead else { return head < otherHead }
-        return (one.witnesses, one.distance, one.crowded)
-            < (other.witnesses, other.distance, other.crowded)
+        guard one.duties == other.duties else { return one.duties < other.duties }
+        return (one.witnesses, one.concentrated, one.distance, one.crowded)
+            < (other.witnesses, other.concentrated, other.distance, other.crowded)
     }
 }
 
@@ -146,6 +167,12 @@ package struct PolicyLayout: Sendable {
     fileprivate let acknowledgement: AcknowledgementRule
     fileprivate let home: String?
     fileprivate let ranks: [Int]
+    fileprivate let isAdmitted: [Bool]
+    /// Whether some nodes yield their majorities (Rule G2).
+    let hasDrains: Bool
+
+    /// Whether the node at `place` is in a city that may have replicas (Rule G3).
+    package func admits(_ place: Int) -> Bool { isAdmitted[place] }
 
     /// Returns the number of cities that should lead before the city of the node at `place`. 0 at
     /// home.
@@ -157,11 +184,16 @@ package struct PolicyLayout: Sendable {
     package func cost(of voters: [Int]) -> LayoutCost {
         var cost = LayoutCost()
         for voter in voters { cost.distance += ranks[voter] }
+        cost.outside = voters.count { !isAdmitted[$0] }
+        if hasDrains { cost.stranded = stranded(voters) }
         count(witnessesOf: voters, into: &cost)
         cost.missingElsewhere = missingElsewhere(voters)
         if isPlanted(.exposedLayoutAllowed) { return cost }
         // The number of voters that can be lost while a majority remains.
         let spare = (voters.count - 1) / 2
+        if acknowledgement == .city {
+            cost.concentrated = surplus(of: voters, over: spare, layout.datacenters)
+        }
         switch survive {
         case .node: return cost
         case .dc: cost.exposed = surplus(of: voters, over: spare, layout.datacenters)
@@ -169,6 +201,16 @@ package struct PolicyLayout: Sendable {
         }
         cost.crowded = surplus(of: voters, over: 1, layout.datacenters)
         return cost
+    }
+
+    /// Returns how many voters and sites a commit lacks without the drained sites.
+    private func stranded(_ voters: [Int]) -> Int {
+        let staying = voters.filter { !layout.nodes[$0].yieldsMajority }
+        let missing = max(0, voters.count / 2 + 1 - staying.count)
+        guard let level = acknowledgement.level else { return missing }
+        let sites = layout.domains(at: level)
+        return missing
+            + max(0, 2 - Set(staying.filter { !layout.isWitness[$0] }.map { sites[$0] }).count)
     }
 
     /// Returns how many voters in other sites are missing, for the loss of any voter and for every
@@ -203,7 +245,7 @@ package struct PolicyLayout: Sendable {
         cost.misplaced = witnesses.count - 1
         if voters.count - witnesses.count < 2 { cost.misplaced += 1 }
         guard let home else { return }
-        cost.misplaced += witnesses.count { layout.cityNames[$0] == home }
+        cost.misplaced += witnesses.count { layout.siteNames[$0].contains(home) }
     }
 
     /// Returns the number of voters above `bound` in each domain, added up. A voter in an unknown
@@ -230,7 +272,7 @@ package struct PolicyLayout: Sendable {
     package func best(
         _ count: Int, isAble: (Int) -> Bool, load: (Int) -> Int
     ) -> [Int]? {
-        let able = layout.nodes.indices.filter(isAble)
+        let able = layout.nodes.indices.filter { admits($0) && isAble($0) }
         guard able.count >= count else { return nil }
         var chosen: [Int] = []
         while chosen.count < count {
@@ -252,7 +294,7 @@ package struct PolicyLayout: Sendable {
         guard before > LayoutCost() else { return nil }
         var best: (cost: LayoutCost, load: Int, voters: [Int])?
         for (index, leaving) in voters.enumerated() {
-            for coming in able where !voters.contains(coming) {
+            for coming in able where admits(coming) && !voters.contains(coming) {
                 var changed = voters
                 changed[index] = coming
                 let cost = cost(of: changed)

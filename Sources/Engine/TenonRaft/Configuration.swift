@@ -27,6 +27,11 @@ extension Raft {
         /// over. A shorter bound moves leaders after every slow sync. A longer bound makes clients
         /// wait.
         package var stallBound = TimeSpan.milliseconds(500)
+        /// The longest time for which a busy leader leaves out the followers that its quorum does
+        /// not need. Zero sends everything to all followers at once.
+        package var spareDelay = TimeSpan.zero
+        /// A delay that spans several commits, and stays below the time of a slow sync.
+        package static let usualSpareDelay = TimeSpan.milliseconds(5)
         /// Bytes of entries in flight to one follower. A larger window keeps a long link busy. A
         /// smaller window limits the bytes that the leader repeats after a loss.
         package var windowBytesMax = 8 << 20

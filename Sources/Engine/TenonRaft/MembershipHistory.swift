@@ -25,6 +25,11 @@ struct MembershipHistory: Sendable {
     /// The index from which the configuration in force applies.
     var activeIndex: LogIndex { elements[elements.count - 1].index }
 
+    /// Whether the configuration in force has one set of voters, no learner and no witness.
+    var isPlain: Bool {
+        !active.isJoint && active.learners.isEmpty && !active.incoming.contains { $0.isWitness }
+    }
+
     mutating func append(_ membership: Membership, at index: LogIndex) {
         precondition(index > activeIndex, "configuration at \(index) after one at \(activeIndex)")
         elements.append(Element(index: index, membership: membership))

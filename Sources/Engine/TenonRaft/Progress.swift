@@ -74,6 +74,12 @@ struct Progress: Sendable {
     private(set) var hasLogBacklog = false
     /// Whether the follower's disk was slow at its newest answer.
     private(set) var isDiskSlow = false
+    /// Whether the last commit did not need this follower.
+    var isSpare = false
+    /// Whether the last confirmation of reads did not need this follower.
+    var isSpareForReads = false
+    /// Whether the leader's last attempt to send left no entry behind.
+    var wasCurrent = false
 
     init(member: Member, next: LogIndex, now: Instant) {
         self.member = member
@@ -83,6 +89,9 @@ struct Progress: Sendable {
     }
 
     var replica: ReplicaID { member.replica }
+
+    /// Whether new entries may wait for the end of a pause; see ``Thrift``.
+    var canWait: Bool { isSpare && wasCurrent && state == .replicate }
 
     /// The last index that the follower has. Before the first answer, the leader assumes that the
     /// follower has everything before ``next``.
@@ -148,9 +157,13 @@ struct Progress: Sendable {
         match = max(match, index)
         next = max(next, match.next)
         agreed(through: index)
-        let freed = inflight.prefix { $0.last <= match }
-        inflightBytes -= freed.reduce(0) { $0 + $1.bytes }
-        inflight.removeFirst(freed.count)
+        // A slice of the array would make the removal copy the array.
+        var count = 0
+        while count < inflight.count, inflight[count].last <= match {
+            inflightBytes -= inflight[count].bytes
+            count += 1
+        }
+        inflight.removeFirst(count)
     }
 
     /// Records that both logs are equal through `index`, on disk or not. This ends the probing.

@@ -1,7 +1,7 @@
 package import TenonCore
 
 /// The role of a replica in its group.
-package enum Role: UInt8, Sendable, Hashable {
+@usableFromInline package enum Role: UInt8, Sendable, Hashable {
     case follower
     /// Asks the other voters whether an election could succeed, before the term rises.
     case preCandidate

@@ -48,9 +48,9 @@ struct WriteTracker: Sendable {
         precondition(ticket <= lastIssued, "ticket \(ticket) persisted of \(lastIssued) issued")
         lastPersisted = max(lastPersisted, ticket)
         completedAt = now
-        let done = pending.prefix { $0.ticket <= ticket }
-        if let last = done.last { durable = max(durable, last.through) }
-        pending.removeFirst(done.count)
+        let count = pending.firstIndex { $0.ticket > ticket } ?? pending.count
+        if count > 0 { durable = max(durable, pending[count - 1].through) }
+        pending.removeFirst(count)
     }
 
     /// The time since which writes are in flight and none has ended; nil if no write is in flight.

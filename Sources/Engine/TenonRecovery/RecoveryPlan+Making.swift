@@ -58,7 +58,10 @@ extension RecoveryPlan {
         plan.torn = TornTransaction.all(
             in: plan, from: reports, standing: standing, vanished: survey.vanishedTablets(of: plan))
         plan.unchecked = survey.uncheckedTablets(of: plan)
-        if isCombining { survey.restoreDirectory(in: &plan) }
+        guard isCombining else { return plan }
+        survey.restoreDirectory(in: &plan)
+        let evidence = TwoSiteEvidence(reports: reports, directory: survey.directory)
+        plan.complete = evidence.completeTablets(of: plan)
         return plan
     }
 
@@ -105,7 +108,7 @@ private struct SurvivorSurvey {
     let survivors: [RecoveryPlan.Node]
     let missing: [RecoveryPlan.Node]
     /// The newest copy of the directory that a survivor saved.
-    private let directory: Directory
+    let directory: Directory
 
     /// The gap between the highest known number of a configuration and the new number.
     /// Configurations that only the lost nodes knew have numbers in this gap.
@@ -349,7 +352,7 @@ private struct SurvivorSurvey {
         let reported = reports.compactMap { report in
             report.directory.tablets.first { $0.id == id }?.configuration
         }
-        let highest = (known + reported).max() ?? .first
+        let highest = (known + reported + liftableNumbers(of: id)).max() ?? .first
         do throws(DecodingError) {
             return try Membership(
                 incoming: voters,
@@ -357,6 +360,15 @@ private struct SurvivorSurvey {
         } catch {
             throw .plannedWithDefect(id, error)
         }
+    }
+
+    /// A lift raises the number of a tablet above all numbers in its keyspace (Rule C13).
+    private func liftableNumbers(of id: TabletID) -> [Generation] {
+        guard
+            let keyspace = copies(of: id).newest.flatMap({ directory.keyspace($0.copy.keyspace) }),
+            keyspace.policy.acknowledgement != .majority
+        else { return [] }
+        return directory.tablets.filter { $0.keyspace == keyspace.id }.map(\.configuration)
     }
 
     /// Returns the description of a copy, with the entries that the recovery cuts.

@@ -40,6 +40,9 @@ package struct RecoveryPlan: Hashable, Sendable {
     package var directory: RestoredDirectory?
     /// Whether the recovered directory is known to list all survivors. This needs logic version 5.
     var listsAllSurvivors = false
+    /// The tablets that lose no acknowledged write, unless an operator has lifted their rule unknown
+    /// to the survivors (Rule C13). This needs logic version 5.
+    package var complete: [TabletID] = []
 
     /// The survivors without a copy of the recovered directory, which may be older than their join.
     package var possiblyUnlisted: [Node] {
@@ -165,7 +168,8 @@ package struct RecoveryPlan: Hashable, Sendable {
 ///     missing · tablet count 4 · tablets · abandoned count 4 · tablet 8… ·
 ///     new tablet count 4 · tablet 8… · torn count 4 · torn transactions ·
 ///     (unchecked count 4 · tablet 8…, if there are any or more follows) ·
-///     (lists all survivors 1 · (flag 1, directory), from logic version 5 on) · CRC-32C 4
+///     (lists all survivors 1 · (flag 1, directory), from logic version 5 on) ·
+///     (complete count 4 · tablet 8…, if there are any) · CRC-32C 4
 extension RecoveryPlan {
     private static let magic: UInt32 = 0x5052_4E54  // "TNRP"
     private static let formatVersion: UInt16 = 4
@@ -188,13 +192,14 @@ extension RecoveryPlan {
         writer.tablets(newTablets)
         writer.uint32(UInt32(torn.count))
         for transaction in torn { transaction.encode(to: &writer) }
-        let hasMore = listsAllSurvivors || directory != nil
+        let hasMore = listsAllSurvivors || directory != nil || !complete.isEmpty
         if !unchecked.isEmpty || hasMore { writer.tablets(unchecked) }
         if hasMore {
             writer.flag(listsAllSurvivors)
             writer.flag(directory != nil)
             directory?.encode(to: &writer)
         }
+        if !complete.isEmpty { writer.tablets(complete) }
         writer.uint32(CRC32C(writer.bytes).rawValue)
         return writer.take()
     }
@@ -223,6 +228,7 @@ extension RecoveryPlan {
             listsAllSurvivors = try reader.flag("lists all survivors")
             if try reader.flag("directory") { directory = try RestoredDirectory(from: &reader) }
         }
+        if !reader.isAtEnd { complete = try reader.tablets("complete") }
         try reader.finish()
         guard newEpoch > epoch else { throw .malformed("an epoch that does not rise") }
     }

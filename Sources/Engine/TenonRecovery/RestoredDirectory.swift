@@ -134,7 +134,9 @@ package struct RestoredDirectory: Hashable, Sendable {
             operations.append(.put(key: key.bytes, value: Bytes(writer.take()), condition: .none))
         }
         put(.logic, content.logic.encode)
+        if content.logic.inForce >= .combining { put(.repair, content.repair.encode) }
         if let encryption = content.encryption { put(.encryption, encryption.encode) }
+        if !content.custody.isEmpty { put(.custody, content.custody.encode) }
         for node in content.nodes { put(.node(node.id), node.encode) }
         for keyspace in content.keyspaces { put(.keyspace(keyspace.id), keyspace.encode) }
         for var tablet in content.tablets {

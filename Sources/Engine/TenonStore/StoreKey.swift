@@ -1,8 +1,9 @@
 internal import Glibc
-package import TenonCore
+public import TenonCore
 
 /// The key space of a key. Both spaces share the tables, and all system keys sort before all user
 /// keys.
+@usableFromInline
 package enum KeySpaceTag: UInt8, Sendable, Hashable, CaseIterable {
     /// Records of the state machine: the sessions (Rules S3 and F).
     case system = 0
@@ -15,26 +16,27 @@ package enum KeySpaceTag: UInt8, Sendable, Hashable, CaseIterable {
 /// The memtable and the table files use the *prefixed* form of a key: the tag byte of the space,
 /// then the bytes. This type saves callers the allocation of the prefixed form. Keys are ordered by
 /// space, then by bytes.
+@usableFromInline
 package struct StoreKey: Hashable, Comparable, Sendable, CustomStringConvertible {
-    package var space: KeySpaceTag
-    package var bytes: Bytes
+    @usableFromInline package var space: KeySpaceTag
+    @usableFromInline package var bytes: Bytes
 
-    package init(_ space: KeySpaceTag, _ bytes: Bytes) {
+    @inlinable package init(_ space: KeySpaceTag, _ bytes: Bytes) {
         self.space = space
         self.bytes = bytes
     }
 
     /// Returns a key in the user space.
-    package static func user(_ bytes: Bytes) -> StoreKey { StoreKey(.user, bytes) }
+    @inlinable package static func user(_ bytes: Bytes) -> StoreKey { StoreKey(.user, bytes) }
     /// Returns a key in the system space.
-    package static func system(_ bytes: Bytes) -> StoreKey { StoreKey(.system, bytes) }
+    @inlinable package static func system(_ bytes: Bytes) -> StoreKey { StoreKey(.system, bytes) }
 
-    package static func < (left: StoreKey, right: StoreKey) -> Bool {
+    @usableFromInline package static func < (left: StoreKey, right: StoreKey) -> Bool {
         guard left.space == right.space else { return left.space.rawValue < right.space.rawValue }
         return left.bytes < right.bytes
     }
 
-    package var description: String { "\(space)/\(bytes)" }
+    @usableFromInline package var description: String { "\(space)/\(bytes)" }
 
     /// Maximum length of a prefixed key, in bytes.
     static let prefixedBytesMax = 1 + Limits.keyBytesMax

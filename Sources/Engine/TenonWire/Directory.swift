@@ -24,9 +24,14 @@ package struct Directory: Hashable, Sendable {
     package var drills: [DrillRecord] = []
     /// The last result of `tenon verify`; nil if none is recorded.
     package var verification: VerificationRecord?
+    /// The scheduled comparison of replicas; nil before its first pass.
+    package var comparison: ComparisonRecord?
     package var logic = ClusterLogic(.first)
+    /// The settings and the progress of re-replication.
+    package var repair = RepairRecord()
     /// The plan for encryption at rest; nil while encryption is off.
     package var encryption: EncryptionPlan?
+    package var custody = KeyCustody()
     /// The records of backups, sorted by name.
     package var backups: [BackupRecord] = []
     /// The dropped keyspaces that are still listed, sorted by number.
@@ -94,8 +99,8 @@ package struct Directory: Hashable, Sendable {
     ///     cluster 16 · epoch 8 · member list digest 8 · version 8 · node count 4 · nodes ·
     ///     keyspace count 4 · keyspaces · tablet count 4 · tablets · drill count 4 · drills ·
     ///     logic versions 4 · later fields (backup count 4 · backups · drop count 4 · drops ·
-    ///     the options of each keyspace · safeguards · encryption · verification ·
-    ///     the other addresses of each node)
+    ///     the options of each keyspace · safeguards · encryption · verification · comparison ·
+    ///     the other addresses of each node · repair · the later part of the safeguards · custody)
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(cluster)
         writer.identifier(epoch)
@@ -120,11 +125,17 @@ package struct Directory: Hashable, Sendable {
             safeguards.encode(to: &$0)
             $0.flag(encryption != nil)
             encryption?.encode(to: &$0)
-            let hasAddresses = nodes.contains { !$0.otherAddresses.isEmpty }
-            guard verification != nil || hasAddresses else { return }
-            $0.flag(verification != nil)
+            let hasSafeguards = safeguards.hasLaterPart || !custody.isEmpty
+            let hasRepair = repair != RepairRecord() || hasSafeguards
+            let hasAddresses = hasRepair || nodes.contains { !$0.otherAddresses.isEmpty }
+            guard verification != nil || comparison != nil || hasAddresses else { return }
+            $0.uint8((verification == nil ? 0 : 1) | (comparison == nil ? 0 : 2))
             verification?.encode(to: &$0)
+            comparison?.encode(to: &$0)
             for node in nodes where hasAddresses { $0.list(node.otherAddresses) }
+            if hasRepair { repair.encode(to: &$0) }
+            if hasSafeguards { safeguards.encodeLaterPart(to: &$0) }
+            if !custody.isEmpty { custody.encode(to: &$0) }
         }
     }
 
@@ -160,11 +171,18 @@ package struct Directory: Hashable, Sendable {
         guard !later.isAtEnd else { return }
         if try later.flag("encryption") { encryption = try EncryptionPlan(from: &later) }
         guard !later.isAtEnd else { return }
-        if try later.flag("verified") { verification = try VerificationRecord(from: &later) }
+        let checks = try later.uint8()
+        guard checks < 4 else { throw .unknownKind(field: "checks", value: UInt64(checks)) }
+        if checks & 1 != 0 { verification = try VerificationRecord(from: &later) }
+        if checks & 2 != 0 { comparison = try ComparisonRecord(from: &later) }
         guard !later.isAtEnd else { return }
         for place in nodes.indices {
             nodes[place].otherAddresses = try later.list(
                 "addresses", atMost: Limits.addressesMax - 1)
         }
+        guard !later.isAtEnd else { return }
+        repair = try RepairRecord(from: &later)
+        if !later.isAtEnd { try safeguards.readLaterPart(from: &later) }
+        if !later.isAtEnd { custody = try KeyCustody(from: &later) }
     }
 }

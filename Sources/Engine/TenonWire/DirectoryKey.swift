@@ -23,10 +23,16 @@ package enum DirectoryKey: Hashable, Sendable {
     case event(UInt64)
     /// The list of ``DrillRecord``; missing before the first drill.
     case drills
+    /// The ``RepairRecord``; missing until it differs from its default.
+    case repair
     /// The ``VerificationRecord``; missing before the first `tenon verify`.
     case verification
+    /// The ``ComparisonRecord``; missing before the first scheduled comparison.
+    case comparison
     /// The ``EncryptionPlan``; missing while encryption is off.
     case encryption
+    /// The ``KeyCustody``; missing while it is empty.
+    case custody
     /// The ``ClusterLogic``; missing while the cluster has the first logic version.
     case logic
     /// The list of ``BackupRecord``; missing before the first backup.
@@ -37,8 +43,11 @@ package enum DirectoryKey: Hashable, Sendable {
         case .numbers: Bytes("numbers")
         case .access: Bytes("access")
         case .drills: Bytes("drills")
+        case .repair: Bytes("repair")
         case .verification: Bytes("verification")
+        case .comparison: Bytes("comparison")
         case .encryption: Bytes("encryption")
+        case .custody: Bytes("custody")
         case .logic: Bytes("logic")
         case .backups: Bytes("backups")
         case .event(let number): Bytes("event/" + DirectoryKey.decimal(number))
@@ -84,6 +93,7 @@ package enum DirectoryKey: Hashable, Sendable {
     /// The keys without a number.
     private static let singles = [
         DirectoryKey.numbers, .access, .drills, .logic, .backups, .encryption, .verification,
+        .repair, .custody, .comparison,
     ].map {
         (key: $0, bytes: $0.bytes)
     }

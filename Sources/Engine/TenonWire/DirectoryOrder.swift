@@ -16,12 +16,16 @@ package enum DirectoryOrder: Hashable, Sendable {
     /// Moves the node's replicas to other nodes, then deletes the node's record. The voters go to
     /// `replacement` where possible.
     case remove(node: String, replacement: String?)
+    /// Drains, undrains or removes all nodes of a site.
+    case site(SiteOrder)
     /// Creates a keyspace. Settings that are not given have their defaults.
     case createKeyspace(name: String, KeyspaceSettings)
     /// Changes a keyspace. Settings that are not given stay unchanged.
     case alterKeyspace(name: String, KeyspaceSettings)
     /// Removes a keyspace and its tablets.
     case dropKeyspace(name: String)
+    /// Changes the settings of re-replication.
+    case repair(RepairOrder)
     /// Moves a tablet's replica from one node to another.
     case moveReplica(TabletID, from: String, to: String)
     /// Splits a tablet. The new tablet begins at the key.
@@ -45,6 +49,10 @@ package enum DirectoryOrder: Hashable, Sendable {
 
     /// Layout: kind 1 · associated values in the order of the case.
     package func encode(to writer: inout ByteWriter) {
+        func nest(_ kind: UInt8, _ encode: (inout ByteWriter) -> Void) {
+            writer.uint8(kind)
+            encode(&writer)
+        }
         switch self {
         case .join(let name, let address, let locality, let folder, let isWitness):
             writer.uint8(1)
@@ -63,6 +71,7 @@ package enum DirectoryOrder: Hashable, Sendable {
             writer.uint8(4)
             writer.lengthPrefixed(node)
             writer.lengthPrefixed(replacement ?? "")
+        case .site(let order): nest(25, order.encode)
         case .createKeyspace(let name, let settings):
             writer.uint8(5)
             writer.lengthPrefixed(name)
@@ -74,6 +83,7 @@ package enum DirectoryOrder: Hashable, Sendable {
         case .dropKeyspace(let name):
             writer.uint8(6)
             writer.lengthPrefixed(name)
+        case .repair(let order): nest(20, order.encode)
         case .moveReplica(let tablet, let from, let to):
             writer.uint8(7)
             writer.identifier(tablet)
@@ -89,9 +99,7 @@ package enum DirectoryOrder: Hashable, Sendable {
         case .abandonTablet(let tablet):
             writer.uint8(41)
             writer.identifier(tablet)
-        case .access(let order):
-            writer.uint8(50)
-            order.encode(to: &writer)
+        case .access(let order): nest(50, order.encode)
         case .recordDrill(let record, let report):
             writer.uint8(report == nil ? 60 : 61)
             record.encode(to: &writer)
@@ -99,15 +107,11 @@ package enum DirectoryOrder: Hashable, Sendable {
         case .recordVerification(let record):
             writer.uint8(62)
             record.encode(to: &writer)
-        case .key(let order):
-            writer.uint8(95)
-            order.encode(to: &writer)
+        case .key(let order): nest(95, order.encode)
         case .raiseLogic(let version):
             writer.uint8(70)
             writer.identifier(version)
-        case .backup(let order):
-            writer.uint8(80)
-            order.encode(to: &writer)
+        case .backup(let order): nest(80, order.encode)
         }
     }
 
@@ -138,6 +142,8 @@ package enum DirectoryOrder: Hashable, Sendable {
         case 7:
             let tablet = try reader.identifier(TabletID.self)
             self = .moveReplica(tablet, from: try reader.name(), to: try reader.name())
+        case 20: self = .repair(try RepairOrder(from: &reader))
+        case 25: self = .site(try SiteOrder(from: &reader))
         case 40:
             let tablet = try reader.identifier(TabletID.self)
             self = .splitTablet(tablet, at: try reader.key())

@@ -37,7 +37,7 @@ extension Directory {
         /// The data folder with which the node joined; zero for a founder of the cluster.
         package var folder: FolderID
         /// The node that should get the voters of this leaving node; 0 lets the planner choose. The
-        /// planner always chooses the nodes for learners.
+        /// planner always chooses the nodes for learners. See also ``yieldsMajority``.
         package var replacement: NodeID
         /// Whether the node is a witness, whose replicas store no data (Rule C7). This never
         /// changes.

@@ -1,7 +1,7 @@
 package import TenonCore
 
 /// The kind of a frame. Clients and peers share the numbers, and a number is never reused.
-package enum FrameKind: UInt8, Sendable, Hashable {
+@usableFromInline package enum FrameKind: UInt8, Sendable, Hashable {
     /// Client → node: ``ClientHello``.
     case clientHello = 1
     /// Node → client: ``ServerWelcome``.
@@ -16,6 +16,10 @@ package enum FrameKind: UInt8, Sendable, Hashable {
     case tunnelRequest = 6
     /// Both directions: the next bytes of the connection inside a tunnel.
     case tunnelData = 7
+    /// Client → node, if the welcome allows it: ``RequestBatch``.
+    case requestBatch = 8
+    /// Node → client: ``AnswerBatch``.
+    case answerBatch = 9
     /// Peer → peer: ``PeerHello`` of the node that connects.
     case peerHello = 16
     /// Peer → peer: ``PeerHello`` of the node that accepts the connection.

@@ -89,8 +89,8 @@ package struct ClientHello: Hashable, Sendable {
 
 /// A node's answer to the hello of a client.
 ///
-/// Layout: version 2 · cluster id 16 · node 4 · epoch 8 · cluster time 8 · a byte 1, only if the
-/// node offers tunnels · fields of later versions, which this version ignores.
+/// Layout: version 2 · cluster id 16 · node 4 · epoch 8 · cluster time 8 · flags 1, unless they are 0
+/// (1 = tunnels, 2 = batches) · fields of later versions, which this version ignores.
 package struct ServerWelcome: Hashable, Sendable {
     /// The highest protocol version that both ends support. Both ends use this version from now on.
     package var version: UInt16
@@ -103,6 +103,8 @@ package struct ServerWelcome: Hashable, Sendable {
     package var clusterTime: Timestamp
     /// Whether the node accepts a ``TunnelRequest``.
     package var offersTunnels = false
+    /// Whether the node accepts a ``RequestBatch``.
+    package var offersBatches = false
 
     package init(
         version: UInt16, cluster: ClusterID, node: NodeID, epoch: Epoch, clusterTime: Timestamp
@@ -120,7 +122,8 @@ package struct ServerWelcome: Hashable, Sendable {
         writer.identifier(node)
         writer.identifier(epoch)
         writer.identifier(clusterTime)
-        if offersTunnels { writer.uint8(1) }
+        let flags: UInt8 = (offersTunnels ? 1 : 0) | (offersBatches ? 2 : 0)
+        if flags != 0 { writer.uint8(flags) }
     }
 
     package init(from body: Bytes) throws(DecodingError) {
@@ -130,7 +133,8 @@ package struct ServerWelcome: Hashable, Sendable {
         node = try reader.identifier(NodeID.self)
         epoch = try reader.identifier(Epoch.self)
         clusterTime = try reader.identifier(Timestamp.self)
-        if !reader.isAtEnd { offersTunnels = try reader.uint8() == 1 }
+        let flags = reader.isAtEnd ? 0 : try reader.uint8()
+        (offersTunnels, offersBatches) = (flags & 1 != 0, flags & 2 != 0)
     }
 }
 

@@ -19,7 +19,7 @@ package struct KeyspaceOptions: Hashable, Sendable {
 
     /// The settings that an order may change.
     package static let known: [Tag] = [
-        .rateMax, .bytesMax, .weight, .splitsByLoad, .restoring,
+        .rateMax, .bytesMax, .weight, .splitsByLoad, .restoring, .onlyIn,
     ]
 
     /// The size of the largest value, in bytes.
@@ -36,6 +36,8 @@ package struct KeyspaceOptions: Hashable, Sendable {
     /// The logic version that must be in force for an order with these options (Rule U1).
     package var logicVersion: LogicVersion {
         if self[.splitsByLoad] != nil || self[.restoring] != nil { return .combining }
+        if self[.lift] != nil { return .combining }
+        if self[.onlyIn] != nil { return .combining }
         return isEmpty ? .first : .aging
     }
 

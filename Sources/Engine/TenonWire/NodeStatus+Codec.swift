@@ -21,7 +21,7 @@ extension NodeStatus {
     ///     warnings (count 4) · audit tablet 8 · unready reasons (count 4) · release ·
     ///     HTTP origin · logic versions 4 · client protocol 2 ·
     ///     later fields: the space of the first tablets (count 4) · (flag 1, encryption) ·
-    ///     time ahead 8 · for each peer: rate 8, queue 8, full 1
+    ///     time ahead 8 · for each peer: rate 8, queue 8, full 1 · (flag 1, master key)
     func encode(to writer: inout ByteWriter) {
         writer.identifier(node)
         writer.lengthPrefixed(name)
@@ -60,6 +60,9 @@ extension NodeStatus {
                 $0.uint64(peer.queuedBytes)
                 $0.flag(peer.isFull)
             }
+            guard let masterKey else { return }
+            $0.flag(true)
+            masterKey.encode(to: &$0)
         }
     }
 
@@ -106,6 +109,8 @@ extension NodeStatus {
             peers[place].queuedBytes = try later.uint64()
             peers[place].isFull = try later.flag("full")
         }
+        guard !later.isAtEnd else { return }
+        if try later.flag("master key") { masterKey = try MasterKeyHealth(from: &later) }
     }
 }
 

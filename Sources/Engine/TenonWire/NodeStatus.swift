@@ -14,6 +14,8 @@ package struct NodeStatus: Hashable, Sendable {
     package var security = NodeStatus.insecure
     /// The progress of encryption at rest; nil if the node has no master key.
     package var encryption: EncryptionStatus?
+    /// Nil if the node has no master key, or if its program does not check the key.
+    package var masterKey: MasterKeyHealth?
     /// Problems with certificates, duties and the audit log, each with its remedy.
     package var warnings: [String] = []
     /// The reasons why a load balancer should not use the node; empty if the node is ready.

@@ -3,7 +3,7 @@ package import TenonCore
 /// The purpose of a connection between two nodes. A node opens a connection of each kind to every
 /// peer, and sends its messages there. The node receives messages on the connections that its peers
 /// open.
-package enum PeerStream: UInt8, Hashable, Sendable {
+@usableFromInline package enum PeerStream: UInt8, Hashable, Sendable {
     /// Consensus messages and other messages between nodes.
     case consensus = 1
     /// Snapshots, which have their own connection so that they never delay consensus.

@@ -6,7 +6,7 @@ package import TenonCore
 ///
 ///     epoch 8 · milliseconds until the deadline 4 · trace 28 · keyspace 4 · tablet 8 ·
 ///     generation 8
-package struct RequestHeader: Hashable, Sendable {
+@usableFromInline package struct RequestHeader: Hashable, Sendable {
     package var epoch: Epoch
     /// The time that the client still waits, counted from the moment when the node reads the
     /// request.
@@ -17,7 +17,7 @@ package struct RequestHeader: Hashable, Sendable {
     package var generation: Generation
 
     /// The size of an encoded header, in bytes.
-    package static let byteCount = 60
+    @inlinable package static var byteCount: Int { 60 }
 
     package init(
         epoch: Epoch, timeoutMilliseconds: UInt32, keyspace: KeyspaceID = .default,
@@ -130,11 +130,14 @@ extension RequestBody {
     /// The logic version that must be in force for this request (Rule U1).
     package var logicVersion: LogicVersion {
         switch self {
+        case .keys(.beginExport), .keys(.confirmExport), .direct(.key(.custody)): .combining
         case .keys, .direct(.key): .aging
         case .backup, .direct(.backup): .backups
+        case .direct(.repair): .combining
         case .compact, .lifetime: .aging
+        case .direct(.site): .combining
         case .direct(.recordDrill(_, .some)), .direct(.recordVerification): .combining
-        case .direct(.access(.safeguard)): .aging
+        case .direct(.access(.safeguard(let order))): order.logicVersion
         case .direct(.createKeyspace(_, let settings)), .direct(.alterKeyspace(_, let settings)):
             settings.options.logicVersion
         case .scan(let scan): scan.holdsHistory ? .first : .aging

@@ -47,5 +47,6 @@
 // - `Frame.swift`: the layout that all messages share.
 // - `Request.swift`: every request that a client can send.
 // - `Answer.swift`: every answer of a node.
+// - `RequestBatch.swift`: gets or puts that share a frame.
 // - `Refusal.swift`: the reasons of a refusal, and the right reaction to each.
 // - `DirectoryRecords.swift`: the records of nodes, keyspaces and tablets.

@@ -30,7 +30,8 @@ package struct TransactionRun: Sendable {
     package private(set) var prepares: [(participant: Participant, prepare: Prepare)] = []
     private let stepCounts: (then: Int, otherwise: Int)
     private var votes: [Vote] = []
-    private var unanswered: [TabletID] = []
+    /// One bit for each of ``prepares`` that has no outcome yet.
+    private var unanswered: UInt64 = 0
 
     /// Divides a transaction whose keys lie in at least two tablets.
     ///
@@ -69,9 +70,9 @@ package struct TransactionRun: Sendable {
             throw .tooManyTablets(prepares.count)
         }
         guard prepares.count >= 2 else { throw .noTablet }
-        let participants = prepares.map(\.participant)
+        let participants = prepares.indices.map { prepares[$0].participant }
         for place in prepares.indices { prepares[place].prepare.participants = participants }
-        unanswered = participants.map(\.tablet)
+        unanswered = (1 << prepares.count) - 1
     }
 
     private mutating func add(
@@ -106,8 +107,9 @@ package struct TransactionRun: Sendable {
     ///
     /// - Returns: the end of the attempt; nil while it depends on other tablets.
     package mutating func take(_ outcome: Outcome, from tablet: TabletID) -> Ending? {
-        guard let index = unanswered.firstIndex(of: tablet) else { return nil }
-        unanswered.remove(at: index)
+        let place = prepares.indices.first { prepares[$0].participant.tablet == tablet }
+        guard let place, unanswered & (1 << place) != 0 else { return nil }
+        unanswered ^= 1 << place
         switch outcome {
         case .declined: return .lost
         case .refused(let reason): return .refused(reason: reason)
@@ -118,13 +120,14 @@ package struct TransactionRun: Sendable {
             if votes.contains(where: { $0.participantsDigest != vote.participantsDigest }) {
                 return .lost
             }
+            votes.reserveCapacity(prepares.count)
             votes.append(vote)
             if vote.isWhole || voterCount == vote.participantCount {
                 return TransactionRun.commit(votes, beginningWith: vote.decision, stepCounts)
             }
         default: break
         }
-        guard unanswered.isEmpty else { return nil }
+        guard unanswered == 0 else { return nil }
         // The keys of the missing voter are in a tablet that repeats another vote, and so casts none.
         return votes.count == prepares.count && votes.allSatisfy(\.survivesMerges)
             ? .lost : .unknown

@@ -14,6 +14,8 @@ package final class KeyspaceTransfer {
     private let rows: any RowStore
     private var store: RevisionStore
     private var tenure: Tenure?
+    /// The last tenure, also after a failed write.
+    private var claim: Tenure?
     /// The caller's note of its progress; empty at first. Gateways leave it alone.
     package private(set) var checkpoint = Bytes()
     /// Whether gateways serve nothing.
@@ -74,8 +76,17 @@ package final class KeyspaceTransfer {
         guard revision < self.revision else { return [] }
         guard revision + 1 >= store.head.firstWatchable else { throw EtcdError.compacted }
         try await refresh()
-        return try await EventFilter(span: .all())
-            .read(from: revision + 1, in: store, AnswerMeter()).events
+        let cursor = LogSection.Cursor(filter: EventFilter(span: .all()), next: revision + 1)
+        let found = try await LogSection(from: cursor.next, in: store).read([cursor], in: store)
+        guard let events = found[cursor]?.events else { throw EtcdError.answerTooLarge }
+        return events
+    }
+
+    /// Keeps the shown version readable. Nodes do so for an unfinished scan, and the scan of a
+    /// page may have reached its end long before the reader has.
+    func holdVersion() async throws {
+        _ = try await rows.scan(
+            from: RowKey.head.prefix, to: RowKey.value.end, limit: 1, at: store.view.version)
     }
 
     /// Moves on to a recent version of a closed keyspace, because old versions expire.
@@ -90,6 +101,26 @@ package final class KeyspaceTransfer {
         adopt(try await Tenure(claiming: rows, as: .migration, if: .none))
         isClosed = true
         checkpoint = try await store.view.row(RowKey.checkpoint.prefix)
+    }
+
+    /// Whether no other process has taken the keyspace since ``close()``. Otherwise, the transfer
+    /// shows a new snapshot.
+    package func isStillOwner() async throws -> Bool {
+        do {
+            try await claim?.confirmOwner()
+            return claim != nil
+        } catch let problem as KeyspaceProblem where problem == .replaced {
+            let new = try await KeyspaceTransfer(rows)
+            (store, checkpoint, isClosed, tenure) = (new.store, new.checkpoint, new.isClosed, nil)
+            return false
+        }
+    }
+
+    /// Continues after a failed write. Unlike ``close()``, it takes the keyspace from nobody.
+    package func resume() async throws {
+        guard tenure == nil, var held = claim else { return }
+        try await held.beginTerm()
+        adopt(held)
     }
 
     /// Adds keys of a snapshot. Its revision becomes the current and the compacted one.
@@ -137,7 +168,7 @@ package final class KeyspaceTransfer {
     /// Deletes all keys, their history, the leases and the checkpoint.
     package func erase() async throws {
         var tenure = try takeTenure()
-        let kinds: [RowKey] = [.checkpoint, .lease, .attachment, .record, .log, .value]
+        let kinds: [RowKey] = [.checkpoint, .lease, .attachment, .record, .log, .value, .quiet]
         let old = tenure.head
         try await tenure.write(
             kinds.map { .deleteRange(from: $0.prefix, to: $0.end) },
@@ -157,7 +188,7 @@ package final class KeyspaceTransfer {
 
     private func adopt(_ new: Tenure) {
         let view = RowView(rows, at: new.version, cacheBytesMax: ExecutorSettings().cacheBytesMax)
-        (tenure, store) = (new, RevisionStore(view, new.head))
+        (tenure, claim, store) = (new, new, RevisionStore(view, new.head))
     }
 
     private func takeTenure() throws -> Tenure {

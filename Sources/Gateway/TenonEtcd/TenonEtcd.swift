@@ -24,7 +24,12 @@
 package struct EtcdError: Error, Hashable, CustomStringConvertible {
     /// The status codes of gRPC.
     package enum Code: Int, Sendable {
+        /// The regular end of a stream.
+        case ok = 0
+        case cancelled = 1
+        case unknown = 2
         case invalidArgument = 3
+        case deadlineExceeded = 4
         case notFound = 5
         case permissionDenied = 7
         case resourceExhausted = 8
@@ -61,7 +66,7 @@ package struct EtcdError: Error, Hashable, CustomStringConvertible {
     static let leaseNotFound = etcd(.notFound, "requested lease not found")
     static let leaseExists = etcd(.failedPrecondition, "lease already exists")
     static let leaseTooLong = etcd(.outOfRange, "too large lease TTL")
-    static let leaderChanged = etcd(.unavailable, "leader changed")
+    package static let leaderChanged = etcd(.unavailable, "leader changed")
     package static let timedOut = etcd(.unavailable, "request timed out")
     package static let tooLarge = etcd(.invalidArgument, "request is too large")
     package static let tooManyRequests = etcd(.resourceExhausted, "too many requests")
@@ -72,6 +77,9 @@ package struct EtcdError: Error, Hashable, CustomStringConvertible {
     package static let wrongPassword = etcd(
         .invalidArgument, "authentication failed, invalid user ID or password")
 
+    package static let deadlineExceeded = EtcdError(.deadlineExceeded, "context deadline exceeded")
+    static let valueTooLarge = EtcdError(
+        .invalidArgument, "tenon: a value exceeds \(Tenure.partBytesMax) bytes: store it in parts")
     static let answerTooLarge = EtcdError(
         .resourceExhausted,
         "tenon: the answer exceeds \(EtcdLimits.answerBytesMax >> 20) MiB: ask for fewer keys")
@@ -85,19 +93,14 @@ package struct KeyspaceProblem: Error, Hashable, CustomStringConvertible {
 
     init(_ description: String) { self.description = description }
 
-    static let replaced = KeyspaceProblem("another gateway or a migration has taken the keyspace")
+    package static let replaced = KeyspaceProblem(
+        "another gateway or a migration has taken the keyspace")
     static let missingRow = KeyspaceProblem(
         "a row of the gateway is missing: restore the keyspace, and let only gateways write to it")
 }
 
 /// The bounds of calls.
 package enum EtcdLimits {
-    /// The largest request that writes, as in etcd.
-    static let writeBytesMax = 1_536 << 10
-    /// The largest message of a client, as in etcd.
-    package static let messageBytesMax = 2 << 20
-    /// The most comparisons or operations in one list of a transaction, as in etcd.
-    static let operationsMax = 128
     /// The longest key. With its prefix, it fits into a key of Tenon.
     static let keyBytesMax = 63 << 10
     /// The most memory for the keys and values of one answer.

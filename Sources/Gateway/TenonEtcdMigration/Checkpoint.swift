@@ -21,6 +21,9 @@ package struct Checkpoint: Codable, Equatable, Sendable {
     /// Returns nil if the keyspace was never part of a migration.
     package static func read(from keyspace: KeyspaceTransfer) throws -> Checkpoint? {
         guard !keyspace.checkpoint.isEmpty else { return nil }
+        guard !SnapshotRestore.isIncomplete(in: keyspace) else {
+            throw MigrationError.refused("a restore is incomplete: repeat `snapshot restore`")
+        }
         guard
             let found = try? JSONDecoder().decode(Self.self, from: Data(keyspace.checkpoint.array))
         else {

@@ -1,6 +1,6 @@
 import FoundationEssentials
 package import TenonCore
-import TenonEtcd
+package import TenonEtcd
 import TenonEtcdMessages
 
 /// The result of comparing every key of etcd with the keyspace.
@@ -13,6 +13,8 @@ package struct Comparison: Sendable {
     package private(set) var differences: Int = 0
     /// The first of these keys.
     package private(set) var examples: [Bytes] = []
+    /// The key with the largest put, and the size of that request.
+    private(set) var largest: (key: Data, bytes: Int) = (Data(), 0)
 
     /// Brings the copy up to date, and compares values, revisions, counts of changes and leases.
     package init(_ migration: Migration) async throws {
@@ -29,10 +31,32 @@ package struct Comparison: Sendable {
         while let pair = try await pairs.next() {
             if keys % 1_000 == 0 { migration.report("compared \(keys) keys") }
             keys += 1
+            if let bytes = pair.etcd?.putBytes, bytes > largest.bytes {
+                largest = (pair.key, bytes)
+            }
             if isEqual(pair) { continue }
             differences += 1
             if examples.count < Self.examplesMax { examples.append(Bytes(Array(pair.key))) }
         }
+    }
+
+    /// Returns why gateways with these limits would refuse writes that etcd takes; nil if none.
+    package func excess(over limits: RequestLimits, _ migration: Migration) async throws -> String?
+    {
+        var found: [String] = []
+        if largest.bytes > limits.writeBytesMax {
+            found.append(
+                "a put of \(Bytes(Array(largest.key))) has \(largest.bytes) bytes, more than "
+                    + "--max-request-bytes \(limits.writeBytesMax)")
+        }
+        let canRise = limits.operationsMax < RequestLimits.operationsRange.upperBound
+        if canRise, try await migration.etcd.takes(operations: limits.operationsMax + 1) {
+            found.append(
+                "etcd takes longer transactions than --max-txn-ops \(limits.operationsMax)")
+        }
+        guard !found.isEmpty else { return nil }
+        return found.joined(separator: ", and ")
+            + ": give etcd's limits to `tenon-gateway serve` and to this command"
     }
 
     /// The result in one line.

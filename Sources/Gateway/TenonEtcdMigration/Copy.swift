@@ -22,14 +22,6 @@ package struct Copy {
         try await migration.keyspace.setLeases(migration.etcd.leases())
     }
 
-    /// Applies etcd's changes until the task is cancelled, or another step takes the keyspace.
-    package func follow() async throws {
-        while true {
-            try await catchUp()
-            try await Task.sleep(for: .milliseconds(200))
-        }
-    }
-
     private func begin(restart: Bool) async throws {
         let keyspace = migration.keyspace
         if try Checkpoint.read(from: keyspace) == nil {
@@ -83,7 +75,9 @@ package struct Copy {
             ($0.startRevision, $0.fragment) = (keyspace.revision + 1, true)
         }
         var held: [EtcdEvent] = []
-        try await migration.etcd.connection.exchange("Watch/Watch", request, staysOpen: true) {
+        try await migration.etcd.connection.current.exchange(
+            "Watch/Watch", request, staysOpen: true
+        ) {
             (answer: EtcdWatchResponse) in
             guard answer.compactRevision == 0 else { throw MigrationError.compacted }
             guard !answer.canceled else { throw MigrationError.etcd(answer.cancelReason) }

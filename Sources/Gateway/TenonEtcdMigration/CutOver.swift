@@ -1,25 +1,26 @@
-import TenonEtcd
+package import TenonEtcd
 import TenonEtcdMessages
 
-/// Lets gateways serve the copy, once it equals an etcd that gets no more writes.
+/// Lets gateways serve the copy, once it equals an etcd that gets no more writes or renewals.
 package struct CutOver {
     private let migration: Migration
+    private let limits: RequestLimits
 
-    /// Changes nothing yet.
-    package init(_ migration: Migration) { self.migration = migration }
+    /// Changes nothing yet. `limits` are those with which the gateways will run.
+    package init(_ migration: Migration, _ limits: RequestLimits) {
+        (self.migration, self.limits) = (migration, limits)
+    }
 
     /// Refuses unless etcd stays unchanged from `quiet` before the comparison until its end.
     /// With `fences`, etcd refuses puts afterwards, so a forgotten client notices the move.
     package func run(quiet: Duration, fences: Bool) async throws {
-        let (etcd, keyspace) = (migration.etcd, migration.keyspace)
+        let keyspace = migration.keyspace
         var checkpoint = try await migration.checkpoint(in: .following, .serving)
         if checkpoint.phase == .serving {
             guard keyspace.isClosed else { return }
             try await migration.claim()
         } else {
-            try await etcd.renewing(etcd.leases()) {
-                try await verify(quiet: quiet, fences: fences)
-            }
+            try await verify(quiet: quiet, fences: fences)
             (checkpoint.phase, checkpoint.revision) = (.serving, keyspace.revision)
         }
         try await keyspace.release(revision: keyspace.revision, checkpoint: checkpoint.encoded())
@@ -29,19 +30,47 @@ package struct CutOver {
         let etcd = migration.etcd
         let revision = try await etcd.header().revision
         migration.report("waiting whether etcd stays at revision \(revision)")
-        try await Task.sleep(for: quiet)
-        try await requireUnchanged(since: revision)
+        let observer = try await LeaseObserver(etcd)
+        try await wait(quiet, at: revision, observer)
+        async let observation: Void = observer.run()
         let comparison = try await Comparison(migration)
         guard comparison.differences == 0 else {
             throw MigrationError.refused("\(comparison.summary): run `migrate copy --restart`")
         }
+        if let excess = try await comparison.excess(over: limits, migration) {
+            throw MigrationError.refused(excess)
+        }
         do {
             if fences { try await etcd.setFenced(true) }
-            try await migration.keyspace.setLeases(etcd.leases())
+            let leases = try await etcd.leases()
+            try await migration.keyspace.setLeases(leases)
+            await observer.stop()
+            try await observation
+            try await observer.requireKnown(leases)
             try await requireUnchanged(since: revision)
         } catch {
             if fences { try await etcd.setFenced(false) }
             throw error
+        }
+        let doubtful = await observer.doubtfulCount
+        guard doubtful > 0 else { return }
+        migration.report(
+            "note: \(doubtful) long leases got no renewal meanwhile, but a client may renew them "
+                + "more rarely: stop etcd to be sure")
+    }
+
+    /// Waits for `quiet`, and until the leases have shown that they have no clients.
+    private func wait(_ quiet: Duration, at revision: Int64, _ observer: LeaseObserver) async throws
+    {
+        let end = ContinuousClock.now + quiet
+        while true {
+            try await observer.look()
+            try await requireUnchanged(since: revision)
+            if .now >= end {
+                guard let seconds = await observer.secondsLeft else { return }
+                migration.report("waiting \(seconds) s more whether a client renews a lease")
+            }
+            try await Task.sleep(for: LeaseObserver.pause)
         }
     }
 

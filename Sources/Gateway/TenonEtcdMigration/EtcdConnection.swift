@@ -56,6 +56,7 @@ package struct EtcdConnection: Sendable {
 
     /// Makes all later calls as this user of etcd.
     package mutating func authenticate(user: String, password: String) async throws {
+        headers.remove(name: "token")
         let request = EtcdAuthenticateRequest.with { ($0.name, $0.password) = (user, password) }
         let answer: EtcdAuthenticateResponse = try await call("Auth/Authenticate", request)
         headers.add(name: "token", value: answer.token)
@@ -160,6 +161,7 @@ package struct EtcdConnection: Sendable {
         guard let code = headers.first(name: "grpc-status") else { return false }
         guard code != "0" else { return true }
         let text = headers.first(name: "grpc-message") ?? "gRPC status \(code)"
+        guard code != "14" else { throw MigrationError.unreachable(text.debugDescription) }
         throw text.hasSuffix("has been compacted") ? MigrationError.compacted : .etcd(text)
     }
 }

@@ -10,7 +10,7 @@ package struct Migration {
 
     /// Changes nothing yet.
     package init(
-        etcd: EtcdConnection, keyspace: KeyspaceTransfer, report: @escaping (String) -> Void
+        etcd: EtcdSession, keyspace: KeyspaceTransfer, report: @escaping (String) -> Void
     ) {
         (self.etcd, self.keyspace, self.report) = (RemoteEtcd(connection: etcd), keyspace, report)
     }

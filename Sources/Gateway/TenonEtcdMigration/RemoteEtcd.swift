@@ -12,7 +12,7 @@ struct RemoteEtcd: Sendable {
     /// The owner of the fence's alarm: "tenon" in ASCII. So the alarms of real members stay.
     private static let fenceMember: UInt64 = 0x74_65_6E_6F_6E
 
-    let connection: EtcdConnection
+    let connection: EtcdSession
 
     /// Reads the identity and the current revision, linearizably.
     func header() async throws -> EtcdResponseHeader {
@@ -54,11 +54,33 @@ struct RemoteEtcd: Sendable {
             "Lease/LeaseLeases", EtcdLeaseLeasesRequest())
         var found: Lifetimes = [:]
         for lease in list.leases {
-            let answer: EtcdLeaseTimeToLiveResponse = try await connection.call(
-                "Lease/LeaseTimeToLive", EtcdLeaseTimeToLiveRequest.with { $0.id = lease.id })
+            let answer = try await timeToLive(lease.id)
             if answer.grantedTtl > 0 { found[lease.id] = answer.grantedTtl }
         }
         return found
+    }
+
+    func timeToLive(_ id: Int64, withKeys: Bool = false) async throws -> EtcdLeaseTimeToLiveResponse
+    {
+        let request = EtcdLeaseTimeToLiveRequest.with { ($0.id, $0.keys) = (id, withKeys) }
+        return try await connection.call("Lease/LeaseTimeToLive", request)
+    }
+
+    func renew(_ id: Int64) async throws {
+        let _: EtcdLeaseKeepAliveResponse = try await connection.call(
+            "Lease/LeaseKeepAlive", EtcdLeaseKeepAliveRequest.with { $0.id = id })
+    }
+
+    /// Whether etcd takes a transaction of this length. The trial only reads.
+    func takes(operations count: Int) async throws -> Bool {
+        let compare = EtcdCompare.with { $0.key = Self.zero }
+        let request = EtcdTxnRequest.with { $0.compare = Array(repeating: compare, count: count) }
+        do {
+            let _: EtcdTxnResponse = try await connection.call("KV/Txn", request)
+            return true
+        } catch MigrationError.etcd(let text) where text.hasSuffix("operations in txn request") {
+            return false
+        }
     }
 
     /// Revokes and grants leases until etcd has exactly `wanted`.
@@ -84,8 +106,7 @@ struct RemoteEtcd: Sendable {
         let renewal = Task {
             for tick: Int64 in 0... {
                 for (id, lifetime) in leases where tick % max(1, lifetime / 2) == 0 {
-                    let _: EtcdLeaseKeepAliveResponse = try await connection.call(
-                        "Lease/LeaseKeepAlive", EtcdLeaseKeepAliveRequest.with { $0.id = id })
+                    try await renew(id)
                 }
                 try await Task.sleep(for: .milliseconds(500))
             }
@@ -130,6 +151,9 @@ struct EtcdPages {
 extension EtcdKeyValue {
     /// The lowest key after this one.
     var successor: Data { key + RemoteEtcd.zero }
+
+    /// The most bytes of a request that puts this key again.
+    var putBytes: Int { key.count + value.count + (lease == 0 ? 9 : 20) }
 
     /// The bytes of key and value, with an allowance for the attributes.
     var weight: Int { key.count + value.count + 64 }

@@ -4,10 +4,16 @@ import NIOCore
 final class RelayHandler: ChannelInboundHandler {
     typealias InboundIn = ByteBuffer
 
+    /// The event by which a connection learns that its gateway is no longer the active one.
+    struct Deposed: Sendable {}
+
+    /// The silence after which a deposed gateway counts as dead. A live one still sends answers.
+    private static let silenceMax = TimeAmount.seconds(1)
     /// The time for the last bytes after one end has closed.
     private static let lingerTime = TimeAmount.seconds(5)
 
     private let other: any Channel
+    private var lastRead = NIODeadline.distantPast
 
     private init(to other: any Channel) { self.other = other }
 
@@ -20,7 +26,19 @@ final class RelayHandler: ChannelInboundHandler {
         other.write(unwrapInboundIn(data), promise: nil)
     }
 
-    func channelReadComplete(context: ChannelHandlerContext) { other.flush() }
+    func channelReadComplete(context: ChannelHandlerContext) {
+        lastRead = .now()
+        other.flush()
+    }
+
+    func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        guard event is Deposed else { return }
+        let end = lastRead + Self.silenceMax
+        guard .now() < end else { return context.close(promise: nil) }
+        context.eventLoop.scheduleTask(deadline: end) { [channel = context.channel] in
+            channel.pipeline.fireUserInboundEventTriggered(Deposed())
+        }
+    }
 
     func channelWritabilityChanged(context: ChannelHandlerContext) {
         _ = other.setOption(.autoRead, value: context.channel.isWritable)
@@ -88,10 +106,24 @@ final class ProtocolSelector: ChannelInboundHandler, RemovableChannelHandler {
 
     private let reception: Reception
     private let pages: StatusPages
+    private let awaitsRequest: Bool
     private var first = ByteBuffer()
 
-    init(_ reception: Reception, _ pages: StatusPages) {
-        (self.reception, self.pages) = (reception, pages)
+    /// With `awaitsRequest`, HTTP/2 stays silent until a request comes. A health check sends one at
+    /// once. A client of gRPC waits for the server, and meanwhile uses its other addresses.
+    init(_ reception: Reception, _ pages: StatusPages, awaitsRequest: Bool) {
+        (self.reception, self.pages, self.awaitsRequest) = (reception, pages, awaitsRequest)
+    }
+
+    /// Whether the frames after the preface include headers, or are too long to be held.
+    private var hasRequest: Bool {
+        let (prefaceBytes, frameHeadBytes, headersKind) = (24, 9, UInt32(1))
+        var place = prefaceBytes
+        while let lengthAndKind = first.getInteger(at: place, as: UInt32.self) {
+            if lengthAndKind & 0xFF == headersKind { return true }
+            place += frameHeadBytes + Int(lengthAndKind >> 8)
+        }
+        return place > 1_024
     }
 
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
@@ -99,6 +131,7 @@ final class ProtocolSelector: ChannelInboundHandler, RemovableChannelHandler {
         guard first.readableBytes >= Self.preface.count else { return }
         do {
             if first.readableBytesView.starts(with: Self.preface) {
+                guard !awaitsRequest || hasRequest else { return }
                 try GRPCHandler(reception).install()
             } else {
                 try JSONHandler(reception.line, reception, pages).install()

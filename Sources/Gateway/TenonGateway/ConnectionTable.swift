@@ -5,10 +5,17 @@ import TenonEtcd
 
 /// Bounds the connections of an address, and their memory for incomplete requests and unsent answers.
 final class ConnectionTable: Sendable {
+    /// The destination of a connection's calls.
+    enum Route {
+        case served
+        /// `upstream` leads to the gateway at `url`.
+        case relayed(url: String, upstream: any Channel)
+    }
+
     private struct Account {
         let line: ClientLine
-        /// Whether the connection belongs to the current role, or still waits for one.
-        var isAssigned = false
+        /// Nil while the connection waits for an active gateway.
+        var route: Route?
 
         var bytes: Int { line.heldBytes.load(ordering: .relaxed) }
     }
@@ -54,13 +61,21 @@ final class ConnectionTable: Sendable {
         return hasSpace ? line : nil
     }
 
-    func assign(_ line: ClientLine) {
-        state.withLock { $0.accounts[ObjectIdentifier(line)]?.isAssigned = true }
+    func assign(_ line: ClientLine, _ route: Route) {
+        state.withLock { $0.accounts[ObjectIdentifier(line)]?.route = route }
     }
 
-    func closeAssigned() {
-        for account in state.withLock({ $0.accounts.values }) where account.isAssigned {
-            account.line.close()
+    /// The connections whose calls this gateway runs.
+    var served: [ClientLine] {
+        state.withLock { $0.accounts.values }.compactMap {
+            if case .served = $0.route { $0.line } else { nil }
+        }
+    }
+
+    /// The connections that this gateway has opened to other gateways.
+    var relays: [(url: String, upstream: any Channel)] {
+        state.withLock { $0.accounts.values }.compactMap {
+            if case .relayed(let url, let upstream) = $0.route { (url, upstream) } else { nil }
         }
     }
 
@@ -100,6 +115,8 @@ final class ClientLine: Sendable {
     }
 
     var isClosing: Bool { closing.load(ordering: .relaxed) }
+    /// Whether a request is incomplete, or an answer is unsent.
+    var holdsBytes: Bool { heldBytes.load(ordering: .relaxed) > 0 }
 
     /// Counts memory, or its release if `bytes` is negative.
     func hold(_ bytes: Int) { if bytes != 0 { table.hold(bytes, for: self) } }

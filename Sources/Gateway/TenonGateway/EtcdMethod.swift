@@ -1,61 +1,79 @@
-import NIOCore
-import SwiftProtobuf
 import TenonEtcd
 import TenonEtcdMessages
 
-/// The calls that the gateway serves, with their names in gRPC.
-enum EtcdMethod: String, CaseIterable {
-    case range = "KV/Range"
-    case put = "KV/Put"
-    case delete = "KV/DeleteRange"
-    case transaction = "KV/Txn"
-    case compact = "KV/Compact"
-    case watch = "Watch/Watch"
-    case grant = "Lease/LeaseGrant"
-    case revoke = "Lease/LeaseRevoke"
-    case renew = "Lease/LeaseKeepAlive"
-    case timeToLive = "Lease/LeaseTimeToLive"
-    case leases = "Lease/LeaseLeases"
-    case members = "Cluster/MemberList"
-    case status = "Maintenance/Status"
-    case alarms = "Maintenance/Alarm"
-    case defragment = "Maintenance/Defragment"
-    case authenticate = "Auth/Authenticate"
+/// The calls that the gateway serves.
+enum EtcdMethod: Int, CaseIterable {
+    case range, put, delete, transaction, compact, watch
+    case grant, revoke, renew, timeToLive, leases
+    case members, status, alarms, defragment, snapshot, authenticate
+    case lock, unlock, campaign, proclaim, leader, observe, resign
+    case checkHealth, watchHealth
+
+    /// The path in gRPC, and the path in JSON below `/v3/`.
+    var paths: (grpc: String, json: String?) {
+        switch self {
+        case .range: ("/etcdserverpb.KV/Range", "kv/range")
+        case .put: ("/etcdserverpb.KV/Put", "kv/put")
+        case .delete: ("/etcdserverpb.KV/DeleteRange", "kv/deleterange")
+        case .transaction: ("/etcdserverpb.KV/Txn", "kv/txn")
+        case .compact: ("/etcdserverpb.KV/Compact", "kv/compaction")
+        case .watch: ("/etcdserverpb.Watch/Watch", "watch")
+        case .grant: ("/etcdserverpb.Lease/LeaseGrant", "lease/grant")
+        case .revoke: ("/etcdserverpb.Lease/LeaseRevoke", "lease/revoke")
+        case .renew: ("/etcdserverpb.Lease/LeaseKeepAlive", "lease/keepalive")
+        case .timeToLive: ("/etcdserverpb.Lease/LeaseTimeToLive", "lease/timetolive")
+        case .leases: ("/etcdserverpb.Lease/LeaseLeases", "lease/leases")
+        case .members: ("/etcdserverpb.Cluster/MemberList", "cluster/member/list")
+        case .status: ("/etcdserverpb.Maintenance/Status", "maintenance/status")
+        case .alarms: ("/etcdserverpb.Maintenance/Alarm", "maintenance/alarm")
+        case .defragment: ("/etcdserverpb.Maintenance/Defragment", "maintenance/defragment")
+        case .snapshot: ("/etcdserverpb.Maintenance/Snapshot", "maintenance/snapshot")
+        case .authenticate: ("/etcdserverpb.Auth/Authenticate", "auth/authenticate")
+        case .lock: ("/v3lockpb.Lock/Lock", "lock/lock")
+        case .unlock: ("/v3lockpb.Lock/Unlock", "lock/unlock")
+        case .campaign: ("/v3electionpb.Election/Campaign", "election/campaign")
+        case .proclaim: ("/v3electionpb.Election/Proclaim", "election/proclaim")
+        case .leader: ("/v3electionpb.Election/Leader", "election/leader")
+        case .observe: ("/v3electionpb.Election/Observe", "election/observe")
+        case .resign: ("/v3electionpb.Election/Resign", "election/resign")
+        case .checkHealth: ("/grpc.health.v1.Health/Check", nil)
+        case .watchHealth: ("/grpc.health.v1.Health/Watch", nil)
+        }
+    }
 
     private static let grpcPaths = Dictionary(
-        uniqueKeysWithValues: allCases.map { ("/etcdserverpb." + $0.rawValue, $0) })
+        uniqueKeysWithValues: allCases.map { ($0.paths.grpc, $0) })
 
-    private static let jsonPaths: [Substring: EtcdMethod] = [
-        "kv/range": .range, "kv/put": .put, "kv/deleterange": .delete, "kv/txn": .transaction,
-        "kv/compaction": .compact, "watch": .watch, "lease/grant": .grant, "lease/revoke": .revoke,
-        "lease/keepalive": .renew, "lease/timetolive": .timeToLive, "lease/leases": .leases,
-        "kv/lease/revoke": .revoke, "kv/lease/timetolive": .timeToLive, "kv/lease/leases": .leases,
-        "cluster/member/list": .members, "maintenance/status": .status,
-        "maintenance/alarm": .alarms, "maintenance/defragment": .defragment,
-        "auth/authenticate": .authenticate,
-    ]
-
-    /// The answer to all other calls.
-    static let unknown = EtcdError(
-        .unimplemented, "tenon-gateway does not serve this call: see Docs/Guides/Etcd.md")
+    private static let jsonPaths = Dictionary(
+        uniqueKeysWithValues: allCases.compactMap { call in call.paths.json.map { ($0, call) } })
 
     static func named(grpc path: String) -> EtcdMethod? { grpcPaths[path] }
 
     static func named(json path: Substring) -> EtcdMethod? {
         let parts = path.split(separator: "/", maxSplits: 1)
-        return parts.count == 2 && ["v3", "v3beta"].contains(parts[0]) ? jsonPaths[parts[1]] : nil
+        guard parts.count == 2, ["v3", "v3beta"].contains(parts[0]) else { return nil }
+        // Older clients look for leases below `kv/`.
+        return jsonPaths[String(parts[1].dropFirst(parts[1].hasPrefix("kv/lease/") ? 3 : 0))]
     }
 
-    /// Whether the call has any number of requests and answers.
-    var isStream: Bool {
+    /// Whether the call has any number of requests.
+    var hasManyRequests: Bool {
         switch self {
         case .watch, .renew: true
         default: false
         }
     }
 
-    /// Decodes a request for the executor.
-    func request(in body: MessageBody) throws(EtcdError) -> EtcdRequest {
+    /// Whether the call has any number of answers.
+    var isStream: Bool {
+        switch self {
+        case .watch, .renew, .snapshot, .observe, .watchHealth: true
+        default: false
+        }
+    }
+
+    /// Decodes a request for the executor. Returns nil for the calls of ``CallRouter``'s tasks.
+    func request(in body: MessageBody) throws(EtcdError) -> EtcdRequest? {
         switch self {
         case .range: return .range(try body.decoded())
         case .put: return .put(try body.decoded())
@@ -69,44 +87,15 @@ enum EtcdMethod: String, CaseIterable {
         case .timeToLive: return .timeToLive(try body.decoded())
         case .leases: return .leases
         case .members: return .members
-        case .status: return .status
         case .defragment: return .defragment
         case .alarms:
             let request: EtcdAlarmRequest = try body.decoded()
-            guard request.action == .get else { throw Self.unknown }
+            guard request.action == .get else { throw EtcdError(unserved: paths.grpc) }
             return .alarms
         case .authenticate: throw .noAccessRules
-        }
-    }
-}
-
-/// The bytes of one request.
-struct MessageBody {
-    /// Transactions can be nested half as deep. The bound protects the stack.
-    private static let depthMax = 32
-
-    let bytes: ByteBuffer
-    let isJSON: Bool
-
-    /// The size of the request in gRPC. For JSON it is an estimate, by the ratio of base64.
-    var byteCount: Int { isJSON ? bytes.readableBytes / 4 * 3 : bytes.readableBytes }
-
-    func decoded<Request: Message>() throws(EtcdError) -> Request {
-        guard bytes.readableBytes > 0 else { return Request() }
-        let array = [UInt8](buffer: bytes)
-        do {
-            if isJSON {
-                var options = JSONDecodingOptions()
-                (options.ignoreUnknownFields, options.messageDepthLimit) = (true, Self.depthMax)
-                return try Request(jsonUTF8Bytes: array, options: options)
-            }
-            var options = BinaryDecodingOptions()
-            (options.discardUnknownFields, options.messageDepthLimit) = (true, Self.depthMax)
-            return try Request(serializedBytes: array, partial: true, options: options)
-        } catch {
-            throw isJSON
-                ? EtcdError(.invalidArgument, "the body is no JSON of this call: \(error)")
-                : EtcdError(.internal, "grpc: error unmarshalling request: \(error)")
+        case .status, .snapshot, .lock, .unlock, .campaign, .proclaim, .leader, .observe, .resign,
+            .checkHealth, .watchHealth:
+            return nil
         }
     }
 }

@@ -1,47 +1,53 @@
 import NIOCore
 import NIOHPACK
+import NIOHTTP1
 import NIOHTTP2
 import TenonEtcd
 
-/// Serves gRPC on the frames of HTTP/2. A channel for each stream would cost more than the call.
+/// Serves gRPC, JSON and the status pages on the frames of HTTP/2.
+///
+/// A channel for each stream would cost more than the call.
 final class GRPCHandler: ChannelInboundHandler {
     typealias InboundIn = HTTP2Frame
     typealias OutboundOut = HTTP2Frame
 
     private final class Stream {
         let exchange: Exchange
-        /// The start of the next message.
+        /// The start of the next message, or of the body in JSON.
         var partial: ByteBuffer?
         /// The bytes since the last update of the stream's window.
         var receivedBytes = 0
         var unanswered = 0
         var hasSentHeaders = false
+        var hasRequest = false
         var hasAllRequests = false
 
         init(_ exchange: Exchange) { self.exchange = exchange }
 
         /// An estimate of the memory of the stream.
-        var footprint: Int { 1_024 + exchange.token.utf8.count + (partial?.readableBytes ?? 0) }
+        var footprint: Int {
+            GRPCHandler.streamBytes + exchange.token.utf8.count + exchange.authority.utf8.count
+                + (partial?.readableBytes ?? 0)
+        }
 
         /// Whether the stream has sent its last answer. A watch continues until the client leaves.
         var isComplete: Bool {
             switch exchange.method {
-            case .watch: false
             case .renew: hasAllRequests && unanswered == 0
-            default: hasSentHeaders
+            default: hasSentHeaders && !exchange.method.isStream
             }
         }
     }
 
     private static let streamsMax = 4_096
+    /// The memory of a stream besides its messages.
+    private static let streamBytes = 1_024
     /// The window of the connection and of each stream. ``ConnectionTable`` bounds the memory.
     private static let windowBytes = 8 << 20
     /// The default of HTTP/2.
     private static let frameBytesMax: Int = 16 << 10
-    private static let headers: HPACKHeaders = [
-        ":status": "200", "content-type": "application/grpc",
-    ]
-    private static let success: HPACKHeaders = ["grpc-status": "0"]
+    /// The least time between two searches for calls beyond their deadlines.
+    private static let deadlineStep = TimeAmount.milliseconds(10)
 
     private let reception: Reception
     private var streams: [HTTP2StreamID: Stream] = [:]
@@ -49,7 +55,12 @@ final class GRPCHandler: ChannelInboundHandler {
     private var isWidening = false
     /// The window events that need no look, because their frames cannot use up the window.
     private var windowEventsToSkip: Int = 0
+    /// The streams that were answered while their clients still send.
+    private var unwanted: Set<HTTP2StreamID> = []
+    /// One timer serves all deadlines, because cancelling a timer for each call is slow.
+    private var timer: (due: NIODeadline, task: Scheduled<Void>)?
     private var newestStream = HTTP2StreamID.rootStream
+    private var goAway = GoAway()
 
     init(_ reception: Reception) { self.reception = reception }
 
@@ -66,6 +77,8 @@ final class GRPCHandler: ChannelInboundHandler {
         connection.contentLengthValidation = .disabled
         // `open` checks the few fields that count, and no field is passed on.
         connection.headerBlockValidation = .disabled
+        // Frames for these streams are ignored. For older ones, they close the connection.
+        connection.maximumRecentlyResetStreams = 255
         // Go's client sends a ping with each round trip, and may cancel all its calls at once.
         connection.controlFrameRateLimit.windowLength = .milliseconds(1)
         stream.streamResetFrameRateLimit.maximumCount = Self.streamsMax
@@ -82,7 +95,7 @@ final class GRPCHandler: ChannelInboundHandler {
             // Further blocks of a stream are trailers.
             if frame.streamID > newestStream {
                 newestStream = frame.streamID
-                open(frame.streamID, block.headers, context)
+                open(frame.streamID, CallHead(block.headers), context)
             }
             if block.endStream { endRequests(of: frame.streamID, context) }
         case .data(let payload):
@@ -94,6 +107,7 @@ final class GRPCHandler: ChannelInboundHandler {
             guard stream.receivedBytes >= Self.windowBytes / 2 else { return }
             let increment = exchange(&stream.receivedBytes, with: 0)
             write(.windowUpdate(windowSizeIncrement: increment), frame.streamID, context)
+        case .ping(_, ack: true): goAway.acknowledge()
         default: break
         }
     }
@@ -110,10 +124,29 @@ final class GRPCHandler: ChannelInboundHandler {
             windowEventsToSkip = Self.windowBytes / 8 / Self.frameBytesMax
         } else if kind == StreamClosedEvent.self, let closed = event as? StreamClosedEvent {
             forget(closed.streamID)
+            if !unwanted.isEmpty { unwanted.remove(closed.streamID) }
         } else if kind == ClientLine.RepliesWait.self {
             for reply in reception.line.takeReplies() { send(reply, context) }
             context.flush()
+        } else if kind == Drain.Step.self, let step = event as? Drain.Step {
+            drain(step, context)
         }
+    }
+
+    private func drain(_ step: Drain.Step, _ context: ChannelHandlerContext) {
+        if goAway.announce(on: context.channel) {
+            write(.ping(HTTP2PingData(), ack: false), .rootStream, context)
+        }
+        if step.endsStreams, streams.isEmpty, !reception.line.holdsBytes,
+            let last = goAway.conclude(after: newestStream)
+        {
+            write(last, .rootStream, context)
+        }
+        context.flush()
+        let endless = streams.values.filter(\.exchange.method.isEndless)
+        if step.endsStreams { for stream in endless { stream.exchange.fail(.leaderChanged) } }
+        step.isBusy = !goAway.isHeard && !step.endsStreams || streams.count > endless.count
+        step.mayFinish = endless.contains { !$0.exchange.method.isStream }
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
@@ -123,6 +156,8 @@ final class GRPCHandler: ChannelInboundHandler {
 
     func channelInactive(context: ChannelHandlerContext) {
         for id in streams.keys { forget(id) }
+        timer.take()?.task.cancel()
+        unwanted = []
     }
 
     private func widenWindow(from size: Int, _ context: ChannelHandlerContext) {
@@ -138,28 +173,47 @@ final class GRPCHandler: ChannelInboundHandler {
 
     // MARK: Requests
 
-    private func open(
-        _ id: HTTP2StreamID, _ headers: HPACKHeaders,
-        _ context: ChannelHandlerContext
-    ) {
-        var (path, token, isGRPC) = ("", "", false)
-        for (name, value, _) in headers {
-            // The length saves most comparisons of texts, which are slow.
-            switch name.utf8.count {
-            case 5 where name == ":path": path = value
-            case 5 where name == "token", 13 where name == "authorization": token = value
-            case 12 where name == "content-type": isGRPC = value.hasPrefix("application/grpc")
-            default: break
+    private func open(_ id: HTTP2StreamID, _ head: CallHead, _ context: ChannelHandlerContext) {
+        do throws(EtcdError) {
+            let job =
+                head.isGRPC
+                ? EtcdMethod.named(grpc: head.target).map(CallHead.WebJob.call)
+                : head.webJob(reception.pages, reception)
+            switch job {
+            case nil: throw EtcdError(unserved: head.target)
+            case .page(var page):
+                if head.verb == "HEAD" { page.body = ByteBuffer() }
+                end(id, with: page, after: nil, context)
+            case .call(let method):
+                let stream = Stream(try Exchange(method, head, stream: Int(id), at: reception))
+                streams[id] = stream
+                reception.line.hold(stream.footprint)
+                if let deadline = stream.exchange.deadline { checkDeadlines(at: deadline) }
+                if head.expectsContinue { write(.headers(.init(headers: .proceed)), id, context) }
             }
+        } catch {
+            guard head.isGRPC else { return end(id, with: WebPage(error), after: nil, context) }
+            finish(id, error, context)
         }
-        // With this code, curl and browsers repeat the request in HTTP/1.1.
-        guard isGRPC else { return write(.rstStream(.http11Required), id, context) }
-        guard let method = EtcdMethod.named(grpc: path) else {
-            return finish(id, hasSentHeaders: false, EtcdMethod.unknown, context)
+    }
+
+    private func checkDeadlines(at due: NIODeadline) {
+        if let timer, timer.due <= due { return }
+        timer?.task.cancel()
+        let task = reception.line.channel.eventLoop.assumeIsolated().scheduleTask(deadline: due) {
+            self.timer = nil
+            self.failOverdueCalls()
         }
-        let stream = Stream(Exchange(method, stream: Int(id), token: token, at: reception))
-        streams[id] = stream
-        reception.line.hold(stream.footprint)
+        timer = (due, task)
+    }
+
+    private func failOverdueCalls() {
+        let (now, calls) = (NIODeadline.now(), streams.values.map(\.exchange))
+        for call in calls where call.deadline ?? .distantFuture <= now {
+            call.fail(.deadlineExceeded)
+        }
+        guard let next = calls.compactMap(\.deadline).filter({ $0 > now }).min() else { return }
+        checkDeadlines(at: max(next, now + Self.deadlineStep))
     }
 
     private func read(_ new: ByteBuffer, of stream: Stream) {
@@ -168,13 +222,17 @@ final class GRPCHandler: ChannelInboundHandler {
         stream.partial.setOrWriteImmutableBuffer(new)
         guard var bytes = stream.partial.take() else { return }
         let exchange = stream.exchange
+        guard !exchange.isJSON else {
+            let fits = bytes.readableBytes <= reception.router.jsonBytesMax
+            return fits ? stream.partial = bytes : exchange.fail(.tooLarge)
+        }
         do {
-            while !exchange.isGone, exchange.method.isStream || stream.unanswered == 0 {
-                guard let message = try Self.takeMessage(from: &bytes) else {
+            while !exchange.isGone, exchange.method.hasManyRequests || !stream.hasRequest {
+                guard let message = try takeMessage(from: &bytes) else {
                     if bytes.readerIndex > 0 { bytes = ByteBuffer(buffer: bytes) }
                     return stream.partial = bytes
                 }
-                stream.unanswered += 1
+                (stream.hasRequest, stream.unanswered) = (true, stream.unanswered + 1)
                 reception.accept(message, of: exchange)
             }
         } catch {
@@ -182,13 +240,14 @@ final class GRPCHandler: ChannelInboundHandler {
         }
     }
 
-    private static func takeMessage(from bytes: inout ByteBuffer) throws(EtcdError) -> ByteBuffer? {
+    private func takeMessage(from bytes: inout ByteBuffer) throws(EtcdError) -> ByteBuffer? {
         guard let (isCompressed, count) = bytes.peekMultipleIntegers(as: (UInt8, UInt32).self)
         else { return nil }
-        guard count <= EtcdLimits.messageBytesMax else {
+        let bytesMax = reception.router.limits.messageBytesMax
+        guard count <= bytesMax else {
             throw EtcdError(
                 .resourceExhausted,
-                "grpc: received message larger than max (\(count) vs. \(EtcdLimits.messageBytesMax))"
+                "grpc: received message larger than max (\(count) vs. \(bytesMax))"
             )
         }
         guard isCompressed == 0 else {
@@ -200,13 +259,19 @@ final class GRPCHandler: ChannelInboundHandler {
     }
 
     private func endRequests(of id: HTTP2StreamID, _ context: ChannelHandlerContext) {
-        guard let stream = streams[id], !stream.exchange.isGone else { return }
+        guard let stream = streams[id] else { return }
         stream.hasAllRequests = true
-        let lacksRequest = !stream.exchange.method.isStream && stream.unanswered == 0
+        guard !stream.exchange.isGone else { return }
+        guard !stream.exchange.isJSON else {
+            let body = stream.partial.take() ?? ByteBuffer()
+            reception.line.hold(-body.readableBytes)
+            return stream.unanswered = reception.accept(json: body, of: stream.exchange)
+        }
+        let lacksRequest = !stream.exchange.method.hasManyRequests && !stream.hasRequest
         if lacksRequest || stream.partial?.readableBytes ?? 0 > 0 {
             stream.exchange.fail(EtcdError(.internal, "unexpected EOF"))
         } else if stream.isComplete {
-            finish(id, hasSentHeaders: stream.hasSentHeaders, nil, context)
+            finish(id, nil, context)
         }
     }
 
@@ -217,44 +282,70 @@ final class GRPCHandler: ChannelInboundHandler {
         switch (reply.content, streams[id]) {
         case (.failure, nil): break
         case (.success(let bytes), nil): exchange.release(bytes.readableBytes)
-        case (.failure(let error), let stream?):
-            finish(id, hasSentHeaders: stream.hasSentHeaders, error, context)
+        case (.failure(let error), _?): finish(id, error, context)
         case (.success(let bytes), let stream?):
-            if !stream.hasSentHeaders { write(.headers(.init(headers: Self.headers)), id, context) }
+            if !stream.hasSentHeaders {
+                let headers = exchange.isJSON ? HPACKHeaders(of: WebPage(body: bytes)) : .grpcStart
+                write(.headers(.init(headers: headers)), id, context)
+            }
             (stream.hasSentHeaders, stream.unanswered) = (true, stream.unanswered - 1)
             let count = bytes.readableBytes
             let frame = HTTP2Frame(streamID: id, payload: .data(.init(data: .byteBuffer(bytes))))
             context.write(wrapOutboundOut(frame)).whenComplete { _ in exchange.release(count) }
-            if stream.isComplete { finish(id, hasSentHeaders: true, nil, context) }
+            if stream.isComplete { finish(id, nil, context) }
         }
     }
 
-    private func finish(
-        _ id: HTTP2StreamID, hasSentHeaders: Bool, _ error: EtcdError?,
+    private func finish(_ id: HTTP2StreamID, _ error: EtcdError?, _ context: ChannelHandlerContext)
+    {
+        let stream = forget(id, isComplete: true)
+        if let call = stream?.exchange, call.isJSON {
+            let page = error.map { WebPage($0, isStream: call.method.isStream) }
+            return end(id, with: page ?? WebPage(body: ByteBuffer()), after: stream, context)
+        }
+        let trailers = HPACKHeaders(ending: error, isAlone: stream?.hasSentHeaders != true)
+        let last = HTTP2Frame.FramePayload.headers(.init(headers: trailers, endStream: true))
+        if stream?.hasAllRequests == true { return write(last, id, context) }
+        writeAndReset(last, id, context)
+    }
+
+    /// Sends a page, or the last part of a call in JSON.
+    private func end(
+        _ id: HTTP2StreamID, with page: WebPage, after stream: Stream?,
         _ context: ChannelHandlerContext
     ) {
-        forget(id)
-        var trailers = Self.success
-        if let error {
-            let text = error.description.utf8.prefix(1_024).map {
-                (0x20...0x7E).contains($0) && $0 != UInt8(ascii: "%") ? $0 : UInt8(ascii: "?")
-            }
-            trailers = [
-                "grpc-status": "\(error.code.rawValue)",
-                "grpc-message": String(decoding: text, as: UTF8.self),
-            ]
+        if stream?.hasSentHeaders != true {
+            write(.headers(.init(headers: HPACKHeaders(of: page))), id, context)
         }
-        if !hasSentHeaders {
-            let status = exchange(&trailers, with: Self.headers)
-            trailers.add(contentsOf: status)
-        }
-        write(.headers(.init(headers: trailers, endStream: true)), id, context)
+        let last = HTTP2Frame.FramePayload.Data(data: .byteBuffer(page.body), endStream: true)
+        writeAndReset(.data(last), holding: page.body.readableBytes, id, context)
     }
 
-    private func forget(_ id: HTTP2StreamID) {
-        guard let stream = streams.removeValue(forKey: id) else { return }
-        stream.exchange.end()
+    /// Writes the last frame. If the client still sends then, a reset without an error stops it.
+    private func writeAndReset(
+        _ payload: HTTP2Frame.FramePayload, holding bytes: Int = 0, _ id: HTTP2StreamID,
+        _ context: ChannelHandlerContext
+    ) {
+        unwanted.insert(id)
+        reception.line.hold(bytes + Self.streamBytes)
+        let written = context.write(wrapOutboundOut(HTTP2Frame(streamID: id, payload: payload)))
+        written.assumeIsolated().whenComplete { result in
+            self.reception.line.hold(-bytes - Self.streamBytes)
+            // The event of a stream that has just closed may still be on its way.
+            context.eventLoop.assumeIsolated().execute {
+                guard self.unwanted.remove(id) != nil, case .success = result else { return }
+                self.write(.rstStream(.noError), id, context)
+                context.flush()
+            }
+        }
+    }
+
+    @discardableResult
+    private func forget(_ id: HTTP2StreamID, isComplete: Bool = false) -> Stream? {
+        guard let stream = streams.removeValue(forKey: id) else { return nil }
+        stream.exchange.end(isComplete: isComplete)
         reception.line.hold(-stream.footprint)
+        return stream
     }
 
     /// The handler of HTTP/2 flushes at the end of each read.

@@ -1,15 +1,11 @@
 import NIOCore
 import NIOHTTP1
 import TenonEtcd
-import TenonText
 
 /// Serves the calls in JSON over HTTP/1.1, and the pages about the gateway.
 final class JSONHandler: ChannelInboundHandler {
     typealias InboundIn = HTTPServerRequestPart
     typealias OutboundOut = HTTPServerResponsePart
-
-    /// The largest message in base64.
-    private static let bodyBytesMax = EtcdLimits.messageBytesMax / 3 * 4
 
     private let line: ClientLine
     /// Nil on the address for health and metrics.
@@ -19,7 +15,10 @@ final class JSONHandler: ChannelInboundHandler {
     /// Nil if the body is too large.
     private var body: ByteBuffer?
     private var current: Exchange?
+    private var unanswered = 0
+    private var timer: Scheduled<Void>?
     private var isStreaming = false
+    private var isDraining = false
 
     init(_ line: ClientLine, _ reception: Reception?, _ pages: StatusPages) {
         (self.line, self.reception, self.pages) = (line, reception, pages)
@@ -35,9 +34,14 @@ final class JSONHandler: ChannelInboundHandler {
     func channelRead(context: ChannelHandlerContext, data: NIOAny) {
         let before = body?.readableBytes ?? 0
         switch unwrapInboundIn(data) {
-        case .head(let new): (head, body) = (new, ByteBuffer())
+        case .head(let new):
+            (head, body) = (new, ByteBuffer())
+            if new.version == .http1_1, CallHead(new).expectsContinue {
+                let proceed = HTTPResponseHead(version: .http1_1, status: .continue)
+                context.writeAndFlush(wrapOutboundOut(.head(proceed)), promise: nil)
+            }
         case .body(let bytes):
-            if before + bytes.readableBytes > Self.bodyBytesMax { body = nil }
+            if before + bytes.readableBytes > reception?.router.jsonBytesMax ?? 0 { body = nil }
             body?.writeImmutableBuffer(bytes)
         case .end:
             line.hold(-before)
@@ -47,6 +51,7 @@ final class JSONHandler: ChannelInboundHandler {
     }
 
     func userInboundEventTriggered(context: ChannelHandlerContext, event: Any) {
+        if let step = event as? Drain.Step { return drain(step) }
         guard event is ClientLine.RepliesWait else { return }
         for (exchange, content) in line.takeReplies() {
             switch (content, exchange === current) {
@@ -55,7 +60,9 @@ final class JSONHandler: ChannelInboundHandler {
             case (.failure(let error), true): fail(error, context)
             case (.success(let bytes), true):
                 let count = bytes.readableBytes
-                send(WebPage(body: bytes), isLast: exchange.method != .watch, context)
+                unanswered -= 1
+                let isLast = exchange.method == .renew ? unanswered == 0 : !exchange.method.isStream
+                send(WebPage(body: bytes), isLast: isLast, context)
                     .whenComplete { _ in exchange.release(count) }
             }
         }
@@ -65,40 +72,53 @@ final class JSONHandler: ChannelInboundHandler {
         context.close(promise: nil)
     }
 
-    func channelInactive(context: ChannelHandlerContext) { current.take()?.end() }
+    func channelInactive(context: ChannelHandlerContext) { endCall(isComplete: false) }
+
+    private func drain(_ step: Drain.Step) {
+        isDraining = true
+        guard let current, current.method.isEndless else {
+            return step.isBusy = current != nil || body != nil || line.holdsBytes ? true : nil
+        }
+        if step.endsStreams { current.fail(.leaderChanged) }
+        (step.isBusy, step.mayFinish) = (false, current.method != .watch)
+    }
 
     private func begin(_ body: ByteBuffer?, _ context: ChannelHandlerContext) {
-        let path = head.uri.prefix { $0 != "?" }
-        if head.method == .GET || head.method == .HEAD {
-            return _ = send(pages.page(at: path), context)
+        let call = CallHead(head)
+        do throws(EtcdError) {
+            switch call.webJob(pages, reception) {
+            case .page(let page): _ = send(page, context)
+            case .call(let method):
+                guard let reception, let body else { throw .tooLarge }
+                let exchange = try Exchange(method, call, stream: nil, at: reception)
+                current = exchange
+                timer = exchange.deadline.map {
+                    context.eventLoop.scheduleTask(deadline: $0) {
+                        exchange.fail(.deadlineExceeded)
+                    }
+                }
+                unanswered = reception.accept(json: body, of: exchange)
+            }
+        } catch {
+            fail(error, context)
         }
-        guard let reception, head.method == .POST, let method = EtcdMethod.named(json: path) else {
-            return fail(EtcdMethod.unknown, context)
-        }
-        // Any web site could otherwise make a browser write to a gateway on loopback.
-        guard !head.headers.contains(name: "origin") else { return fail(.denied, context) }
-        guard let body else { return fail(.tooLarge, context) }
-        let token = head.headers.first(name: "authorization") ?? ""
-        let exchange = Exchange(method, stream: nil, token: token, at: reception)
-        current = exchange
-        reception.accept(body, of: exchange)
+    }
+
+    private func endCall(isComplete: Bool) {
+        timer.take()?.cancel()
+        current.take()?.end(isComplete: isComplete)
     }
 
     private func fail(_ error: EtcdError, _ context: ChannelHandlerContext) {
-        let (code, text) = (JSON.integer(error.code.rawValue), JSON.string(error.description))
-        let status = error.code.httpStatus
-        let json: JSON =
-            current?.method.isStream == true
-            ? ["error": ["grpc_code": code, "http_code": .integer(status.code), "message": text]]
-            : ["error": text, "code": code, "message": text]
-        _ = send(WebPage(status, json), context)
+        _ = send(WebPage(error, isStream: current?.method.isStream == true), context)
     }
 
     /// Writes an answer, or a chunk of it.
     private func send(_ page: WebPage, isLast: Bool = true, _ context: ChannelHandlerContext)
         -> EventLoopFuture<Void>
     {
-        let staysOpen = head.isKeepAlive && head.version == .http1_1 && reception != nil
+        let staysOpen =
+            head.isKeepAlive && head.version == .http1_1 && reception != nil && !isDraining
         if !isStreaming {
             var headers: HTTPHeaders = ["content-type": page.contentType]
             if isLast { headers.add(name: "content-length", value: "\(page.body.readableBytes)") }
@@ -108,7 +128,7 @@ final class JSONHandler: ChannelInboundHandler {
             context.write(wrapOutboundOut(.head(start)), promise: nil)
         }
         isStreaming = !isLast
-        if isLast { current.take()?.end() }
+        if isLast { endCall(isComplete: true) }
         let bytes = head.method == .HEAD ? ByteBuffer() : page.body
         let written = context.writeAndFlush(wrapOutboundOut(.body(.byteBuffer(bytes))))
         guard isLast else { return written }
@@ -122,20 +142,5 @@ final class JSONHandler: ChannelInboundHandler {
             }
         }
         return written
-    }
-}
-
-extension EtcdError.Code {
-    fileprivate var httpStatus: HTTPResponseStatus {
-        switch self {
-        case .invalidArgument, .failedPrecondition, .outOfRange: .badRequest
-        case .notFound: .notFound
-        case .permissionDenied: .forbidden
-        case .resourceExhausted: .tooManyRequests
-        case .unimplemented: .notImplemented
-        case .internal: .internalServerError
-        case .unavailable: .serviceUnavailable
-        case .unauthenticated: .unauthorized
-        }
     }
 }

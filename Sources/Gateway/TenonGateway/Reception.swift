@@ -1,4 +1,6 @@
 import NIOCore
+import SwiftProtobuf
+import Synchronization
 import TenonCore
 import TenonEtcd
 import TenonEtcdMessages
@@ -16,22 +18,45 @@ final class Reception: Sendable {
 
     let line: ClientLine
     let service: EtcdService
+    let router: CallRouter
+    let pages: StatusPages
     private let access: AccessControl?
-    private let peer = Locked<TLSPeer?>(nil)
+    private let chain = Locked<[Certificate]>([])
     private let permits = Locked<[String: EventLoopFuture<Permit>]>([:])
     private let loginTimer: Locked<Scheduled<Void>?>
 
-    init(_ line: ClientLine, _ service: EtcdService, _ access: AccessControl?) {
-        (self.line, self.service, self.access) = (line, service, access)
+    init(_ line: ClientLine, _ service: EtcdService, _ switchboard: Switchboard) {
+        (self.line, self.service, access) = (line, service, switchboard.access)
+        (router, pages) = (switchboard.router, StatusPages(switchboard: switchboard))
         loginTimer = Locked(line.close(in: Self.loginTimeMax))
     }
 
-    /// Takes the certificate of the client, if it has one.
-    func meet(_ found: TLSPeer?) { peer.withLock { $0 = found } }
+    /// Whether the client needs no login, or has a valid certificate.
+    var isKnown: Bool {
+        let chain = chain.withLock { $0 }
+        return access.map { !chain.isEmpty && $0.certificates.trusts(chain) } ?? true
+    }
+
+    /// Takes the verified certificates of the client.
+    func meet(_ found: [Certificate]) { chain.withLock { $0 = found } }
+
+    /// Takes the whole body of a call in JSON. Returns the number of its requests.
+    func accept(json body: ByteBuffer, of exchange: Exchange) -> Int {
+        let requests = exchange.method.hasManyRequests ? MessageBody.requests(inJSON: body) : [body]
+        for request in requests { accept(request, of: exchange) }
+        return requests.count
+    }
 
     /// Takes a request on the event loop. The requests of an exchange keep their order.
     func accept(_ bytes: ByteBuffer, of exchange: Exchange) {
-        let body = MessageBody(bytes: bytes, isJSON: exchange.stream == nil)
+        let body = MessageBody(bytes: bytes, isJSON: exchange.isJSON)
+        router.metrics.receivedBytes.add(bytes.readableBytes, ordering: .relaxed)
+        if exchange.method == .checkHealth || exchange.method == .watchHealth {
+            if isKnown { loginTimer.withLock { $0.take() }?.cancel() }
+            return exchange.run(holding: body.byteCount) { [pages] in
+                try await pages.reportHealth(body.decoded(), to: exchange)
+            }
+        }
         guard let access else { return submit(body, exchange, .everything) }
         if case .authenticate = exchange.method { return authenticate(body, exchange, access) }
         let size = bytes.readableBytes + Self.overheadBytes
@@ -48,8 +73,7 @@ final class Reception: Sendable {
     private func submit(_ body: MessageBody, _ exchange: Exchange, _ permit: Permit) {
         loginTimer.withLock { $0.take() }?.cancel()
         do {
-            let request = try exchange.method.request(in: body)
-            try service.submit(request, byteCount: body.byteCount, from: exchange, permit)
+            try router.route(body, of: exchange, permit)
         } catch {
             exchange.fail(error)
         }
@@ -86,7 +110,7 @@ final class Reception: Sendable {
         let promise = loop.makePromise(of: Permit.self)
         permits.withLock { $0[token] = promise.futureResult }
         Task {
-            await access.admit(peer.withLock { $0 }, token: token, on: line, promise)
+            await access.admit(chain.withLock { $0 }, token: token, on: line, promise)
             try? await Task.sleep(for: .seconds(1))
             permits.withLock { $0[token] = nil }
         }

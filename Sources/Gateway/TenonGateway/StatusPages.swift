@@ -1,37 +1,50 @@
 import NIOCore
 import NIOHTTP1
+import SwiftProtobuf
+import TenonCore
 import TenonEtcd
-import TenonOperations
+import TenonEtcdMessages
 import TenonText
 
-/// An answer in HTTP/1.1.
-struct WebPage {
-    var status = HTTPResponseStatus.ok
-    var contentType = "application/json"
-    var body: ByteBuffer
-}
-
-extension WebPage {
-    init(_ status: HTTPResponseStatus, _ json: JSON) {
-        self.init(status: status, body: ByteBuffer(string: json.text + "\n"))
-    }
-}
-
-/// The pages that need no certificate. They contain no keys and no values.
+/// The pages and health checks that need no login. They contain no keys and no values.
 struct StatusPages {
-    let switchboard: Switchboard
-    let hasMetrics: Bool
+    private static let healthInterval = Duration.milliseconds(250)
 
-    func page(at path: Substring) -> WebPage {
-        switch (path, switchboard.role) {
+    let switchboard: Switchboard
+
+    private var version: String { switchboard.router.version }
+    private var minorVersion: String {
+        version.split(separator: ".").prefix(2).joined(separator: ".")
+    }
+
+    /// Answers gRPC's health checks. As in etcd, only the empty name of a service is known.
+    func reportHealth(_ request: EtcdHealthCheckRequest, to exchange: Exchange) async throws {
+        guard request.service.isEmpty || exchange.method.isStream else {
+            throw EtcdError(.notFound, "unknown service")
+        }
+        var sent: EtcdHealthCheckResponse?
+        while true {
+            var response = EtcdHealthCheckResponse()
+            response.status = switchboard.problem == nil ? .serving : .notServing
+            if !request.service.isEmpty { response.status = .serviceUnknown }
+            if response != sent { exchange.send(response) }
+            sent = response
+            guard exchange.method.isStream else { return }
+            try await Task.sleep(for: Self.healthInterval)
+        }
+    }
+
+    func page(at path: Substring, hasMetrics: Bool) -> WebPage {
+        switch (path, switchboard.problem) {
         case ("/version", _):
-            WebPage(.ok, ["etcdserver": .string(EtcdService.version), "etcdcluster": "3.5.0"])
-        case ("/health", .waiting(let reason)), ("/readyz", .waiting(let reason)):
+            WebPage(
+                .ok, ["etcdserver": .string(version), "etcdcluster": .string(minorVersion + ".0")])
+        case ("/health", let reason?), ("/readyz", let reason?):
             WebPage(.serviceUnavailable, ["health": "false", "reason": .string(reason)])
         case ("/health", _), ("/readyz", _), ("/livez", _):
             WebPage(.ok, ["health": "true", "reason": ""])
-        case ("/metrics", let role) where hasMetrics:
-            WebPage(contentType: "text/plain; version=0.0.4", body: metrics(role))
+        case ("/metrics", _) where hasMetrics:
+            WebPage(contentType: "text/plain; version=0.0.4", body: metrics(switchboard.role))
         default: WebPage(.notFound, ["error": "Not Found", "code": 5, "message": "Not Found"])
         }
     }
@@ -55,6 +68,29 @@ struct StatusPages {
             text.counter("gateway_requests_total", "Requests in this term.", own.requests)
             text.counter("gateway_commits_total", "Batches with writes in this term.", own.commits)
         }
+        if let end = switchboard.access?.certificates.expiresAt {
+            text.gauge(
+                "gateway_certificate_end_seconds", "End of the served certificate, in Unix time.",
+                end.milliseconds / 1_000)
+        }
+        writeUnderNamesOfEtcd(own, to: &text)
+        switchboard.router.metrics.write(to: &text)
+        switchboard.process.write(to: &text)
         return ByteBuffer(bytes: text.bytes)
+    }
+
+    private func writeUnderNamesOfEtcd(_ own: EtcdService.Figures?, to text: inout PrometheusText) {
+        text.begin(.gauge, "etcd_server_version", "The version that the gateway reports.")
+        text.add(1, ["server_version": version])
+        text.gauge(
+            "etcd_server_has_leader", "Whether calls reach a working active gateway.",
+            switchboard.problem == nil ? 1 : 0)
+        text.gauge("etcd_server_is_leader", "Whether this gateway is active.", own == nil ? 0 : 1)
+        guard let own else { return }
+        let prefix = "etcd_debugging_mvcc_"
+        text.gauge(prefix + "current_revision", "The current revision.", own.revision)
+        text.gauge(prefix + "compact_revision", "The oldest readable revision.", own.compacted)
+        text.gauge(prefix + "watcher_total", "Watches.", own.watches)
+        text.gauge(prefix + "slow_watcher_total", "Watches that lag.", own.watchesBehind)
     }
 }

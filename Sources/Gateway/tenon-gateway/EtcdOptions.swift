@@ -41,16 +41,15 @@ struct EtcdOptions: ParsableArguments {
     }
 
     /// Connects, and signs in.
-    func connect() async throws -> EtcdConnection {
+    func connect() async throws -> EtcdSession {
         let identity = etcdCert.flatMap { certificate in etcdKey.map { (certificate, $0) } }
         let endpoint = try endpoint()
-        var connection = try await EtcdConnection(
-            host: endpoint.host, port: Int(endpoint.port),
-            trust: usesTLS ? WebTrust(forHTTP2: etcdCa, identity: identity) : nil)
-        if let etcdUser, let password {
-            try await connection.authenticate(user: etcdUser, password: password)
+        let login = etcdUser.flatMap { user in password.map { (user, $0) } }
+        return try await EtcdSession(login: login) { [usesTLS, etcdCa] in
+            try await EtcdConnection(
+                host: endpoint.host, port: Int(endpoint.port),
+                trust: usesTLS ? WebTrust(forHTTP2: etcdCa, identity: identity) : nil)
         }
-        return connection
     }
 
     private func endpoint() throws -> Endpoint {

@@ -8,5 +8,5 @@ struct GatewayCommand: AsyncParsableCommand {
         commandName: "tenon-gateway",
         abstract: "Serve the protocol of etcd from a keyspace of Tenon.",
         discussion: "Docs/Guides/Etcd.md lists the calls, and the differences from etcd.",
-        version: Release.version, subcommands: [Serve.self, Migrate.self])
+        version: Release.version, subcommands: [Serve.self, Migrate.self, Snapshot.self])
 }

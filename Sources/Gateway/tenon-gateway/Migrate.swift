@@ -27,7 +27,8 @@ private struct CopyStep: AsyncParsableCommand {
 
     @OptionGroup var options: MigrationOptions
     @OptionGroup var etcd: EtcdOptions
-    @Flag(help: "Keep applying etcd's changes, until Ctrl-C.") var follow: Bool = false
+    @Flag(help: "Keep applying etcd's changes, until Ctrl-C or the next step.") var follow: Bool =
+        false
     @Flag(help: "Erase an earlier copy first.") var restart: Bool = false
 
     func run() async throws {
@@ -35,7 +36,8 @@ private struct CopyStep: AsyncParsableCommand {
             try await Copy(migration).run(restart: restart)
             guard follow else { return nil }
             MigrationOptions.note("the copy is complete, and follows etcd until Ctrl-C")
-            try await Copy(migration).follow()
+            try await Follower(migration).run()
+            MigrationOptions.note("another step of the migration has taken over")
             return nil
         }
     }
@@ -49,20 +51,32 @@ private struct CompareStep: AsyncParsableCommand {
 
     @OptionGroup var options: MigrationOptions
     @OptionGroup var etcd: EtcdOptions
+    @OptionGroup var limits: LimitOptions
 
-    func run() async throws { try await options.run(with: etcd) { try await Comparison($0) } }
+    func run() async throws {
+        let limits = try limits.parsed()
+        try await options.run(with: etcd) { migration in
+            let comparison = try await Comparison(migration)
+            if let excess = try await comparison.excess(over: limits, migration) {
+                MigrationOptions.note("note: the cut-over would be refused, because \(excess)")
+            }
+            return comparison
+        }
+    }
 }
 
 private struct CutOverStep: AsyncParsableCommand {
     static let configuration: CommandConfiguration = CommandConfiguration(
         commandName: "cut-over", abstract: "Let gateways serve the copy.",
         discussion: """
-            Stop etcd's clients first. The cut-over is refused while etcd gets writes, or if one \
-            byte differs. Afterwards, etcd has the alarm NOSPACE, and so refuses puts.
+            Stop etcd's clients first. The cut-over is refused while etcd gets writes or renewals \
+            of leases, if one byte differs, or if etcd exceeds the limits of the gateways. \
+            Afterwards, etcd has the alarm NOSPACE, and so refuses puts.
             """)
 
     @OptionGroup var options: MigrationOptions
     @OptionGroup var etcd: EtcdOptions
+    @OptionGroup var limits: LimitOptions
     @Option(help: ArgumentHelp("How long etcd must be without writes.", valueName: "time"))
     var quiet: String = "10s"
     @Flag(help: "Raise no alarm in etcd.") var noFence: Bool = false
@@ -71,8 +85,9 @@ private struct CutOverStep: AsyncParsableCommand {
         guard let quiet = TimeSpan(text: quiet)?.wholeMilliseconds, quiet >= 1_000 else {
             throw ValidationError("--quiet is a time of at least 1s, such as 10s or 2m")
         }
+        let limits = try limits.parsed()
         try await options.run(with: etcd) {
-            try await CutOver($0).run(quiet: .milliseconds(quiet), fences: !noFence)
+            try await CutOver($0, limits).run(quiet: .milliseconds(quiet), fences: !noFence)
             return nil
         }
     }

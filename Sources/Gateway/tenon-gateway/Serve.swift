@@ -22,6 +22,8 @@ struct Serve: AsyncParsableCommand {
             EXAMPLES
               tenon-gateway serve --plaintext
               tenon-gateway serve --certs /etc/tenon/gateway --listen 10.0.0.1:2379
+              tenon-gateway serve --cert-file server.crt --key-file server.key \
+            --trusted-ca-file ca.crt --client-cert-auth
             """)
 
     @OptionGroup var cluster: ClusterOptions
@@ -57,7 +59,12 @@ struct Serve: AsyncParsableCommand {
     @Option(help: "The threads for connections (default: half of the cores, at most 8).")
     var threads: Int?
 
+    @OptionGroup(title: "Taking the place of an etcd") var compatibility: CompatibilityOptions
+
     func validate() throws {
+        guard !plaintext || !compatibility.needsTLS else {
+            throw ValidationError("--plaintext excludes the options for TLS and principals.")
+        }
         guard (1...256).contains(threads ?? 1) else {
             throw ValidationError("Give --threads a number from 1 to 256.")
         }
@@ -87,10 +94,9 @@ struct Serve: AsyncParsableCommand {
             keyspace: cluster.keyspace, address: try Self.address(listen, "--listen"))
         settings.advertised = try advertise.map { try Endpoint($0) }
         settings.monitor = try monitor.map { try Self.address($0, "--monitor") }
-        settings.certificates = plaintext ? nil : try cluster.certificateFolder()
-        guard plaintext || settings.certificates != nil else {
-            throw ValidationError("No certificates are named: use --certs DIR, or --plaintext.")
-        }
+        settings.tls = plaintext ? nil : try compatibility.tls(with: cluster.certificateFolder())
+        settings.limits = try compatibility.limits.parsed()
+        settings.etcdVersion = compatibility.etcdVersion
         settings.executor.history =
             ["never", "0s"].contains(history) ? nil : try Self.time(history, "--history")
         settings.executor.progressInterval = try Self.time(progressInterval, "--progress-interval")

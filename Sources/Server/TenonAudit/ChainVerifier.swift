@@ -151,7 +151,9 @@ package struct ChainVerifier: Sendable {
     ) {
         let chain = try encoded.map(Certificate.init(bytes:))
         guard let holder = chain.first?.holder, try chain.isIssued(by: authorities) else {
-            throw SecurityError("its authority is not in ca.pem, former-ca.pem or --authorities")
+            throw SecurityError(
+                "its authority is not among the trusted CAs: after a CA rotation, give "
+                    + "--authorities one file that contains both ca.pem and former-ca.pem")
         }
         domain = domain ?? chain[0].domain
         guard chain[0].domain == domain else { throw SecurityError("it is from another cluster") }

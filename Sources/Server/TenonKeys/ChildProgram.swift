@@ -25,7 +25,8 @@ package struct ChildProgram: Sendable {
                 word = (word ?? "") + String(character)
             }
         }
-        self.words = words + [word ?? ""]
+        if word != nil || words.isEmpty { words.append(word ?? "") }
+        self.words = words
         variables = environment.map { "\($0)=\($1)" }
     }
 
@@ -36,7 +37,7 @@ package struct ChildProgram: Sendable {
     ///
     /// - Parameters:
     ///   - input: at most 32 KiB for its standard input; nil passes on the input of this process.
-    ///   - timeout: the time after which the program is killed.
+    ///   - timeout: the time after which the program is killed, with the programs that it started.
     package func output(input: [UInt8]? = nil, timeout: Duration) throws(SecurityError) -> [UInt8] {
         let ends = try makePipe()
         defer { for end in ends { close(end) } }
@@ -85,7 +86,10 @@ package struct ChildProgram: Sendable {
         unsafe posix_spawnattr_init(&attributes)
         defer { unsafe posix_spawnattr_destroy(&attributes) }
         unsafe posix_spawnattr_setsigmask(&attributes, &none)
-        unsafe posix_spawnattr_setflags(&attributes, Int16(POSIX_SPAWN_SETSIGMASK))
+        // A process group of its own could not ask for a PIN at the terminal.
+        let isAtTerminal = tcgetpgrp(STDIN_FILENO) == getpgrp()
+        let flags = POSIX_SPAWN_SETSIGMASK | (isAtTerminal ? 0 : POSIX_SPAWN_SETPGROUP)
+        unsafe posix_spawnattr_setflags(&attributes, Int16(flags))
         let arguments = unsafe words.map { unsafe strdup($0) }
         let environment = unsafe variables.map { unsafe strdup($0) }
         defer { _ = unsafe (arguments + environment).map { unsafe free($0) } }
@@ -120,10 +124,29 @@ package struct ChildProgram: Sendable {
             }
         }
         if !hasEnded {
-            kill(child, SIGKILL)
+            for process in Self.family(of: child) + [-child] { kill(process, SIGKILL) }
             unsafe waitpid(child, &status, 0)
         }
         throw failure(count < output.count ? "takes over \(timeout)" : "prints too much")
+    }
+
+    /// Returns a process and its descendants, also those in other process groups.
+    private static func family(of root: pid_t) -> [pid_t] {
+        var children: [pid_t: [pid_t]] = [:]
+        let names = (try? FileManager.default.contentsOfDirectory(atPath: "/proc")) ?? []
+        for process in names.compactMap({ pid_t($0) }) {
+            // The line is `PID (NAME) STATE PARENT …`.
+            let line = FileManager.default.contents(atPath: "/proc/\(process)/stat") ?? Data()
+            let rest = String(decoding: line, as: UTF8.self).split(separator: ")").last ?? ""
+            let parent = rest.split(separator: " ").dropFirst().first.flatMap { pid_t($0) }
+            if let parent { children[parent, default: []].append(process) }
+        }
+        var (waiting, found) = ([root], [pid_t]())
+        while let next = waiting.popLast() {
+            found.append(next)
+            waiting += children.removeValue(forKey: next) ?? []
+        }
+        return found
     }
 
     private func failure(_ problem: String) -> SecurityError {

@@ -7,13 +7,13 @@ package import TenonWire
 ///
 /// Each key has a line, so a custodian can delete the keys of a destroyed keyspace:
 ///
-///     KEYSPACE-NAME KEY-ID BASE64        the record of the key, and its CRC-32C
+///     KEYSPACE-NAME/NUMBER KEY-ID BASE64      the record of the key, and its CRC-32C
 package enum KeyExport {
     private static let heading = "tenon-keys-1"
 
     package static func text(of keys: [KeyRecord], cluster: ClusterID) -> Secret {
         let lines = keys.sorted { ($0.name, $0.generation) < ($1.name, $1.generation) }.map { key in
-            "\(key.name.isEmpty ? "(cluster)" : key.name) \(key.id) "
+            "\(key.name.isEmpty ? "(cluster)" : key.name)/\(key.keyspace) \(key.id) "
                 + "\(Base64.encode(checked(key)))\n"
         }
         let remark = "# These keys open the backups of cluster \(cluster). Keep them secret."
@@ -21,9 +21,14 @@ package enum KeyExport {
     }
 
     package static func read(_ path: String) throws(SecurityError) -> [KeyRecord] {
-        let lines = try PrivateFile(path: path).lines()
+        try keys(in: PrivateFile(path: path).lines(), of: path)
+    }
+
+    static func keys(in lines: [(number: Int, text: String)], of path: String) throws(SecurityError)
+        -> [KeyRecord]
+    {
         guard lines.first?.text == heading else {
-            throw SecurityError("\(path) is not a file of `tenon key export`")
+            throw SecurityError("\(path) is not a file of `tenon key export`, and no recovery key")
         }
         return try lines.filter { $0.text != heading }.map { line throws(SecurityError) in
             let words = line.text.split(separator: " ")

@@ -1,3 +1,5 @@
+import FoundationEssentials
+import Glibc
 import TenonCore
 import TenonSecurity
 import TenonText
@@ -11,11 +13,11 @@ struct MasterKeyFile: MasterKeySource {
 
     let path: String
 
-    func wrap(_ key: Secret) throws(MasterKeyError) -> WrappedKey {
+    func wrap(_ key: Secret, with cipher: Cipher) throws(MasterKeyError) -> WrappedKey {
         let master = try read()[0]
         do {
             let box = try SealedBox.seal(
-                key.revealed.array, purpose: Self.purpose, with: keyring(master))
+                key.revealed.array, purpose: Self.purpose, with: keyring(master, cipher))
             return WrappedKey(by: name(of: master), Bytes(box))
         } catch {
             throw MasterKeyError("\(error)")
@@ -25,31 +27,52 @@ struct MasterKeyFile: MasterKeySource {
     func unwrap(_ wrapped: WrappedKey) throws(MasterKeyError) -> Secret {
         let (masters, box) = (try read(), wrapped.bytes.array)
         for master in masters where SealedBox.key(of: box) != .plain {
-            if let key = try? SealedBox.open(box, purpose: Self.purpose, with: keyring(master)) {
-                return Secret(Bytes(key))
+            for cipher in Cipher.allCases {
+                let key = try? SealedBox.open(
+                    box, purpose: Self.purpose, with: keyring(master, cipher))
+                if let key { return Secret(Bytes(key)) }
             }
         }
         throw MasterKeyError("\(path) has " + masters.prefix(4).map(name).joined(separator: ", "))
     }
 
-    private func keyring(_ master: Secret) -> OpenSSLKeyring {
-        let key = DataKey(id: KeyID(1), cipher: .aes256GCM, material: master.revealed.array)
+    /// Returns the ways in which other users, or a thief of the data disk, reach the file.
+    func exposures(dataFolder: String) -> [String] {
+        func resolved(_ path: String) -> String {
+            URL(fileURLWithPath: path).resolvingSymlinksInPath().path
+        }
+        var (found, facts) = ([String](), stat())
+        if unsafe stat(path, &facts) == 0, facts.st_mode & (S_IROTH | S_IWOTH) != 0 {
+            found.append(
+                "the mode of \(path) opens the master key to all users: run `chmod o=` on it")
+        }
+        if resolved(path).hasPrefix(resolved(dataFolder) + "/") {
+            found.append("the master key \(path) is in the data folder: move it to another disk")
+        }
+        return found
+    }
+
+    private func keyring(_ master: Secret, _ cipher: Cipher) -> OpenSSLKeyring {
+        let key = DataKey(id: KeyID(1), cipher: cipher, material: master.revealed.array)
         return OpenSSLKeyring([key], current: key.id)
     }
 
     private func name(of master: Secret) -> String {
         let digest = Bytes(Array("tenon master key".utf8) + master.revealed.array).sha256
-        return MasterKeys.fileKeyPrefix + digest[0..<4].hexadecimalText
+        return WrappedKey.fileKeyPrefix + digest[0..<4].hexadecimalText
     }
 
     /// Returns at least one key.
     private func read() throws(MasterKeyError) -> [Secret] {
         let lines: [(number: Int, text: String)]
         do { lines = try PrivateFile(path: path).lines() } catch {
-            throw MasterKeyError("\(error)")
+            // A mount or an agent may still bring the file.
+            throw MasterKeyError("\(error)", isTemporary: true)
         }
         let remedy = "create one with `openssl rand -base64 32`"
-        guard !lines.isEmpty else { throw MasterKeyError("\(path) has no master key: \(remedy)") }
+        guard !lines.isEmpty else {
+            throw MasterKeyError("\(path) has no master key: \(remedy)", isTemporary: true)
+        }
         return try lines.map { line throws(MasterKeyError) in
             // 64 hexadecimal digits are also base64, but of 48 bytes.
             let readings = [Base64.decode(line.text), Self.decode(hexadecimal: line.text)]

@@ -4,17 +4,14 @@ package import TenonWire
 
 /// A source of master keys. All calls may block.
 protocol MasterKeySource: Sendable {
-    func wrap(_ key: Secret) throws(MasterKeyError) -> WrappedKey
+    func wrap(_ key: Secret, with cipher: Cipher) throws(MasterKeyError) -> WrappedKey
     func unwrap(_ wrapped: WrappedKey) throws(MasterKeyError) -> Secret
 }
 
 /// The master keys of `--master-key` and `--old-master-key`, with the ciphers of OpenSSL.
 package struct MasterKeys: KeyProvider {
-    /// The beginning of the name of a key from a file. A digest of the key follows.
-    package static let fileKeyPrefix = "master key "
-
     private let present: any MasterKeySource
-    private let old: (any MasterKeySource)?
+    private var old: (any MasterKeySource)?
 
     /// Reads the settings, each `file:PATH` or `command:PROGRAM`. Returns nil if both are nil.
     package init?(_ present: String?, old: String? = nil) throws(MasterKeyError) {
@@ -44,7 +41,20 @@ package struct MasterKeys: KeyProvider {
         OpenSSLKeyring(keys.filter(\.hasMaterial).map { DataKey($0) }, current: current)
     }
 
-    package func wrap(_ key: Secret) throws(MasterKeyError) -> WrappedKey { try present.wrap(key) }
+    package func wrap(_ key: Secret, with cipher: Cipher = .aes256GCM) throws(MasterKeyError)
+        -> WrappedKey
+    {
+        try present.wrap(key, with: cipher)
+    }
+
+    package var withoutOldKey: (any KeyProvider)? {
+        var alone = self
+        return alone.old.take() == nil ? nil : alone
+    }
+
+    package func exposures(dataFolder: String) -> [String] {
+        [present, old].flatMap { ($0 as? MasterKeyFile)?.exposures(dataFolder: dataFolder) ?? [] }
+    }
 
     package func unwrap(_ wrapped: WrappedKey) throws(MasterKeyError) -> Secret {
         var errors: [MasterKeyError] = []

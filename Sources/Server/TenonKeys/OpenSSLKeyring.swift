@@ -1,4 +1,5 @@
 import COpenSSL
+import Glibc
 package import TenonCore
 import TenonSecurity
 
@@ -35,7 +36,18 @@ package struct OpenSSLKeyring: Keyring {
         self.current = current
     }
 
-    package func makeSalt() -> [UInt8] { Bytes.random(count: KeyStamp.saltBytes).array }
+    /// Asks the kernel each time, because a snapshot of the machine would copy a generator in this
+    /// process. The time separates two copies of a machine whose kernel does not notice the copy.
+    package func makeSalt() -> [UInt8] {
+        var (salt, time) = ([UInt8](repeating: 0, count: KeyStamp.saltBytes), timespec())
+        if unsafe getentropy(&salt, KeyStamp.saltBytes) != 0 {
+            salt = Bytes.random(count: KeyStamp.saltBytes).array
+        }
+        unsafe clock_gettime(CLOCK_REALTIME, &time)
+        let nanoseconds = time.tv_sec &* 1_000_000_000 &+ time.tv_nsec
+        for place in 0..<8 { salt[place] ^= UInt8(truncatingIfNeeded: nanoseconds >> (8 * place)) }
+        return salt
+    }
 
     package func sealer(_ id: KeyID, salt: [UInt8]) throws(KeyError) -> any Sealer {
         guard let key = keys[id] else { throw .missing(id) }

@@ -24,3 +24,4 @@
 //
 // - `MasterKeys.swift`: the setting `--master-key`, and its sources.
 // - `OpenSSLKeyring.swift`: the ciphers.
+// - `RecoveryKey.swift`: the key that opens all backups.

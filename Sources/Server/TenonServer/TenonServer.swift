@@ -140,6 +140,8 @@ package struct TenonServer: Sendable {
         }
         logger.info("node \(settings.name) listens on \(settings.listen)")
         logger.info("threads: \(settings.threads)")
+        logger.info("memory: a budget of \(settings.memory.totalBytes >> 20) MiB")
+        if let warning = settings.memory.warning { logger.warning("\(warning)") }
         try await connectPeers(driver, loop)
         return (driver, listener)
     }
@@ -169,7 +171,8 @@ package struct TenonServer: Sendable {
                 : try NodeCertificates(
                     in: settings.certificateFolder, of: folder.identity.node, at: clock.wallTime)
             let monitoring = try NodeMonitoring(
-                settings, certificates, descriptors: descriptors, fileSystem, logger)
+                settings, certificates, descriptors: descriptors, fileSystem, logger,
+                ballast: machine.ballast)
             configuration.httpOrigin = try await monitoring.listen(settings)
             let (log, recovery) = try Log.open(
                 fileSystem: fileSystem, directory: folder.logDirectory,
@@ -240,19 +243,22 @@ package struct TenonServer: Sendable {
         let fileSystem: any FileSystem
         let clock: any Clock
         let faults: NodeFaults?
+        let ballast: Ballast
 
         /// Takes the real file system and clocks. With `--enable-fault-injection`, wraps them so
         /// that they can fail on request.
         init(_ settings: ServeSettings) {
+            let logFolder = NodeFolder.logDirectory(in: settings.data)
+            ballast = Ballast(in: settings.data, logFolder: logFolder)
             guard settings.takesFaults else {
-                fileSystem = PosixFileSystem()
+                fileSystem = PosixFileSystem(ballast: ballast)
                 clock = SystemClock()
                 faults = nil
                 return
             }
-            let disk = DiskSwitches(logDirectory: NodeFolder.logDirectory(in: settings.data))
+            let disk = DiskSwitches(logDirectory: logFolder)
             let clock = FaultyClock(SystemClock())
-            fileSystem = FaultyFileSystem(PosixFileSystem(), switches: disk)
+            fileSystem = FaultyFileSystem(PosixFileSystem(ballast: ballast), switches: disk)
             self.clock = clock
             faults = NodeFaults(disk: disk, clock: clock, distances: settings.distances)
         }

@@ -46,7 +46,7 @@ package struct DrillPlan: Sendable {
     package static let all = [
         leaderKill, leaderPause, leaderDrain, diskFull, diskStall, bitFlip, partition, oneWay,
         partialPartition, slowLink, clockJump, nodeReplace, siteMove, drain, splitBrain,
-        certificates, keyRotation, hotRange, burst,
+        certificates, keyRotation, hotRange, burst, repair,
         clientKill, slowResolver, logStall, dcLoss, cityLoss, homeReturn, twoCityLoss, majorityLoss,
         cityDestroyed,
         upgrade, restore, everything,
@@ -157,6 +157,11 @@ package struct DrillPlan: Sendable {
         summary: "send all requests to one small range, which the nodes must then share",
         injections: [.hotRange], settings: ["balance-above=200"], control: "loadIgnored")
 
+    /// ``RepairDrill`` runs this drill.
+    package static let repair = DrillPlan(
+        name: "repair", summary: "destroy two of five nodes in turn, without an operator",
+        injections: [.destroyInTurn], nodes: 5, tablets: 6, control: "deadNodeKeepsVoters")
+
     /// ``BurstDrill`` runs this drill. Load moves no leader, so that each new term is an election.
     package static let burst = DrillPlan(
         name: "burst", summary: "send ten times the sustainable load, then ten times a quota",
@@ -171,7 +176,7 @@ package struct DrillPlan: Sendable {
         injections: [.everything],
         settings: [
             "cores=8", "worker-threshold=0", "timer-factor=2", "retention=2h",
-            "memtable-bytes=64KiB", "cache-bytes=128KiB", "segment-bytes=9MiB",
+            "memtable-bytes=64KiB", "cache-bytes=128KiB", "segment-bytes=9MiB", "compare-every=5s",
         ], control: "scanRestartsTablet")
 
     static let clientKill = DrillPlan(

@@ -1,6 +1,7 @@
 import TenonChecker
 import TenonClient
 import TenonCore
+import TenonDrills
 import TenonLocalCluster
 import TenonOperations
 import TenonSecurity
@@ -61,7 +62,11 @@ extension DrillFault {
 
     private func complaints(about canary: String) async throws -> [String] {
         let isKept = try await session.keyspace.get(canary)?.text == canary
-        let files = try CanarySearch(canary).files(in: cluster.directory)
+        // The search takes seconds, in which the load needs the threads of the executor.
+        let (search, folder) = (CanarySearch(canary), cluster.directory)
+        let files: [String] = try await withCheckedThrowingContinuation { done in
+            BackgroundThread.run { done.resume(with: Result { try search.files(in: folder) }) }
+        }
         return (isKept ? [] : ["the canary is lost"]) + files.map { "\($0) shows the canary" }
     }
 }

@@ -2,6 +2,7 @@ import TenonChecker
 import TenonClient
 import TenonCore
 import TenonLocalCluster
+import TenonSecurity
 import TenonWire
 
 /// Faults that nodes inject into themselves, on a ``FaultOrder`` from the drill.
@@ -14,6 +15,8 @@ extension DrillFault {
     /// The time in which a follower misses the leader's entries. Afterwards, only this follower
     /// reaches a majority.
     private static let headStart = Duration.seconds(1)
+    /// A large value that does not compress.
+    private static let filler = Bytes.random(count: 512 << 10)
     private static let hour: Int64 = 3_600_000
     private static let decade: Int64 = 3_652 * 24 * hour
 
@@ -195,8 +198,9 @@ extension DrillFault {
         try await Task.sleep(for: plan.duration)
     }
 
-    /// Fills the disks, and waits for at most 30 s until a log is full. The disks then stay full
-    /// for the duration of the fault. If the target is all nodes, they are killed and restarted.
+    /// Fills the disks, and waits for at most 30 s until the nodes lack space. The disks then stay
+    /// full for the duration of the fault. If the target is all nodes, they are killed and
+    /// restarted.
     private func fill(_ nodes: [LocalCluster.Node]) async throws -> String {
         let begin = DrillClock.now
         let order = FaultOrder(.disk(DiskDisorder(.fill)), milliseconds: orderMilliseconds)
@@ -213,6 +217,7 @@ extension DrillFault {
                 let leaders = ClusterProbe.leaders(in: await session.probe.statuses())
                 isFull = !leaders.isEmpty && numbers.isDisjoint(with: leaders.values)
             }
+            if plan.target == .all, !isFull { isFull = await isLargeWriteRefused() }
         }
         let after = DrillClock.now.since(begin).seconds
         try await Task.sleep(for: plan.duration)
@@ -221,6 +226,19 @@ extension DrillFault {
             try start(nodes)
         }
         return isFull ? "full after \(after) s" : "not full within \(after) s"
+    }
+
+    /// Whether the cluster refuses a write for lack of space, which it does before its logs fill.
+    /// Otherwise, the value helps to fill them: the load of a slow machine is too small for that.
+    private func isLargeWriteRefused() async -> Bool {
+        do {
+            try await session.keyspace.put(
+                "drill-filler-\(seed)", DrillFault.filler, expiresIn: .seconds(60),
+                timeout: .seconds(2))
+            return false
+        } catch {
+            return await session.probe.statuses().allSatisfy { $0?.counters.diskShort == 1 }
+        }
     }
 }
 

@@ -118,6 +118,8 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
 
     /// All clients use a small range of keys in one tablet.
     case hotRange = "hot-range"
+    /// Two nodes lose their data for good, one after the other.
+    case destroyInTurn = "destroy-in-turn"
     /// Clients send ten times as many requests as the cluster can serve.
     case burst
 
@@ -146,7 +148,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
     /// Whether a node injects the fault into itself, on a ``FaultOrder``.
     var isByOrder: Bool {
         switch self {
-        case .hotRange, .burst, .rekey: false
+        case .hotRange, .burst, .rekey, .destroyInTurn: false
         case .kill, .silence, .pause, .drain, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,
             .abandon, .slowNames, .stalledLog, .move, .upgrade, .badDelete, .loseMajority:
@@ -169,7 +171,7 @@ package enum Injection: String, Codable, CaseIterable, Sendable {
         case .clockAhead, .clockBehind, .clockDecade, .clockDrift, .abandon: 8
         case .deaf, .mute, .flap, .delay, .lossy, .capped, .slowNames: 15
         case .single, .chain, .hub, .constrained, .upgrade: 30
-        case .hotRange: 45
+        case .hotRange, .destroyInTurn: 45
         case .burst, .everything: 60
         case .kill, .silence, .drain, .fill, .flipLog, .flipTable, .renew, .destroy, .drainStop,
             .drainCancel, .clone, .rolledBack, .stranger, .doctored, .stolen, .rotate, .revoke,

@@ -1,6 +1,8 @@
+internal import TenonClient
 internal import TenonCore
 package import TenonLocalCluster
 internal import TenonReports
+internal import TenonWire
 
 /// A run of a drill on a cluster.
 package struct ScenarioRun {
@@ -59,7 +61,7 @@ package struct ScenarioRun {
                     certificates: session.cluster.certificates.map(LocalFile.absolute),
                     keyspace: session.homes.keyspace)
             } around: { _ in
-                try await runner.run()
+                try await asMaintenance(session) { try await runner.run() }
             }
             findings.failures += commands.compactMap(\.failure)
             var report = DrillReport(
@@ -70,5 +72,25 @@ package struct ScenarioRun {
             if isNegativeControl { report.negativeControl = plan.control }
             return report
         }
+    }
+
+    /// Runs `body` in a pause of repair. Otherwise, the rounds would look like a crash loop, and a
+    /// node would not get its leaders back (Rule R4).
+    private func asMaintenance(_ session: DrillSession, _ body: () async throws -> DrillFindings)
+        async throws -> DrillFindings
+    {
+        let directory = try await session.probe.client.describe()
+        guard directory.logic.inForce >= .combining, directory.repair.pausedUntil == nil else {
+            return try await body()
+        }
+        try await session.probe.client.direct(.repair(.pause(.days(1))))
+        let result: Result<DrillFindings, any Error>
+        do { result = .success(try await body()) } catch { result = .failure(error) }
+        do {
+            if cleansUp { try await session.probe.client.direct(.repair(.pause(.zero))) }
+        } catch {
+            warn("repair is still paused: run `tenon repair resume`")
+        }
+        return try result.get()
     }
 }

@@ -47,7 +47,7 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
             Node(name: "n\(place + 1)", address: address)
         }
         self.tablets = tablets
-        self.serveOptions = serveOptions
+        self.serveOptions = ClusterLayout.resolvingFlags(serveOptions)
     }
 
     /// Gives the nodes the localities and distances of `topology`, and marks the witnesses.
@@ -126,6 +126,7 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
     }
 
     /// Converts settings of the form `KEY=VALUE` or `KEY` to arguments of `tenon serve`.
+    /// A flag keeps its value until a layout takes it, so that `false` can remove a saved flag.
     package static func serveOptions(settings: [String]) throws(ClusterError) -> [String] {
         var arguments: [String] = []
         for setting in settings {
@@ -136,6 +137,9 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
             }
             guard !reservedSettings.contains(String(key)) else {
                 throw .badSetting("--serve-option \(key): the cluster sets this itself")
+            }
+            if parts.count == 2, flags.contains("--\(key)"), Bool(String(parts[1])) == nil {
+                throw .badSetting("--serve-option \(setting): give \(key)=true or \(key)=false")
             }
             arguments.append("--\(key)")
             if parts.count == 2 { arguments.append(String(parts[1])) }
@@ -160,7 +164,26 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
             if argument.hasPrefix("--") { isReplaced = added.contains(argument) }
             if !isReplaced { kept.append(argument) }
         }
-        serveOptions = kept + added
+        serveOptions = ClusterLayout.resolvingFlags(kept + added)
+    }
+
+    /// The arguments of `tenon serve` that take no value.
+    static let flags: Set = [
+        volatileFolder, faultInjection, "--allow-core-dumps", "--compress-links",
+        "--http-token-alone", "--insecure", "--replicate-at-once", "--witness",
+    ]
+
+    /// Returns arguments without values for flags: `true` keeps the flag, and `false` removes it.
+    private static func resolvingFlags(_ arguments: [String]) -> [String] {
+        var resolved: [String] = []
+        for argument in arguments {
+            if let flag = resolved.last, flags.contains(flag), let isSet = Bool(argument) {
+                if !isSet { resolved.removeAll { $0 == flag } }
+            } else {
+                resolved.append(argument)
+            }
+        }
+        return resolved
     }
 
     /// The argument of `tenon serve` that accepts a file system in memory.

@@ -110,8 +110,8 @@ package struct ClusterProbe: Sendable {
     }
 
     /// Waits until a node leads a tablet, and returns the node that leads the most tablets.
-    package func awaitLeader() async throws -> NodeID {
-        let deadline = ContinuousClock.now + .seconds(ClusterProbe.leaderSecondsMax)
+    package func awaitLeader(seconds: Int = 60) async throws -> NodeID {
+        let deadline = ContinuousClock.now + .seconds(seconds)
         while ContinuousClock.now < deadline {
             if let leader = ClusterProbe.leader(in: await statuses()) { return leader }
             // Nodes send no notifications about leaders, so this loop polls.
@@ -119,8 +119,6 @@ package struct ClusterProbe: Sendable {
         }
         throw ClusterError.noLeader
     }
-
-    private static let leaderSecondsMax = 60
 
     /// Returns the leader of each data tablet.
     package static func leaders(in statuses: [NodeStatus?]) -> [TabletID: NodeID] {

@@ -67,11 +67,11 @@ public struct LocalCluster: Hashable, Sendable {
         return node
     }
 
-    /// Returns the node that leads the most tablets.
+    /// Returns the node that leads the most tablets. Waits for an election or a slow answer.
     package func leader() async throws -> Node {
         let cluster = await findingMissingNumbers()
-        let statuses = try await ClusterProbe.with(cluster) { await $0.statuses() }
-        guard let id = ClusterProbe.leader(in: statuses) else { throw ClusterError.noLeader }
+        guard !runningNodes.isEmpty else { throw ClusterError.noLeader }
+        let id = try await ClusterProbe.with(cluster) { try await $0.awaitLeader(seconds: 15) }
         // The result equals the node of this layout, which may have no number.
         return try node(cluster.node(id).name)
     }

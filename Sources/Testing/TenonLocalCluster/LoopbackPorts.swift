@@ -64,7 +64,7 @@ package enum LoopbackPorts {
     /// in every process, because they bind without this option.
     static func reserve(_ port: Int, on host: LoopbackHost) throws(ClusterError) -> Bool {
         let listener = try makeSocket(host)
-        defer { close(listener) }
+        defer { release(listener) }
         guard try bind(listener, to: port, on: host) else { return false }
         // The connection inherits the option. Otherwise, the reservation would also block the node.
         try allowReuse(of: listener, host)
@@ -77,7 +77,7 @@ package enum LoopbackPorts {
         let accepted = accept(listener, nil, nil)
         guard accepted >= 0 else { throw systemError("accept", host) }
         // Linux remembers the end that closes first.
-        close(accepted)
+        release(accepted)
         return true
     }
 
@@ -86,10 +86,17 @@ package enum LoopbackPorts {
         _ port: Int, on host: LoopbackHost = .version4
     ) throws(ClusterError) -> Bool {
         let descriptor = try makeSocket(host)
-        defer { close(descriptor) }
+        defer { release(descriptor) }
         try allowReuse(of: descriptor, host)
         guard try bind(descriptor, to: port, on: host) else { return false }
         return try listen(descriptor, on: host)
+    }
+
+    /// Closes a socket at once. While another thread starts a process, the child has a copy of
+    /// each descriptor, so that `close` alone would leave the socket listening.
+    static func release(_ descriptor: Int32) {
+        shutdown(descriptor, Int32(SHUT_RDWR))
+        close(descriptor)
     }
 
     private static func makeSocket(_ host: LoopbackHost) throws(ClusterError) -> Int32 {

@@ -22,7 +22,8 @@ package struct TopologyFile: Codable, Hashable, Sendable {
             self.dc = dc
         }
 
-        var locality: String { "city=\(city),dc=\(dc)" }
+        /// The value of `tenon serve --locality`.
+        package var locality: String { "city=\(city),dc=\(dc)" }
     }
 
     /// The simulated round trip between two cities.
@@ -52,8 +53,16 @@ package struct TopologyFile: Codable, Hashable, Sendable {
 
     /// The longest accepted round trip: a tenth of the shortest election timeout (Rule C1).
     static let millisecondsMax: UInt32 = 50
+    /// The most nodes in a file that starts no cluster.
+    private static let plannedNodesMax = 100
+    /// The longest round trip in such a file. Nodes cannot compare their clocks over a longer one.
+    private static let plannedMillisecondsMax: UInt32 = 500
 
-    package static func read(from path: String) throws(ClusterError) -> TopologyFile {
+    /// - Parameter isOnlyPlan: whether the file starts no local cluster. It may then have more
+    ///   nodes, any names, and longer round trips.
+    package static func read(from path: String, isOnlyPlan: Bool = false) throws(ClusterError)
+        -> TopologyFile
+    {
         let text = try LocalFile.read(path)
         let file: TopologyFile
         do {
@@ -61,14 +70,14 @@ package struct TopologyFile: Codable, Hashable, Sendable {
         } catch {
             throw .badFile(path: path, reason: "no topology: \(TopologyFile.words(for: error))")
         }
-        if let problem = file.problem { throw .badFile(path: path, reason: problem) }
+        if let problem = file.problem(isOnlyPlan) { throw .badFile(path: path, reason: problem) }
         return file
     }
 
     var cities: [String] { Set(nodes.map(\.city)).sorted() }
 
     /// Returns the round trip between two nodes, in milliseconds.
-    func roundTrip(_ one: Node, _ other: Node) -> UInt32 {
+    package func roundTrip(_ one: Node, _ other: Node) -> UInt32 {
         if one.city != other.city {
             return roundTrips.first { Set($0.between) == [one.city, other.city] }?.milliseconds ?? 0
         }
@@ -90,18 +99,23 @@ package struct TopologyFile: Codable, Hashable, Sendable {
     // MARK: Validation
 
     /// The first mistake and its correction; nil if the topology is valid.
-    private var problem: String? { problemOfNodes ?? problemOfRoundTrips }
+    private func problem(_ isOnlyPlan: Bool) -> String? {
+        problemOfNodes(isOnlyPlan)
+            ?? problemOfRoundTrips(
+                atMost: isOnlyPlan ? Self.plannedMillisecondsMax : Self.millisecondsMax)
+    }
 
-    private var problemOfNodes: String? {
-        guard (1...ClusterLayout.nodesMax).contains(nodes.count) else {
-            return "it has \(nodes.count) nodes: give 1 to \(ClusterLayout.nodesMax)"
+    private func problemOfNodes(_ isOnlyPlan: Bool) -> String? {
+        let most = isOnlyPlan ? Self.plannedNodesMax : ClusterLayout.nodesMax
+        guard (1...most).contains(nodes.count) else {
+            return "it has \(nodes.count) nodes: give 1 to \(most)"
         }
         if let problem = problemOfWitnesses { return problem }
         for (place, node) in nodes.enumerated() {
             if nodes[..<place].contains(where: { $0.name == node.name }) {
                 return "two nodes are called \(node.name): give each a name of its own"
             }
-            guard node.name == "n\(place + 1)" else {
+            guard isOnlyPlan || node.name == "n\(place + 1)" else {
                 return "the node at place \(place + 1) is called \"\(node.name)\": call it "
                     + "n\(place + 1)"
             }
@@ -131,7 +145,7 @@ package struct TopologyFile: Codable, Hashable, Sendable {
             ? nil : "a witness stands before a node with data: put witnesses last"
     }
 
-    private var problemOfRoundTrips: String? {
+    private func problemOfRoundTrips(atMost most: UInt32) -> String? {
         for (place, trip) in roundTrips.enumerated() {
             let pair = trip.between.joined(separator: " and ")
             guard Set(trip.between).count == 2, trip.between.count == 2 else {
@@ -151,8 +165,8 @@ package struct TopologyFile: Codable, Hashable, Sendable {
         }
         let longest =
             (roundTrips.map(\.milliseconds) + [roundTripBetweenDatacenters ?? 0]).max() ?? 0
-        return longest > TopologyFile.millisecondsMax
-            ? "a round trip of \(longest) ms: \(TopologyFile.millisecondsMax) at the most" : nil
+        return longest > most
+            ? "a round trip of \(longest) ms: \(most) at the most" : nil
     }
 
     /// Describes a missing field or a value of the wrong type, with its position in the file.

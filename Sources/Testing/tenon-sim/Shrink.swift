@@ -28,7 +28,7 @@ struct Shrink {
         // that the other dimensions and the faults may write.
         var kept: [TenonSimulator.Dimension] = [.segmentMebibytes]
         // A fault of a machine that is missing would cause a trap of its own.
-        if check == Check.trap.name { kept += [.cities, .spares] }
+        if check == Check.trap.name { kept += [.cities, .spares, .repairMilliseconds] }
         for dimension in best.setting.dimensions where !kept.contains(dimension) && !isOver {
             var candidate = best
             candidate.setting[dimension] = nil

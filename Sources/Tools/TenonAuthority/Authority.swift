@@ -103,6 +103,8 @@ package struct Authority: Sendable {
             .holder(holder, hosts: hosts), domain: domain, key: key, issuedAt: time,
             expiresAt: min(authority.expiresAt, time.later(by: lifetime ?? usual)))
         let certificate = try draft.signed(with: signer, of: authority)
+        // Nobody keeps this certificate, so no rotation of the CA has to renew it.
+        if holder == .client(BreakGlass.principal) { return [certificate] }
         try record(of: holder).write([certificate].pem())
         guard case .node = holder, try trusted().count > 1 else { return [certificate] }
         return try [certificate] + bridge()
@@ -129,6 +131,9 @@ package struct Authority: Sendable {
         for holder: Holder, in path: String, hosts: [String] = [], lifetime: TimeSpan? = nil,
         at time: WallTime = .now
     ) throws(SecurityError) -> Certificate {
+        guard holder != .client(BreakGlass.principal) else {
+            throw SecurityError("this name overrides the two-person rule: choose another name")
+        }
         let (kind, other): (CertificateFolder.Kind, CertificateFolder.Kind) =
             if case .node = holder { (.node, .client) } else { (.client, .node) }
         guard !CertificateFolder(path, of: other).exists else {

@@ -33,6 +33,7 @@
 // - A restore checks all needed files before its first write, and reads all data back at the end.
 // - A restore never replaces a value that differs from the backup.
 // - A backup is encrypted as a whole, or not at all (Rule B2).
+// - With a recovery key, each key is wrapped before a round uses it (Rule B3).
 // - Memory does not grow with the size of the data.
 //
 // ## Where to read first

@@ -57,7 +57,7 @@ package struct ClusterFacts: Encodable, Sendable {
                 witness: member.node.isWitness, release: member.status?.release)
         }
         policies = directory.keyspaces.filter { !$0.isDropped && keyspaces.contains($0.name) }.map {
-            Policy(keyspace: $0.name, policy: "\($0.policy.text) --replicas \($0.replicas)")
+            Policy(keyspace: $0.name, policy: "\($0.policyText) --replicas \($0.replicas)")
         }
     }
 

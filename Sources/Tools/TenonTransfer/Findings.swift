@@ -5,6 +5,8 @@ package enum Finding: Hashable, Sendable {
     case record(TransferRecord, line: Int)
     /// A record that cannot be read. The records after it are not affected.
     case invalid(String, line: Int)
+    /// A row that is no record, such as a total.
+    case skipped(String, line: Int)
     /// A place with two meanings. The text names the chosen meaning, and the option for the other.
     case warning(String, line: Int)
 }
@@ -15,6 +17,7 @@ struct Findings {
     enum Doubt {
         case dialect, backslash, quotes, carriageReturn, invisible, emptyKey, spaces
         case title, header, repeatedHeader, total, repeatedKey, unusedColumn
+        case guards, shortRow, unnamedColumn, repeatedName, innerQuotes
     }
 
     private var list: [Finding] = []
@@ -28,6 +31,8 @@ struct Findings {
             list.append(.invalid("\(error)", line: line))
         }
     }
+
+    mutating func skip(line: Int, _ reason: String) { list.append(.skipped(reason, line: line)) }
 
     /// Adds a warning, unless its cause is already reported.
     mutating func warn(_ doubt: Doubt, line: Int, _ text: @autoclosure () -> String) {

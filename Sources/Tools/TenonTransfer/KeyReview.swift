@@ -2,11 +2,11 @@ internal import TenonCore
 
 /// Warns of keys that the user has probably not meant.
 struct KeyReview {
-    /// The number of first keys that are remembered, to notice a column that is not unique.
+    /// The number of first keys that are remembered, to warn early of a column that is not unique.
     private static let keysMax = 4_096
     /// The longest key that is remembered, in bytes.
     private static let keyBytesMax = 256
-    private static let invisible: [Unicode.Scalar] = ["\0", "\u{A0}", "\u{200B}", "\u{FEFF}"]
+    private static let invisible: [Unicode.Scalar] = ["\0", "\t", "\u{A0}", "\u{200B}", "\u{FEFF}"]
 
     private var lines: [Bytes: Int] = [:]
 
@@ -17,7 +17,7 @@ struct KeyReview {
             findings.warn(
                 .repeatedKey, line: line,
                 "the key \(text.cited) is also in line \(earlier), and the later record wins; "
-                    + "--key chooses another column")
+                    + "to keep both, choose another --key, or use --append-line in a table")
         } else if lines.count < Self.keysMax, key.count <= Self.keyBytesMax {
             lines[key] = line
         }

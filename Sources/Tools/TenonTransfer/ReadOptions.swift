@@ -22,8 +22,16 @@ package struct ReadOptions: Sendable {
     /// The name of the column with the values, or its number from 1.
     package var value: String?
     package var hasHeader: Bool?
-    /// Whether spaces around unquoted cells are removed.
+    /// Whether spaces around unquoted cells are removed, and the marks of ``CellGuards``.
     package var trims: Bool?
+    /// Whether rows may have fewer or more cells than the header.
+    package var isRagged: Bool?
+    /// Whether totals and rows with only their first cell are skipped.
+    package var skipsNotes: Bool?
+    /// Whether each key of a table ends with the number of its line.
+    package var appendsLine = false
+    /// The name of the JSON member whose array has the records.
+    package var records: String?
     /// The number of lines at the start that are ignored.
     package var skippedLines = 0
     package var keepsLifetimes = true
@@ -36,7 +44,10 @@ package struct ReadOptions: Sendable {
     }
 
     /// Whether an option has a meaning only for tables.
-    var describesTable: Bool { delimiter != nil || hasHeader == true || trims == true }
+    package var describesTable: Bool {
+        delimiter != nil || hasHeader == true || trims == true || isRagged == true
+            || skipsNotes == true || appendsLine
+    }
 
     /// Whether the records have the columns of an export, so that `expiresAt` is a lifetime.
     var usesOwnColumns: Bool { key == nil && value == nil || key == "key" && value == "value" }

@@ -69,19 +69,25 @@ struct Serve: AsyncParsableCommand {
     var retention: String?
     @Option(help: "The longest time for a scan or an export (default: 1h).")
     var scanRetention: String?
+    @Option(help: "Keyspaces to treat as under a legal hold, after a recovery: accounts,orders.")
+    var assumeHold: String?
     @Option(help: "A JSON file with settings.") var config: String?
     @Option(help: "The size of a log segment (default: 64MiB).") var segmentBytes: String?
     @Option(help: "The number of log segments (default: 8).") var segments: String?
     @Option(help: "The size at which a memtable is written to disk (default: 32MiB).")
     var memtableBytes: String?
-    @Option(help: "The memory for cache, writes, requests and answers together (default: 2GiB).")
+    @Option(help: "The memory budget (default: 2GiB, or half of a container's limit if less).")
     var memoryBytes: String?
     @Option(help: "The size of the block cache (default: an eighth of --memory-bytes).")
     var cacheBytes: String?
     @Option(help: "Refuse requests that would wait longer for their turn (default: 200ms).")
     var queueWait: String?
+    @Option(help: "The pause between slow comparisons of all replicas, or never (default: 7d).")
+    var compareEvery: String?
     @Flag(help: "Compress log entries on full lines. Their lengths can then reveal values.")
     var compressLinks = false
+    @Flag(help: "Send each entry to all followers at once, not only to the fastest quorum.")
+    var replicateAtOnce = false
     @Option(help: "The size of the log entries kept for slow followers (default: 32MiB).")
     var retainedLogBytes: String?
     @Option(
@@ -188,16 +194,19 @@ struct Serve: AsyncParsableCommand {
             ("advertise", advertise), ("master-key", masterKey), ("old-master-key", oldMasterKey),
             ("locality", locality), ("tablets", tablets), ("retention", retention),
             ("scan-retention", scanRetention), ("balance-above", balanceAbove),
+            ("assume-hold", assumeHold),
             ("segment-bytes", segmentBytes), ("segments", segments),
             ("memtable-bytes", memtableBytes), ("cache-bytes", cacheBytes),
             ("retained-log-bytes", retainedLogBytes), ("log-level", logLevel),
             ("memory-bytes", memoryBytes), ("distances", distances),
+            ("compare-every", compareEvery),
             ("cores", cores), ("io-threads", ioThreads), ("worker-threads", workerThreads),
             ("read-threads", readThreads), ("flush-threads", flushThreads),
             ("compaction-threads", compactionThreads), ("worker-threshold", workerThreshold),
             ("timer-factor", timerFactor), ("founding-wait", foundingWait),
             ("log-format", logFormat), ("slow", slow), ("http", http), ("http-host", httpHost),
             ("queue-wait", queueWait), ("compress-links", compressLinks ? "true" : nil),
+            ("replicate-at-once", replicateAtOnce ? "true" : nil),
             ("http-token-alone", httpTokenAlone ? "true" : nil),
             ("witness", witness ? "true" : nil),
             ("insecure", insecure ? "true" : nil),

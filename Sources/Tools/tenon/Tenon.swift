@@ -72,9 +72,11 @@ struct Tenon: AsyncParsableCommand {
             CommandGroup(
                 name: "Cluster",
                 subcommands: [
-                    Serve.self, Status.self, NodeCommand.self, KeyspaceCommand.self,
+                    Serve.self, Status.self, NodeCommand.self, SiteCommand.self,
+                    KeyspaceCommand.self,
                     TabletCommand.self, Explain.self, TopologyCommand.self, ClockCommand.self,
-                    Verify.self, ReportCommand.self, RecoverCommand.self, UpgradeCommand.self,
+                    RepairCommand.self, Verify.self, ReportCommand.self, RecoverCommand.self,
+                    UpgradeCommand.self,
                 ]),
             CommandGroup(name: "Backup", subcommands: [BackupCommand.self, RestoreCommand.self]),
             CommandGroup(

@@ -52,9 +52,12 @@ func (c *comparison) agree(request any, answer func(side int) string) {
 }
 
 func (c *comparison) call(method string, request, empty any) (err error) {
+	if !strings.HasPrefix(method, "/") {
+		method = "/etcdserverpb." + method
+	}
 	c.agree(request, func(side int) string {
 		answer := reflect.New(reflect.TypeOf(empty)).Interface()
-		if err = c.sides[side].Invoke(always, "/etcdserverpb."+method, request, answer); err != nil {
+		if err = c.sides[side].Invoke(always, method, request, answer); err != nil {
 			c.errors[err.Error()] = true
 		} else {
 			c.current = answer.(interface{ GetHeader() *pb.ResponseHeader }).GetHeader().GetRevision()
@@ -162,6 +165,9 @@ func compare(seed, calls int, etcd, gateway string) {
 	}
 	for c.calls < calls {
 		c.round()
+	}
+	for c.calls < calls+calls/5 {
+		c.contend()
 	}
 	c.limits()
 	fmt.Printf("seed %d: %d calls, %d revisions, %d events and %d kinds of errors agree\n",

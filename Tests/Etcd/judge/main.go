@@ -1,6 +1,8 @@
 // Judges servers of etcd's protocol through etcd's own Go client.
 //
 //	judge compare SEED CALLS ETCD GATEWAY   the same random calls must get the same answers
+//	judge handovers SEED COUNT ETCD GATEWAY…   the same, while the caller restarts gateways
+//	judge puts ENDPOINT…                    no put may fail until a word comes on the input
 //	judge history ENDPOINT…                 load until the input ends, then check the history
 //	judge recipes ENDPOINT                  the client's mutex and STM must lose no increment
 //	judge status URL FILE                   prints the gRPC status of a call with this body
@@ -91,6 +93,10 @@ func main() {
 	switch words := os.Args[2:]; os.Args[1] {
 	case "compare":
 		compare(must(strconv.Atoi(words[0])), must(strconv.Atoi(words[1])), words[2], words[3])
+	case "handovers":
+		compareHandovers(must(strconv.Atoi(words[0])), must(strconv.Atoi(words[1])), words[2], words[3:])
+	case "puts":
+		putThroughout(words)
 	case "history":
 		judgeHistory(words)
 	case "recipes":

@@ -72,7 +72,7 @@ struct TestGroup {
         self[message.to].step(message, now: now)
     }
 
-    private mutating func completeWrites() -> Bool {
+    mutating func completeWrites() -> Bool {
         var isAny = false
         for position in replicas.indices
         where !stalled.contains(replicas[position].raft.replica) {

@@ -22,12 +22,12 @@ extension Bytes: BytesConvertible {
 
 extension String: BytesConvertible {
     /// The text in UTF-8.
-    public var tenonBytes: Bytes { Bytes(self) }
+    public var tenonBytes: Bytes { Bytes(Array(utf8)) }
 }
 
 extension Substring: BytesConvertible {
     /// The text in UTF-8.
-    public var tenonBytes: Bytes { Bytes(self) }
+    public var tenonBytes: Bytes { Bytes(Array(utf8)) }
 }
 
 extension Array: BytesConvertible where Element == UInt8 {

@@ -4,6 +4,14 @@ internal import TenonWire
 
 /// Versions that the tablets of a range keep for later reads (Rule S4).
 extension Keyspace {
+    /// Whether the keyspace is under a legal hold. Without a leader of the directory, any copy tells.
+    package func isUnderLegalHold() async throws(TenonError) -> Bool {
+        _ = try? await client.perform(.ask(.describe), .tablet(.directory), timeout: .seconds(2))
+        let directory = try await client.directory(deadline: client.deadline(after: nil))
+        return directory.keyspace(named: name).map { !directory.safeguards[$0.id].holds.isEmpty }
+            ?? false
+    }
+
     /// Returns a version at which you can read several tablets as they were at one moment.
     ///
     /// The version includes every write to the range that was acknowledged before the call. The

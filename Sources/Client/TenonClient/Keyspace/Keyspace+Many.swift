@@ -214,9 +214,7 @@ extension Keyspace {
             do throws(TenonError) {
                 return try await body()
             } catch {
-                guard error.kind == .moved, error.outcome == .notApplied else {
-                    throw error.settled
-                }
+                try error.throwUnlessMoved()
             }
         }
     }
@@ -237,6 +235,9 @@ extension Keyspace {
             found = tablets(in: try await client.directory(deadline: deadline))
         }
         if let found { return found }
+        if let request = HiddenKeyspace.request(for: name, missingIn: client.loop.directory) {
+            _ = try? await client.perform(.ask(request), .anywhere, deadline: deadline)
+        }
         throw TenonError(.noKeyspace(name, in: client.loop.directory))
     }
 
@@ -283,6 +284,11 @@ extension TenonError {
     /// This error as callers see it: the internal ``Kind/moved`` becomes ``Kind/unavailable``.
     var settled: TenonError {
         kind == .moved ? TenonError(.unavailable, outcome, message) : self
+    }
+
+    /// Returns only if the call did not run because its tablet has changed, and can be repeated.
+    func throwUnlessMoved() throws(TenonError) {
+        guard kind == .moved, outcome == .notApplied else { throw settled }
     }
 }
 

@@ -55,14 +55,18 @@ public struct Keyspace: Sendable {
     }
 
     /// Reads an encoded key. Callers within this package get a typed error.
+    @inline(__always)
     package func read(
         _ key: Bytes, at version: Version? = nil, staleness: Staleness = .none,
         timeout: Duration? = nil
     ) async throws(TenonError) -> Response<StoredValue?> {
         try Keyspace.check(key)
-        let answer = try await perform(
-            .ask(.get(key: key, at: version, staleness: staleness)), .key(keyspace: name, key),
-            deadline: client.deadline(after: timeout))
+        let deadline = client.deadline(after: timeout)
+        let answer = try await client.loop.perform(
+            Call(
+                work: .ask(.get(key: key, at: version, staleness: staleness)),
+                route: .key(keyspace: name, key), deadline: deadline, context: context)
+        ).get()
         guard case .value(let value, let point) = answer else { throw answer.unexpectedAnswer }
         return Response(value?.compacted(), at: Point(point), age: point.age)
     }
@@ -103,7 +107,7 @@ public struct Keyspace: Sendable {
     }
 
     /// Writes an encoded key and value. Callers within this package get a typed error.
-    @discardableResult
+    @discardableResult @inline(__always)
     package func write(
         _ key: Bytes, _ value: Bytes, if condition: Condition = .none, timeout: Duration? = nil
     ) async throws(TenonError) -> Response<Version> {
@@ -149,17 +153,24 @@ public struct Keyspace: Sendable {
     }
 
     /// Sends a write and returns its outcome. Throws an error if the outcome is a failure.
+    @inline(__always)
     func commit(
         _ operation: Operation, _ route: Call.Route, _ deadline: Instant
     ) async throws(TenonError) -> (Outcome, Point) {
-        var attempt = self
-        var answer = try await perform(.write(operation), route, deadline: deadline)
-        // The tablet refuses a put or a delete only if the condition failed, and the answer had no
-        // space for the current value. The client then sends the operation again as a new write.
-        while case .outcome(.refused, _) = answer, operation.isPutOrDelete {
-            attempt.context = attempt.context?.next
-            answer = try await attempt.perform(.write(operation), route, deadline: deadline)
+        var context = context
+        while true {
+            let answer = try await client.loop.perform(
+                Call(work: .write(operation), route: route, deadline: deadline, context: context)
+            ).get()
+            if let result = try Keyspace.outcome(of: operation, in: answer) { return result }
+            context = context?.next
         }
+    }
+
+    /// Returns the outcome of a write; nil if the client must send it again as a new write.
+    private static func outcome(of operation: Operation, in answer: Answer) throws(TenonError)
+        -> (Outcome, Point)?
+    {
         guard case .outcome(let outcome, let readPoint) = answer else {
             throw answer.unexpectedAnswer
         }
@@ -179,6 +190,9 @@ public struct Keyspace: Sendable {
                 .unavailable, .unknown,
                 "the tablet no longer knows the outcome of this write: read the key")
         case .refused(let reason):
+            // The tablet refuses a put or a delete only if the condition failed, and the answer had
+            // no space for the current value.
+            if operation.isPutOrDelete { return nil }
             throw TenonError(.invalid, .notApplied, reason)
         case .rangesDeleted: throw outcome.unexpectedAnswer
         case .voted, .declined:

@@ -68,8 +68,8 @@ final class ClientCertificates: @unchecked Sendable {
     private func readIfWanted(on loop: any EventLoop, _ changed: @escaping @Sendable () -> Void) {
         guard !isReading, let done = nextRead else { return }
         nextRead = nil
-        isReading = OwnThread.start { [self] in
-            let found = try? folder.load()
+        isReading = OwnThread.start { [self, known = credentials] in
+            let found = try? folder.load(reusing: known)
             let finish: @Sendable () -> Void = { [self] in
                 isReading = false
                 if let found, !found.equals(credentials) {

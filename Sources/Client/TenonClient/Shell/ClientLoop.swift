@@ -14,10 +14,16 @@ internal import TenonWire
 ///
 /// `@unchecked Sendable`: only code on `eventLoop` accesses the variables.
 final class ClientLoop: @unchecked Sendable {
+    /// The number of resumed tasks of other threads from which their next calls wait for each other.
+    private static let tasksOfHoldMin = 8
+    /// The longest time of this wait, in case a task blocks its thread.
+    private static let holdMax = TimeSpan.milliseconds(2)
+
     let eventLoop: any EventLoop
-    let attempts = ConnectionAttempts()
+    let executor: LoopExecutor
+    let published = PublishedDirectory()
+    let outsideWork = OutsideWork()
     private let inbox: Inbox
-    private let published = Locked<Directory?>(nil)
     private let publishedClock = Locked(ClusterClock())
     private let connectTimeout: TimeSpan
 
@@ -30,6 +36,10 @@ final class ClientLoop: @unchecked Sendable {
     private var batch = Inbox.Batch()
     private var timer: Scheduled<Void>?
     private var timerAt = Instant.distantFuture
+    /// The time at which the last hold of the inbox ends, if it has not ended before.
+    private var holdEnd = Instant.distantFuture
+    /// Whether ``act(_:)`` is running. A failing write can report events of its channel meanwhile.
+    private var isActing = false
     private var isShutDown = false
     private var log: ConnectionLog
     /// Nil for a client without TLS.
@@ -43,6 +53,7 @@ final class ClientLoop: @unchecked Sendable {
         certificates: ClientCertificates?, eventLoop: any EventLoop, seed: UInt64
     ) throws(TenonError) {
         self.eventLoop = eventLoop
+        executor = LoopExecutor(eventLoop)
         inbox = Inbox(
             callsMax: configuration.callsInFlightMax, bytesMax: configuration.bytesInFlightMax)
         connectTimeout = TimeSpan(configuration.connectTimeout)
@@ -71,7 +82,7 @@ final class ClientLoop: @unchecked Sendable {
     static var now: Instant { Instant(nanoseconds: NIODeadline.now().uptimeNanoseconds) }
 
     /// The client's newest directory. Any thread can read this property.
-    var directory: Directory? { published.withLock { $0 } }
+    var directory: Directory? { published.directory }
 
     /// The estimate of the cluster's time; zero while unknown. Any thread can read this property.
     var clusterTime: Timestamp { publishedClock.withLock { $0.estimate(at: ClientLoop.now) } }
@@ -81,7 +92,11 @@ final class ClientLoop: @unchecked Sendable {
     /// Performs a call and waits for its result. A passed deadline or a cancellation ends the call
     /// with an error.
     ///
+    /// Each level of async calls costs a frame and a check of the executor. So this method and its
+    /// callers on the way of a get, a put and a transaction are inlined.
+    ///
     /// - Parameter call: an autoclosure, because the closures below would copy a value.
+    @inline(__always)
     func perform(_ call: @autoclosure () -> Call) async -> CallResult {
         let token = inbox.nextToken()
         return await withTaskCancellationHandler {
@@ -104,10 +119,10 @@ final class ClientLoop: @unchecked Sendable {
     {
         let token = inbox.nextToken()
         return await withTaskCancellationHandler {
-            await withCheckedContinuation { continuation in
+            await unsafe withUnsafeContinuation { continuation in
                 let collector = VoteCollector(
                     run, cancel: { self.cancel(token) },
-                    finish: { continuation.resume(returning: $0) })
+                    finish: { unsafe continuation.resume(returning: $0) })
                 for (participant, prepare) in run.prepares {
                     let waiter = Waiter(collector, voter: participant.tablet)
                     submit(call(participant, prepare), Inbox.Ticket(token: token, waiter: waiter))
@@ -130,6 +145,10 @@ final class ClientLoop: @unchecked Sendable {
 
     private func cancel(_ token: UInt64) {
         if inbox.cancel(token) { eventLoop.execute { self.drain() } }
+    }
+
+    private func releaseInbox() {
+        if inbox.release() { eventLoop.execute { self.drain() } }
     }
 
     /// Ends all calls and closes all connections. The event loop keeps running, so a connection
@@ -166,7 +185,14 @@ final class ClientLoop: @unchecked Sendable {
     }
 
     /// Performs the pending actions, after all bytes of a socket were read.
-    func turnEnded() { act(ClientLoop.now) }
+    func turnEnded() {
+        guard tasks.count == 1, !isActing else { return act(ClientLoop.now) }
+        // No other answer can join this turn. So a task of the executor runs at once, and its next
+        // call leaves without a task of the event loop.
+        inbox.hold()
+        executor.runJobs { act(ClientLoop.now) }
+        if inbox.release() { drain() }
+    }
 
     /// Handles the end of a link's connection.
     func disconnected(_ link: Int, incarnation: Int, _ problem: String, isDenial: Bool = false) {
@@ -200,12 +226,18 @@ final class ClientLoop: @unchecked Sendable {
 
     /// Performs the actions that ``Dispatch`` has decided.
     private func act(_ now: Instant) {
+        let wasActing = exchange(&isActing, with: true)
+        defer { isActing = wasActing }
+        if holdEnd <= now {
+            holdEnd = .distantFuture
+            releaseInbox()
+        }
         if nextReload <= now { reloadCertificates() }
         if dispatch.nextWake <= now, !isShutDown { wake(now) }
         // A channel that closes calls this method again, so the effects are local.
         var effects = exchange(&spareEffects, with: Dispatch.Effects())
         dispatch.takeEffects(into: &effects)
-        if effects.hasNewDirectory { published.withLock { $0 = dispatch.routes.directory } }
+        if effects.hasNewDirectory { published.publish(dispatch.routes.directory) }
         publishedClock.withLock { $0 = dispatch.clock }
         for link in effects.closes where link < channels.count {
             let channel = channels[link].take()
@@ -214,14 +246,27 @@ final class ClientLoop: @unchecked Sendable {
         if !isShutDown {
             for link in effects.connects { connect(link) }
             for link in effects.flushes { flush(link) }
-            armTimer(now)
         }
-        if !effects.completions.isEmpty {
-            tasks.resume(&effects.completions, of: inbox, at: now) {
-                eventLoop.execute { self.drain() }
-            }
-        }
+        if !effects.completions.isEmpty { resume(&effects.completions, at: now) }
+        if !isShutDown { armTimer(now) }
         spareEffects = effects
+    }
+
+    /// Resumes the tasks of the calls that have ended (Docs/Design/Client.md).
+    private func resume(_ completions: inout [Dispatch.Completion], at now: Instant) {
+        let (bytes, fromOtherThreads) = tasks.measure(completions)
+        // Release the capacity first, so that a resumed task can start its next call.
+        inbox.ended(calls: completions.count, bytes: bytes)
+        let holds = fromOtherThreads >= ClientLoop.tasksOfHoldMin && !isShutDown && inbox.hold()
+        tasks.resume(&completions, at: now) { eventLoop.execute { self.drain() } }
+        guard holds else { return }
+        holdEnd = now + ClientLoop.holdMax
+        outsideWork.begin()
+        // The global executor starts this task after the resumed ones.
+        Task.detached { [self] in
+            releaseInbox()
+            outsideWork.end()
+        }
     }
 
     private func wake(_ now: Instant) {
@@ -241,9 +286,10 @@ final class ClientLoop: @unchecked Sendable {
     }
 
     private func armTimer(_ now: Instant) {
-        guard dispatch.nextWake < timerAt else { return }
+        let next = min(dispatch.nextWake, holdEnd)
+        guard next < timerAt else { return }
         timer?.cancel()
-        timerAt = dispatch.nextWake
+        timerAt = next
         let pause = max(timerAt.since(now), .milliseconds(1))
         timer = eventLoop.scheduleTask(in: .nanoseconds(Int64(pause.nanoseconds))) {
             self.timerAt = .distantFuture
@@ -258,7 +304,7 @@ final class ClientLoop: @unchecked Sendable {
         let endpoint = dispatch.links[link].endpoint
         let incarnation = dispatch.links[link].incarnation
         let timeout = TimeAmount.nanoseconds(Int64(connectTimeout.nanoseconds))
-        attempts.begin()
+        outsideWork.begin()
         ClientBootstrap(group: eventLoop)
             .channelOption(.tcpOption(.tcp_nodelay), value: 1)
             // If the node's host vanishes, the kernel closes the idle connection after 25 s.
@@ -298,6 +344,7 @@ final class ClientLoop: @unchecked Sendable {
     {
         guard let credentials = certificates?.credentials else { return }
         let session = try TLSSession(.client, credentials, at: certificateTime())
+        session.keepBuffers()
         let handler = TLSHandler(connecting: session) { peer throws(SecurityError) in
             if let problem = distrust(peer.credential) { throw SecurityError(problem) }
         }
@@ -307,7 +354,7 @@ final class ClientLoop: @unchecked Sendable {
     private func connected(
         _ link: Int, _ incarnation: Int, _ result: Result<any Channel, any Error>
     ) {
-        defer { attempts.end() }
+        defer { outsideWork.end() }
         switch result {
         case .success(let channel):
             guard !isShutDown, dispatch.links[link].incarnation == incarnation else {

@@ -7,9 +7,12 @@ struct ClientMetrics {
     private let factory: any MetricsFactory
     /// By the raw value of ``RequestKind``.
     private let durations: [CoreMetrics.Timer]
+    /// Whether the program has a backend.
+    let isUsed: Bool
 
     init(to factory: any MetricsFactory = MetricsSystem.factory) {
         self.factory = factory
+        isUsed = !(factory is NOOPMetricsHandler)
         durations = RequestKind.allCases.map {
             CoreMetrics.Timer(
                 label: "tenon_client_call_duration_seconds", dimensions: [("op", "\($0)")],

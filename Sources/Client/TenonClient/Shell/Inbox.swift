@@ -1,3 +1,4 @@
+internal import Glibc
 internal import Synchronization
 internal import TenonCore
 internal import TenonDispatch
@@ -8,10 +9,16 @@ internal import TenonDispatch
 /// If many calls arrive together, the event loop handles them in one turn. The lock is held only
 /// for an append or a swap, and never while a task is resumed.
 final class Inbox: Sendable {
+    /// The number of waiting calls that wake the event loop even during a ``hold()``. The nodes
+    /// then work on these calls while the other tasks run.
+    static let heldCallsMax = 128
+
     /// The waiting task of a call, and the token that cancels the call.
     struct Ticket: Sendable {
         let token: UInt64
         let waiter: Waiter
+        /// The thread that has made the call.
+        let thread = pthread_self()
     }
 
     /// The calls and cancellations since the last ``take(into:)``.
@@ -25,6 +32,7 @@ final class Inbox: Sendable {
     private struct State: Sendable {
         var batch = Batch()
         var isLoopCalled = false
+        var isHeld = false
         var isClosed = false
         var callsInFlight = 0
         var bytesInFlight = 0
@@ -42,7 +50,7 @@ final class Inbox: Sendable {
 
     /// The next step for the caller of ``submit(_:_:)``.
     enum Admission {
-        /// Do nothing: the event loop already has a task that empties the inbox.
+        /// Do nothing: the event loop will empty the inbox.
         case taken
         /// Give the event loop a task that empties the inbox.
         case takenCallLoop
@@ -67,7 +75,8 @@ final class Inbox: Sendable {
             state.bytesInFlight += byteCount
             if let call = moved.take() { state.batch.calls.append(call) }
             state.batch.tickets.append(ticket)
-            return Inbox.admission(&state)
+            if state.isHeld, state.batch.calls.count < Inbox.heldCallsMax { return .taken }
+            return Inbox.callLoop(&state) ? .takenCallLoop : .taken
         }
     }
 
@@ -77,8 +86,20 @@ final class Inbox: Sendable {
             // The shutdown ends all calls.
             guard !state.isClosed else { return false }
             state.batch.cancelled.insert(token)
-            if case .takenCallLoop = Inbox.admission(&state) { return true }
-            return false
+            return Inbox.callLoop(&state)
+        }
+    }
+
+    /// Lets new calls wait for ``release()``, so that they share one wake-up of the event loop.
+    /// Cancellations never wait. Returns false if the inbox is held already.
+    @discardableResult
+    func hold() -> Bool { state.withLock { !exchange(&$0.isHeld, with: true) } }
+
+    /// Ends a hold. Returns whether the caller must let the event loop empty the inbox.
+    func release() -> Bool {
+        state.withLock { state in
+            state.isHeld = false
+            return !state.batch.calls.isEmpty && Inbox.callLoop(&state)
         }
     }
 
@@ -102,10 +123,8 @@ final class Inbox: Sendable {
     /// Refuses all later calls, and ignores all later cancellations.
     func close() { state.withLock { $0.isClosed = true } }
 
-    private static func admission(_ state: inout State) -> Admission {
-        guard !state.isLoopCalled else { return .taken }
-        state.isLoopCalled = true
-        return .takenCallLoop
+    private static func callLoop(_ state: inout State) -> Bool {
+        !exchange(&state.isLoopCalled, with: true)
     }
 
     private static let isShutDown = TenonError(

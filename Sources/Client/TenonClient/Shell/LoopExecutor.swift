@@ -9,7 +9,7 @@ package final class LoopExecutor: TaskExecutor {
     static let batchJobsMax = 128
 
     private struct Queue {
-        /// The event loop has one task for each batch. Only the last batch may be incomplete.
+        /// Each batch gets one call of `runBatch`. Only the last batch may be incomplete.
         var batches: [[UnownedJob]] = []
         /// The empty memory of an earlier batch.
         var spare: [UnownedJob] = []
@@ -29,6 +29,18 @@ package final class LoopExecutor: TaskExecutor {
             return isFull
         }
         if beginsBatch { loop.execute { self.runBatch() } }
+    }
+
+    /// Calls `body` on the event loop, and then runs the jobs that it has made ready. This saves a
+    /// task of the event loop. If older jobs wait, the new ones follow them as usual.
+    func runJobs(after body: () -> Void) {
+        let isFirst = queue.withLock { queue in
+            guard queue.batches.isEmpty else { return false }
+            queue.batches.append(exchange(&queue.spare, with: []))
+            return true
+        }
+        body()
+        if isFirst { runBatch() }
     }
 
     private func runBatch() {

@@ -1,3 +1,4 @@
+internal import Glibc
 internal import TenonCore
 internal import TenonDispatch
 internal import TenonWire
@@ -13,6 +14,8 @@ struct WaitingTasks {
         let waiter: Waiter
         let byteCount: Int
         let kind: RequestKind
+        /// Whether the task made the call on the thread of the event loop.
+        let isOnLoop: Bool
         let startedAt: Instant
     }
 
@@ -23,9 +26,13 @@ struct WaitingTasks {
     private let metrics = ClientMetrics()
     /// By the slot of the call.
     private var waiting: [Waiting?] = []
+    /// The number of calls that have begun, and whose tasks are not resumed yet.
+    private(set) var count = 0
 
     /// Passes all calls and cancellations of `batch` to `dispatch`, and leaves the batch empty.
     mutating func start(_ batch: inout Inbox.Batch, in dispatch: inout Dispatch, at now: Instant) {
+        let thread = pthread_self()
+        count += batch.tickets.count
         for (place, ticket) in batch.tickets.enumerated() {
             let (byteCount, kind) = (batch.calls[place].byteCount, batch.calls[place].kind)
             let id = dispatch.submit(taking: &batch.calls[place], token: ticket.token, at: now)
@@ -33,35 +40,42 @@ struct WaitingTasks {
             while waiting.count <= slot { waiting.append(nil) }
             precondition(waiting[slot] == nil, "two calls in slot \(slot)")
             waiting[slot] = Waiting(
-                id: id, waiter: ticket.waiter, byteCount: byteCount, kind: kind, startedAt: now)
+                id: id, waiter: ticket.waiter, byteCount: byteCount, kind: kind,
+                isOnLoop: ticket.thread == thread, startedAt: now)
         }
         batch.calls.removeAll(keepingCapacity: true)
         batch.tickets.removeAll(keepingCapacity: true)
         if !batch.cancelled.isEmpty { dispatch.cancel(exchange(&batch.cancelled, with: [])) }
     }
 
+    /// Returns the size of the calls that have ended, and how many came from other threads.
+    func measure(_ completions: [Dispatch.Completion]) -> (bytes: Int, fromOtherThreads: Int) {
+        var (bytes, fromOtherThreads) = (0, 0)
+        for place in completions.indices {
+            guard let task = waiting[Dispatch.slot(of: completions[place].id)] else { continue }
+            bytes += task.byteCount
+            if !task.isOnLoop { fromOtherThreads += 1 }
+        }
+        return (bytes, fromOtherThreads)
+    }
+
     /// Resumes the tasks of the calls that have ended, and leaves `completions` empty.
     ///
     /// - Parameter scheduleSend: lets the event loop empty the inbox after the tasks so far.
     mutating func resume(
-        _ completions: inout [Dispatch.Completion], of inbox: Inbox, at now: Instant,
-        scheduleSend: () -> Void
+        _ completions: inout [Dispatch.Completion], at now: Instant, scheduleSend: () -> Void
     ) {
-        var (bytes, writes) = (0, 0)
-        for place in completions.indices {
-            bytes += waiting[Dispatch.slot(of: completions[place].id)]?.byteCount ?? 0
-        }
-        // Release the capacity first, so that a resumed task can start its next call.
-        inbox.ended(calls: completions.count, bytes: bytes)
+        var writes = 0
+        count -= completions.count
         for place in completions.indices {
             let id = completions[place].id
             guard let task = waiting[Dispatch.slot(of: id)].take(), task.id == id else {
                 preconditionFailure("call \(id) ended and nobody waits for it")
             }
             let result = CallResult(exchange(&completions[place].result, with: .success(.done)))
-            metrics.count(task.kind, result, after: now.since(task.startedAt))
+            if metrics.isUsed { metrics.count(task.kind, result, after: now.since(task.startedAt)) }
             task.waiter.resume(result)
-            guard task.kind.isWrite else { continue }
+            guard task.isOnLoop, task.kind.isWrite else { continue }
             writes += 1
             if writes.isMultiple(of: WaitingTasks.writersPerSend) { scheduleSend() }
         }

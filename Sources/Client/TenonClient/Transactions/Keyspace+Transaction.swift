@@ -30,7 +30,7 @@ extension Keyspace {
     }
 
     /// Runs a transaction of encoded operations. Callers within this package get a typed error.
-    @discardableResult
+    @discardableResult @inline(__always)
     package func transaction(
         if conditions: [KeyCondition], then: [Operation], else: [Operation] = [],
         timeout: Duration? = nil
@@ -46,19 +46,31 @@ extension Keyspace {
     {
         try Keyspace.check(wanted)
         var transaction = wanted
-        if wanted.hasAdjustments,
+        var known = knownTabletMap
+        if (known?.logic ?? .first) < .aging, wanted.hasAdjustments,
             try await client.directory(deadline: deadline).logic.inForce < .aging
         {
             transaction = wanted.withoutAdjustments
         }
-        let (outcome, point) = try await following { () async throws(TenonError) in
-            if let tablet = try await tabletMap(deadline).onlyHolder(of: transaction),
-                let result = try await attempt(transaction, on: tablet, deadline)
-            {
-                return result
+        while true {
+            do throws(TenonError) {
+                let map = if let map = known.take() { map } else { try await tabletMap(deadline) }
+                if let tablet = map.onlyHolder(of: transaction),
+                    let (outcome, point) = try await attempt(transaction, on: tablet, deadline)
+                {
+                    return try Keyspace.result(of: wanted, outcome, at: point)
+                }
+                let (outcome, point) = try await commitByVotes(transaction, deadline)
+                return try Keyspace.result(of: wanted, outcome, at: point)
+            } catch {
+                try error.throwUnlessMoved()
             }
-            return try await commitByVotes(transaction, deadline)
         }
+    }
+
+    private static func result(of wanted: Transaction, _ outcome: Outcome, at point: Point)
+        throws(TenonError) -> TransactionResult
+    {
         guard case .transaction(let version, let succeeded, let results) = outcome else {
             throw outcome.unexpectedAnswer
         }

@@ -83,12 +83,14 @@ extension Keyspace {
     }
 
     /// Returns the cluster's time, and waits until a node has stated it.
+    @inline(__always)
     private func clusterTime(_ deadline: Instant) async throws(TenonError) -> Timestamp {
-        while client.loop.clusterTime == .zero {
+        while true {
+            let time = client.loop.clusterTime
+            guard time == .zero else { return time }
             try await Keyspace.pause(.milliseconds(20))
             _ = try await client.describe(deadline: deadline)
         }
-        return client.loop.clusterTime
     }
 
     /// Lets the task sleep.
@@ -142,6 +144,7 @@ extension Keyspace {
 
     /// Runs an attempt on the tablet that has all keys. Returns nil if the same session was lost by
     /// votes, before a merge of its tablets.
+    @inline(__always)
     func attempt(_ transaction: Transaction, on holder: Participant, _ deadline: Instant)
         async throws(TenonError) -> (Outcome, Point)?
     {
@@ -171,6 +174,7 @@ extension Keyspace {
     }
 
     /// Sends all prepares, and returns as soon as the end is known; nil if the attempt is lost.
+    @inline(__always)
     private func collectVotes(_ run: TransactionRun, _ deadline: Instant) async throws(TenonError)
         -> (Outcome, Point)?
     {
@@ -185,6 +189,7 @@ extension Keyspace {
     }
 
     /// Returns the map of this keyspace. Waits like ``tablets(_:)`` if the keyspace is new.
+    @inline(__always)
     func tabletMap(_ deadline: Instant) async throws(TenonError) -> TabletMap {
         if let map = knownTabletMap { return map }
         _ = try await tablets(deadline)
@@ -192,10 +197,8 @@ extension Keyspace {
         return map
     }
 
-    private var knownTabletMap: TabletMap? {
-        guard let directory = client.loop.directory else { return nil }
-        return directory.keyspace(named: name).flatMap { TabletMap(of: $0.id, in: directory) }
-    }
+    /// The map of this keyspace; nil if the client's directory lacks it.
+    var knownTabletMap: TabletMap? { client.loop.published.tabletMap(of: name) }
 }
 
 extension TransactionAttempt.Failure {

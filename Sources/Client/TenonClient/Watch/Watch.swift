@@ -45,6 +45,7 @@ public struct Watch: AsyncSequence, Sendable {
                 _ = try await keyspace.perform(
                     .ask(.watch(request)), .part(tablet.tablet, tablet.generation),
                     deadline: deadline)
+                keyspace.context?.claim?.release(tablet.tablet)
             }
         }
     }
@@ -72,6 +73,7 @@ public struct Watch: AsyncSequence, Sendable {
 
         fileprivate init(_ watch: Watch) {
             keyspace = watch.keyspace
+            watch.keyspace.context?.claim?.releaseAll()
             epoch = watch.start.epoch
             (origin, stamp) = (watch.origin, watch.start.origin)
             progress = WatchProgress(watch.start.parts, isInOrder: watch.isInOrder)
@@ -111,6 +113,7 @@ public struct Watch: AsyncSequence, Sendable {
                 let lineage = try await keyspace.lineage(
                     continuing: origin, of: "the watch", keyspace.client.deadline(after: nil))
                 progress.divide(among: lineage.tablets)
+                keyspace.context?.claim?.releaseAll()
             }
             for (poll, tablet, request) in progress.nextPolls() { send(request, poll, tablet) }
             guard let reply = await replies.next(isolation: #isolation) else {
@@ -122,6 +125,8 @@ public struct Watch: AsyncSequence, Sendable {
         private func send(
             _ request: WatchRequest, _ poll: WatchProgress.Poll, _ tablet: Participant
         ) {
+            // A tablet is asked again only when the reader has taken its changes.
+            keyspace.context?.claim?.release(tablet.tablet)
             let deadline = keyspace.client.deadline(after: nil) + WatchRequest.waitMax
             let call = Call(
                 work: .ask(.watch(request)), route: .part(tablet.tablet, tablet.generation),

@@ -79,8 +79,8 @@ package struct Certificate: Sendable {
         let clock = "this machine's clock says \(time.secondsText)"
         if time >= expiresAt {
             return
-                "the certificate expired on \(expiresAt.secondsText), \(clock): see tenon "
-                + "cert renew"
+                "the certificate expired on \(expiresAt.secondsText), \(clock): "
+                + (holder?.remedyAfterExpiry ?? "get a new one from its issuer")
         }
         return time < validFrom
             ? "the certificate is not valid before \(validFrom.secondsText), \(clock): set "
@@ -177,5 +177,16 @@ extension [Certificate] {
             }
         }
         return roots
+    }
+}
+
+extension Holder {
+    /// The way to a new certificate. `tenon cert renew` needs a connection, so it comes too late.
+    package var remedyAfterExpiry: String {
+        switch self {
+        case .node(let node):
+            "run `tenon cert node --number \(node)`, and copy the files to the node"
+        case .client(let name): "run `tenon cert client \(name)`, and copy the files to the client"
+        }
     }
 }

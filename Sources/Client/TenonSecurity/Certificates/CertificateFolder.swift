@@ -43,11 +43,21 @@ package struct CertificateFolder: Sendable {
     package var exists: Bool { chainFile.exists }
 
     /// Reads and checks all files.
-    package func load() throws(SecurityError) -> Credentials {
-        let chain = try chainFile.certificates()
-        let (key, authorities) = (try key(of: chain[0]), try authoritiesFile.certificates())
+    ///
+    /// - Parameter known: an earlier result, which is returned if no file has changed. Parsing
+    ///   takes milliseconds.
+    package func load(reusing known: Credentials? = nil) throws(SecurityError) -> Credentials {
+        let (chainText, authoritiesText) = (try chainFile.read(), try? authoritiesFile.read())
+        let digests = [chainText, authoritiesText, try? keyFile.read(), try? nextKeyFile.read()]
+            .map { $0?.sha256 }
+        if let known, known.fileDigests == digests { return known }
+        let chain = try chainFile.certificates(in: chainText)
+        let key = try key(of: chain[0])
+        let authorities = try authoritiesFile.certificates(in: authoritiesText)
         do {
-            return try Credentials(chain: chain, key: key, authorities: authorities)
+            var loaded = try Credentials(chain: chain, key: key, authorities: authorities)
+            loaded.fileDigests = digests
+            return loaded
         } catch {
             throw SecurityError("\(chainFile.path): \(error)")
         }

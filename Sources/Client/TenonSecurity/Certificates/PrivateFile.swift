@@ -38,7 +38,12 @@ package struct PrivateFile: Sendable {
 
     /// Reads the file as a list of certificates.
     package func certificates() throws(SecurityError) -> [Certificate] {
-        try parsed([Certificate].init(pem:))
+        try certificates(in: nil)
+    }
+
+    /// Parses `content` as this file's certificates. Reads the file if `content` is nil.
+    func certificates(in content: Bytes?) throws(SecurityError) -> [Certificate] {
+        try parsed(content: content, [Certificate].init(pem:))
     }
 
     /// Reads the file as a private key.
@@ -46,10 +51,12 @@ package struct PrivateFile: Sendable {
         try parsed { bytes throws(SecurityError) in try PrivateKey(pem: Secret(bytes)) }
     }
 
-    private func parsed<Value>(_ parse: (Bytes) throws(SecurityError) -> Value)
+    private func parsed<Value>(
+        content: Bytes? = nil, _ parse: (Bytes) throws(SecurityError) -> Value
+    )
         throws(SecurityError) -> Value
     {
-        let bytes = try read()
+        let bytes = if let content { content } else { try read() }
         do { return try parse(bytes) } catch { throw SecurityError("\(path): \(error)") }
     }
 

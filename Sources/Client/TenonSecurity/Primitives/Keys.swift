@@ -5,6 +5,8 @@ package import TenonCore
 package struct PrivateKey: Sendable {
     package let object: OpenSSLObject
 
+    package init(_ object: OpenSSLObject) { self.object = object }
+
     /// Creates a new key.
     package init() throws(SecurityError) {
         object = try unsafe OpenSSLObject(copenssl_new_p256_key(), free: EVP_PKEY_free)

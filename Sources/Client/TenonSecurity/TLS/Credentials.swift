@@ -14,6 +14,8 @@ package struct Credentials: Sendable {
     package let domain: String
     /// The settings of OpenSSL for both ends of a connection.
     let context: OpenSSLObject
+    /// The digests of the files that a ``CertificateFolder`` has read; empty for other sources.
+    var fileDigests: [Bytes?] = []
 
     package var certificate: Certificate { chain[0] }
 

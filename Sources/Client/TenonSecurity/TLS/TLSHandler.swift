@@ -62,6 +62,12 @@ package final class TLSHandler: ChannelDuplexHandler {
         phase = .handshake { () throws(SecurityError) in accept(try session.optionalPeer()) }
     }
 
+    /// Creates the handler of a ``WebIdentity``. `accept` gets the client's verified chain, if any.
+    package init(servingWeb session: TLSSession, accept: @escaping ([Certificate]) -> Void) {
+        self.session = session
+        phase = .handshake { () throws(SecurityError) in accept(try session.verifiedChain()) }
+    }
+
     /// Creates the handler for a session whose other end is already approved.
     package init(established session: TLSSession) {
         self.session = session

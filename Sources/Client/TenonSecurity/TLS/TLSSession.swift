@@ -41,7 +41,7 @@ package final class TLSSession: @unchecked Sendable {
     private static let recordsPerKeyDefault = 1 << 23
 
     private let session: OpenSSLObject
-    /// Nil in a session with a web server.
+    /// Nil in a session whose certificates need not be those of Tenon.
     private let credentials: Credentials?
     /// The time by which the handshake checks certificates.
     private let time: WallTime
@@ -60,6 +60,17 @@ package final class TLSSession: @unchecked Sendable {
     package convenience init(toWebServer host: String, _ trust: WebTrust) throws(SecurityError) {
         try self.init(.client, nil, trust.context, at: .now)
         try require(unsafe session.with { unsafe copenssl_expect_host($0, host) } == 1)
+    }
+
+    /// Creates the session of a server of gRPC and HTTP.
+    package convenience init(serving identity: WebIdentity, needsCertificate: Bool)
+        throws(SecurityError)
+    {
+        try self.init(.grpcServer, nil, identity.context, at: .now)
+        guard needsCertificate else { return }
+        unsafe session.with {
+            unsafe SSL_set_verify($0, SSL_VERIFY_PEER | SSL_VERIFY_FAIL_IF_NO_PEER_CERT, nil)
+        }
     }
 
     private init(
@@ -126,9 +137,13 @@ package final class TLSSession: @unchecked Sendable {
     }
 
     private func verifiedPeer() throws(SecurityError) -> TLSPeer {
-        guard let credentials, unsafe session.with(SSL_get_verify_result) == X509_V_OK else {
-            throw failure()
-        }
+        guard let credentials else { throw failure() }
+        return try TLSPeer(chain: verifiedChain(), domain: credentials.domain)
+    }
+
+    /// Returns the other end's certificates up to a trusted one; none if it has presented none.
+    func verifiedChain() throws(SecurityError) -> [Certificate] {
+        guard unsafe session.with(SSL_get_verify_result) == X509_V_OK else { throw failure() }
         var chain: [Certificate] = []
         for place
             in 0..<max(
@@ -140,7 +155,7 @@ package final class TLSSession: @unchecked Sendable {
             try require(unsafe X509_up_ref(shared) == 1)
             chain.append(try Certificate(unsafe OpenSSLObject(shared, free: X509_free)))
         }
-        return try TLSPeer(chain: chain, domain: credentials.domain)
+        return chain
     }
 
     /// Appends the bytes that must go to the socket.
@@ -230,7 +245,8 @@ package final class TLSSession: @unchecked Sendable {
         precondition(isEstablished, "data before the end of the handshake")
         for start in stride(from: 0, to: plain.count, by: Self.recordBytesMax) {
             recordsSent += 1
-            if recordsSent % recordsPerKey == 0 {
+            // TLS 1.2 cannot change its keys.
+            if recordsSent % recordsPerKey == 0, unsafe session.with(SSL_version) > TLS1_2_VERSION {
                 let result = unsafe session.with {
                     unsafe SSL_key_update($0, SSL_KEY_UPDATE_NOT_REQUESTED)
                 }
@@ -285,7 +301,9 @@ package final class TLSSession: @unchecked Sendable {
         case X509_V_OK: return nil
         case X509_V_ERR_CERT_HAS_EXPIRED:
             return SecurityError(
-                "the other end's certificate has expired, \(clock): see tenon cert renew")
+                "the other end's certificate has expired, \(clock): copy new files to it, "
+                    + "from `tenon cert node --number N` or, for a client, `tenon cert client NAME`"
+            )
         case X509_V_ERR_CERT_NOT_YET_VALID:
             return SecurityError(
                 "the other end's certificate is not valid yet, \(clock): compare the clocks")

@@ -11,9 +11,10 @@ package struct JSONParser {
     /// The largest depth of nested arrays and objects. The limit bounds the recursion of the
     /// parser.
     package static let depthMax = 64
-    /// The largest number of members in an object. The limit bounds the search for duplicate names,
-    /// which compares each name with all earlier names.
-    package static let membersMax = 128
+    /// The largest number of members in an object, as of columns in a spreadsheet.
+    package static let membersMax = 16_384
+    /// So many names are compared one by one. A set finds the duplicates among later names.
+    private static let comparedNamesMax = 32
 
     private let bytes: ArraySlice<UInt8>
     private var offset: Int
@@ -62,6 +63,7 @@ package struct JSONParser {
     private mutating func object(_ depth: Int) throws(JSONError) -> JSON {
         offset += 1
         var members: [JSON.Member] = []
+        var laterNames: Set<[UInt8]> = []
         skipSpace()
         if take("}") { return .object(members) }
         repeat {
@@ -70,7 +72,12 @@ package struct JSONParser {
             let name = try string()
             // Names are compared as bytes. For Swift, two encodings of an accented letter are
             // equal, but for JSON they differ.
-            guard !members.contains(where: { $0.name.utf8.elementsEqual(name.utf8) }) else {
+            let compared = JSONParser.comparedNamesMax
+            guard
+                !members.prefix(compared).contains(where: { $0.name.utf8.elementsEqual(name.utf8) }
+                ),
+                members.count < compared || laterNames.insert(Array(name.utf8)).inserted
+            else {
                 throw error("\"\(name)\" stands there twice")
             }
             guard members.count < JSONParser.membersMax else {

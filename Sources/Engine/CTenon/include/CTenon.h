@@ -23,6 +23,11 @@ int ctenon_allocate(int descriptor, int64_t offset, int64_t length);
 /// the rest is not in memory; -EAGAIN if the call would wait for the disk, or a negated errno.
 int64_t ctenon_read_without_waiting(int descriptor, void *bytes, size_t length, int64_t offset);
 
+/// Writes up to `length` zeros at `offset` with direct I/O. The number of bytes, or a negated errno.
+/// Writes fewer if the disk is full, or if the file system refuses direct I/O or the alignment.
+/// No other thread may use the descriptor during the call.
+int64_t ctenon_write_zeros(int descriptor, int64_t offset, size_t length);
+
 /// Begins to write a part of a file to its disk (sync_file_range(2)). 0, or a negated errno.
 int ctenon_begin_writeback(int descriptor, int64_t offset, int64_t length);
 

@@ -3,7 +3,7 @@
     @usableFromInline package let rawValue: UInt32
     @inlinable package init(_ rawValue: UInt32) { self.rawValue = rawValue }
     /// Stands for data that is not encrypted.
-    package static let plain = KeyID(0)
+    @inlinable package static var plain: Self { KeyID(0) }
 }
 
 /// The authenticated cipher of a data key. The raw values are part of stored formats.
@@ -47,6 +47,8 @@ package enum KeyError: Error, Hashable, Sendable, CustomStringConvertible {
 package protocol Keyring: Sendable {
     /// The key for new files. With ``KeyID/plain``, new files are not encrypted.
     var current: KeyID { get }
+    /// Whether the log gives the nonces of each batch a random part (Rule L8).
+    var masksNonces: Bool { get }
     /// Returns ``KeyStamp/saltBytes`` bytes that no call has returned before, on any node.
     func makeSalt() -> [UInt8]
     /// Returns the cipher of one file. Each salt derives a key of its own from `key`.
@@ -54,9 +56,16 @@ package protocol Keyring: Sendable {
 }
 
 extension Keyring {
+    package var masksNonces: Bool { false }
+
+    /// The same keys, for a log that no program before ``LogicVersion/combining`` will open.
+    package var maskingNonces: any Keyring {
+        RedirectedKeyring(base: self, current: current, masksNonces: true)
+    }
+
     /// Returns the same keys, with `key` as the key for new files.
     package func writing(with key: KeyID) -> any Keyring {
-        RedirectedKeyring(base: self, current: key)
+        RedirectedKeyring(base: self, current: key, masksNonces: masksNonces)
     }
 
     /// Returns the keyring for files that have used `key` so far. Encryption never ends (Rule L8).
@@ -68,6 +77,7 @@ extension Keyring {
 private struct RedirectedKeyring: Keyring {
     let base: any Keyring
     let current: KeyID
+    let masksNonces: Bool
 
     func makeSalt() -> [UInt8] { base.makeSalt() }
 

@@ -35,20 +35,68 @@ package struct Addition: Hashable, Sendable {
     }
 
     /// The longest text of a number, in bytes: a sign and 19 digits.
-    private static let textBytesMax = 20
+    package static let textBytesMax = 20
 
     /// Returns the number that a value has as decimal text; nil if the value is no number.
     package static func number(in text: Bytes) -> Int64? {
-        text.count <= textBytesMax ? text.text.flatMap { Int64($0) } : nil
+        unsafe text.withUnsafeBytes { unsafe decimal($0) }
+    }
+
+    /// Does the same as ``number(in:)``: reads an optional sign, and at least one digit.
+    package static func decimal(_ text: UnsafeRawBufferPointer) -> Int64? {
+        guard text.count <= textBytesMax, let first = unsafe text.first else { return nil }
+        let isNegative = first == UInt8(ascii: "-")
+        let start = isNegative || first == UInt8(ascii: "+") ? 1 : 0
+        guard start < text.count else { return nil }
+        var magnitude: UInt64 = 0
+        for place in start..<text.count {
+            let digit = unsafe text[place] &- UInt8(ascii: "0")
+            guard digit < 10, magnitude < UInt64.max / 10 else { return nil }
+            magnitude = magnitude * 10 + UInt64(digit)
+        }
+        guard isNegative else { return Int64(exactly: magnitude) }
+        return magnitude <= Int64.min.magnitude ? Int64(bitPattern: 0 &- magnitude) : nil
+    }
+
+    /// Returns a number as decimal text.
+    package static func text(of number: Int64) -> Bytes {
+        var count = number < 0 ? 2 : 1
+        var rest = number.magnitude
+        while rest >= 10 { (count, rest) = (count + 1, rest / 10) }
+        var buffer = [UInt8](repeating: 0, count: count)
+        return text(of: number, atEndOf: &buffer)
+    }
+
+    /// Returns a number as decimal text that shares `buffer`. Allocates no memory if the last text
+    /// of this buffer is gone.
+    package static func text(of number: Int64, reusing buffer: inout [UInt8]) -> Bytes {
+        if buffer.count < textBytesMax { buffer = [UInt8](repeating: 0, count: textBytesMax) }
+        return text(of: number, atEndOf: &buffer)
+    }
+
+    private static func text(of number: Int64, atEndOf buffer: inout [UInt8]) -> Bytes {
+        var (start, rest) = (buffer.count, number.magnitude)
+        repeat {
+            start -= 1
+            buffer[start] = UInt8(ascii: "0") + UInt8(rest % 10)
+            rest /= 10
+        } while rest > 0
+        if number < 0 {
+            start -= 1
+            buffer[start] = UInt8(ascii: "-")
+        }
+        return Bytes(sharing: buffer, in: start..<buffer.count)
     }
 
     /// Returns the new value. A key without a value counts as 0.
     ///
     /// - Returns: nil if the current value is no number, or if the sum is out of bounds.
     package func sum(with current: StoredValue?) -> Bytes? {
-        guard let number = Addition.number(in: current?.bytes ?? "0") else { return nil }
+        guard let number = current.map({ Addition.number(in: $0.bytes) }) ?? .some(0) else {
+            return nil
+        }
         let (sum, overflow) = number.addingReportingOverflow(amount)
-        return !overflow && sum >= lowest && sum <= highest ? Bytes(String(sum)) : nil
+        return !overflow && sum >= lowest && sum <= highest ? Addition.text(of: sum) : nil
     }
 
     /// Layout: key · amount 8 · lowest sum 8 · highest sum 8. If the sum may expire, then follow:
@@ -62,7 +110,7 @@ package struct Addition: Hashable, Sendable {
         if let lifetime { writer.uint64(UInt64(lifetime.wholeMilliseconds)) }
     }
 
-    init(from reader: inout ByteReader, mayExpire: Bool) throws(DecodingError) {
+    package init(from reader: inout ByteReader, mayExpire: Bool) throws(DecodingError) {
         key = try reader.key()
         amount = try reader.integer(Int64.self)
         lowest = try reader.integer(Int64.self)

@@ -1,14 +1,18 @@
 /// The identity of a transaction over tablets: the client and the sequence number of its session.
-package struct TransactionID: Hashable, Comparable, Sendable {
-    package var client: ClientID
-    package var sequence: SequenceNumber
+@usableFromInline package struct TransactionID: Hashable, Comparable, Sendable {
+    @usableFromInline package var client: ClientID
+    @usableFromInline package var sequence: SequenceNumber
 
     package init(_ session: Session) {
         client = session.client
         sequence = session.sequence
     }
 
-    package static func < (left: TransactionID, right: TransactionID) -> Bool {
+    @inlinable package static func == (left: TransactionID, right: TransactionID) -> Bool {
+        left.sequence == right.sequence && left.client == right.client
+    }
+
+    @inlinable package static func < (left: TransactionID, right: TransactionID) -> Bool {
         (left.client.high, left.client.low, left.sequence)
             < (right.client.high, right.client.low, right.sequence)
     }
@@ -26,7 +30,7 @@ package struct TransactionID: Hashable, Comparable, Sendable {
 }
 
 /// A tablet that a transaction reads or writes, with the generation of its key range.
-package struct Participant: Hashable, Sendable {
+@usableFromInline package struct Participant: Hashable, Sendable {
     package var tablet: TabletID
     package var generation: Generation
 
@@ -96,7 +100,7 @@ extension [Participant] {
         }
     }
 
-    init(from reader: inout ByteReader) throws(DecodingError) {
+    package init(from reader: inout ByteReader) throws(DecodingError) {
         self = []
         let count = try reader.count(
             "list of tablets", itemBytes: 16, atMost: Limits.transactionTabletsMax)

@@ -46,7 +46,7 @@ package struct Call: Sendable {
     package var isRepeated = true
     // The following facts are stored, because each look into ``work`` also accesses its key.
     /// The kinds of answers that fit the request.
-    private let answers: AnswerKinds
+    let answers: AnswerKinds
     /// Whether the outcome can be unknown after a failure.
     let isWrite: Bool
     /// The name of the operation, for metrics.
@@ -54,17 +54,34 @@ package struct Call: Sendable {
     /// The approximate size of the keys and values, in bytes.
     package let byteCount: Int
 
+    /// Whether the request can be part of a ``RequestBatch``.
+    package let suitsBatch: Bool
+
+    /// The largest key and value in a batch, in bytes. The rest of a payload is for the session.
+    private static var batchedBytesMax: Int { RequestBatch.payloadBytesMax - 128 }
+
     package init(work: Work, route: Route, deadline: Instant, context: CallContext? = nil) {
-        (answers, isWrite) = (work.answers, work.isWrite)
-        (kind, byteCount, mayBeStale) = (work.kind, work.byteCount, work.mayBeStale)
+        // A context can have a trace and a claim, which belong to a single request.
+        switch work {
+        case .ask(.get(let key, .none, .none)):
+            (answers, isWrite, kind, byteCount, mayBeStale) = (.value, false, .get, 64, false)
+            suitsBatch = context == nil && key.count <= Call.batchedBytesMax
+        case .write(.put(let key, let value, .none)):
+            let bytes = key.count + value.count
+            (answers, isWrite, kind, byteCount, mayBeStale) = (.outcome, true, .put, bytes, false)
+            suitsBatch = context == nil && bytes <= Call.batchedBytesMax
+        case .write(.transaction(let steps)):
+            (answers, isWrite, kind, mayBeStale) = (.outcome, true, .txn, false)
+            (byteCount, suitsBatch) = (steps.byteCount, false)
+        default:
+            (answers, isWrite, suitsBatch) = (work.answers, work.isWrite, false)
+            (kind, byteCount, mayBeStale) = (work.kind, work.byteCount, work.mayBeStale)
+        }
         self.context = context
         self.work = work
         self.route = route
         self.deadline = deadline
     }
-
-    /// Whether the kind of `answer` fits the request. Any other kind violates the protocol.
-    func accepts(_ answer: Answer) -> Bool { answers.isSuperset(of: answer.kind) }
 
     /// Releases the keys and values of a call that has ended.
     fileprivate mutating func vacate() {
@@ -119,6 +136,9 @@ struct AnswerKinds: OptionSet {
     static let done = AnswerKinds(rawValue: 64)
     static let document = AnswerKinds(rawValue: 128)
     static let changes = AnswerKinds(rawValue: 256)
+
+    /// Whether the kind of `answer` fits the request. Any other kind violates the protocol.
+    func accept(_ answer: Answer) -> Bool { isSuperset(of: answer.kind) }
 }
 
 extension Call.Work {
@@ -213,6 +233,9 @@ struct PendingCall {
     var stage = Stage.unrouted
     /// Whether the current attempt is a scout. An answer shows that the node is the leader.
     var isScout = false
+    /// The size of an answer that did not fit into the ``AnswerClaim``, and the bytes that the claim
+    /// has counted for the next attempt.
+    var answerBytes: (dropped: Int32, counted: Int32) = (0, 0)
     /// The nodes that have refused this stale read. The list is cleared when no other replica is
     /// left.
     var asked: [NodeID] = []
@@ -249,6 +272,7 @@ struct PendingCall {
     mutating func vacate() {
         call.vacate()
         (session, stage, isScout, neededDirectory) = (nil, .unrouted, false, nil)
+        answerBytes = (0, 0)
         if !asked.isEmpty { asked = [] }
         if !carriers.isEmpty { carriers = [] }
     }

@@ -9,8 +9,13 @@ package final class CallContext: Sendable {
     let trace: TraceContext
     /// The largest size of all values that a read of many keys may return, in bytes.
     package let readBytesMax: Int
+    /// Counts the large answers of the calls; nil if they have no bound.
+    package let claim: (any AnswerClaim)?
 
-    package init(session: Session?, trace: TraceContext, readBytesMax: Int) {
+    package init(
+        session: Session?, trace: TraceContext, readBytesMax: Int, claim: (any AnswerClaim)? = nil
+    ) {
+        self.claim = claim
         self.session = session
         self.trace = trace
         self.readBytesMax = readBytesMax
@@ -22,7 +27,7 @@ package final class CallContext: Sendable {
     {
         CallContext(
             session: session, trace: context?.trace ?? .none,
-            readBytesMax: context?.readBytesMax ?? .max)
+            readBytesMax: context?.readBytesMax ?? .max, claim: context?.claim)
     }
 
     /// The context for sending a refused write again as a new write. Each repetition of the request
@@ -30,6 +35,15 @@ package final class CallContext: Sendable {
     package var next: CallContext {
         var next = session
         if let sequence = session?.sequence { next?.sequence = sequence.next }
-        return CallContext(session: next, trace: trace, readBytesMax: readBytesMax)
+        return CallContext(session: next, trace: trace, readBytesMax: readBytesMax, claim: claim)
     }
+}
+
+/// The memory that the answers of a gateway's request hold (Rule Q7).
+package protocol AnswerClaim: AnyObject, Sendable {
+    /// Counts an answer. Returns false if the answer must be dropped.
+    func take(_ bytes: Int, of tablet: TabletID?) -> Bool
+    /// Stops counting the answers of a tablet.
+    func release(_ tablet: TabletID)
+    func releaseAll()
 }

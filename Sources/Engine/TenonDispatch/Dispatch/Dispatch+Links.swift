@@ -106,7 +106,7 @@ extension Dispatch {
             } else if case .node(let node) = pending[slot].call.route,
                 let other = otherPath(to: node, than: link)
             {
-                pending[slot].stage = .queued(link: other)
+                move(slot, to: .queued(link: other))
                 if links[other].isAnswering { route(slot, at: now) }
                 continue
             }
@@ -134,7 +134,16 @@ extension Dispatch {
             // A node sends a second welcome when it learns the cluster's time.
             clock.welcome(try ServerWelcome(from: frame.body).clusterTime, at: now)
         case (.answer, .ready):
-            try answered(frame.id, try Answer(from: frame.body), on: link, at: now)
+            let isDropped =
+                frame.body.count > Dispatch.unclaimedBytesMax && !claimMemory(for: frame, on: link)
+            let answer = isDropped ? .refusal(Dispatch.noMemory) : try Answer(from: frame.body)
+            try answered(frame.id, answer, on: link, at: now)
+        case (.answerBatch, .ready):
+            var batch = try AnswerBatch(from: frame.body)
+            while !batch.isAtEnd {
+                let (id, answer) = try batch.next()
+                try answered(id, answer, on: link, at: now)
+            }
         default:
             throw Breach.garbage("a frame of kind \(frame.kind) out of turn")
         }
@@ -171,6 +180,34 @@ extension Dispatch {
         if !routes.hasDirectory { openUntriedLinks(at: now) }
     }
 
+    /// The size up to which an answer needs no ``AnswerClaim``, in bytes.
+    private static let unclaimedBytesMax = 16 << 10
+    private static let noMemory = Refusal(
+        .overloaded, "the node holds too many large answers of other HTTP requests",
+        isOutcomeUnknown: true, retryAfterMilliseconds: 100)
+
+    /// Counts a large answer in the ``AnswerClaim`` of its call. Returns false if it does not fit.
+    private mutating func claimMemory(for frame: Frame, on link: Int) -> Bool {
+        // The late answer of an earlier attempt cannot be refused.
+        guard let slot = pending.find(frame.id), pending[slot].stage == .sent(link: link) else {
+            return true
+        }
+        let counted = pending[slot].answerBytes.counted
+        pending[slot].answerBytes.dropped = Int32(clamping: frame.body.count) - counted
+        return claimDroppedBytes(of: slot)
+    }
+
+    /// Counts the bytes that a call's answer still needs. Returns false if they do not fit.
+    mutating func claimDroppedBytes(of slot: Int) -> Bool {
+        let (dropped, counted) = pending[slot].answerBytes
+        guard dropped > 0, let claim = pending[slot].call.context?.claim else { return true }
+        let tablet: TabletID? =
+            if case .part(let id, _) = pending[slot].call.route { id } else { nil }
+        guard claim.take(Int(dropped), of: tablet) else { return false }
+        pending[slot].answerBytes = (0, counted + dropped)
+        return true
+    }
+
     private mutating func answered(
         _ id: RequestID, _ answer: Answer, on link: Int, at now: Instant
     ) throws(Breach) {
@@ -181,7 +218,7 @@ extension Dispatch {
             if id == Frame.receiptID { links[link].watch.uploaded(at: now) }
             return
         }
-        guard pending[slot].call.accepts(answer) else {
+        guard pending[slot].call.answers.accept(answer) else {
             throw .garbage("an answer of the wrong kind")
         }
         if case .refusal(let refusal) = answer {
@@ -227,7 +264,9 @@ extension Dispatch {
     private mutating func refused(
         _ slot: Int, _ refusal: Refusal, by link: Int, at now: Instant
     ) {
-        if pending[slot].call.mayBeStale, tryNextReplica(slot, after: refusal, by: link, at: now) {
+        if pending[slot].call.mayBeStale, pending[slot].answerBytes.dropped <= 0,
+            tryNextReplica(slot, after: refusal, by: link, at: now)
+        {
             return
         }
         let isLeaderKnown: Bool

@@ -40,10 +40,10 @@ extension Dispatch {
             pending[slot].isScout = true
             go(slot, header, on: link, at: now)
         case .directory:
-            pending[slot].stage = .unrouted
+            move(slot, to: .unrouted)
             fetchDirectory(at: now)
         case .leaderless(let tabletIndex):
-            pending[slot].stage = .leaderless(tablet: tabletIndex)
+            move(slot, to: .leaderless(tablet: tabletIndex))
             pending[slot].attempts.held("nobody is known to lead its tablet")
             wakeNoLater(than: routes.nextScout(at: tabletIndex))
         case .pause(let problem):
@@ -59,10 +59,10 @@ extension Dispatch {
                 pending[slot].neededDirectory
                 ?? directoryRequests.begun + Dispatch.directoriesToCheck
             guard directoryRequests.answered < needed else {
-                return complete(slot, .failure(error))
+                return fail(slot, asUnknown: error, at: now)
             }
             pending[slot].neededDirectory = needed
-            pending[slot].stage = .unrouted
+            move(slot, to: .unrouted)
             fetchDirectory(at: now)
         case .failure(let error):
             complete(slot, .failure(error))
@@ -72,13 +72,26 @@ extension Dispatch {
         }
     }
 
+    /// Ends a call whose target is unknown. If the keyspace may be hidden, a node denies the call
+    /// instead, so that the audit log has the attempt.
+    private mutating func fail(_ slot: Int, asUnknown error: CallError, at now: Instant) {
+        guard case .key(let name, _) = pending[slot].call.route, pending[slot].session == nil,
+            let request = HiddenKeyspace.request(for: name, missingIn: routes.directory)
+        else { return complete(slot, .failure(error)) }
+        var call = Call(
+            work: .ask(request), route: .anywhere, deadline: pending[slot].call.deadline)
+        let owner = pending[slot].owner
+        pending[slot].begin(&call, for: owner)
+        route(slot, at: now)
+    }
+
     private mutating func go(
         _ slot: Int, _ header: RequestHeader, on link: Int, at now: Instant
     ) {
         if links[link].state == .ready {
             send(slot, header, on: link, at: now)
         } else {
-            pending[slot].stage = .queued(link: link)
+            move(slot, to: .queued(link: link))
             open(link, at: now)
             if links[link].isDoubtful { reach(links[link].node, at: now) }
         }
@@ -86,7 +99,7 @@ extension Dispatch {
 
     /// Pauses the call in `slot`.
     mutating func pause(_ slot: Int, for delay: TimeSpan, at now: Instant) {
-        pending[slot].stage = .pausing(until: now + delay)
+        move(slot, to: .pausing(until: now + delay))
         wakeNoLater(than: now + delay)
     }
 

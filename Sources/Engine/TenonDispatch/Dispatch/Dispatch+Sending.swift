@@ -9,6 +9,11 @@ extension Dispatch {
         let id = pending.id(at: slot)
         var header = header
         if let context = pending[slot].call.context { header.trace = context.trace }
+        let joinsBatch = pending[slot].call.suitsBatch && links[link].offersBatches
+        // Earlier small requests must not wait behind a long one.
+        if pending[slot].call.byteCount >= Dispatch.longFrameBytes {
+            links[link].outbox.closeBatches()
+        }
         switch pending[slot].call.work {
         case .write(let operation):
             guard let session = pending[slot].call.context?.session ?? ownSession(slot, at: now)
@@ -17,14 +22,23 @@ extension Dispatch {
             if !routes.signedKeyspaces.isEmpty, let name = routes.signedKeyspaces[header.keyspace] {
                 command.taggedFields = sign?(operation, session, name, cluster)
             }
-            links[link].outbox.frame(.request, id: id) { writer in
-                Request.encode(write: command, header: header, to: &writer)
+            if joinsBatch, case .none = command.taggedFields {
+                links[link].outbox.batch(id, .puts, header) { command.encode(to: &$0) }
+            } else {
+                links[link].outbox.finishPuts(for: header.tablet)
+                links[link].outbox.frames.frame(.request, id: id) { writer in
+                    Request.encode(write: command, header: header, to: &writer)
+                }
             }
+        case .ask(.get(let key, _, _)) where joinsBatch:
+            links[link].outbox.batch(id, .gets, header) { $0.raw(key) }
         case .ask(let body):
             let request = Request(header: header, body: body)
-            links[link].outbox.frame(.request, id: id) { writer in request.encode(to: &writer) }
+            links[link].outbox.frames.frame(.request, id: id) { writer in
+                request.encode(to: &writer)
+            }
         }
-        pending[slot].stage = .sent(link: link)
+        move(slot, to: .sent(link: link))
         pending[slot].call.firstLink = nil
         hasSent(on: link, at: now)
     }
@@ -34,7 +48,7 @@ extension Dispatch {
         guard let place = pending[slot].carriers.firstIndex(where: { $0.link == link }),
             pending[slot].carriers.remove(at: place).incarnation == links[link].incarnation
         else { return false }
-        pending[slot].stage = .sent(link: link)
+        move(slot, to: .sent(link: link))
         hasSent(on: link, at: now)
         return true
     }
@@ -68,7 +82,7 @@ extension Dispatch {
             header: RequestHeader(
                 epoch: epoch, timeoutMilliseconds: 1_000, tablet: .directory, generation: .first),
             body: .describe)
-        links[link].outbox.frame(.request, id: Dispatch.pingID) { writer in
+        links[link].outbox.frames.frame(.request, id: Dispatch.pingID) { writer in
             request.encode(to: &writer)
         }
         hasSent(on: link, at: now)

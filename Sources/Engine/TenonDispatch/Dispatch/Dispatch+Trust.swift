@@ -93,7 +93,7 @@ extension CallError {
         guard directory?.isClipped != true else {
             return CallError(
                 .denied, .notApplied,
-                "this client has no rights in a keyspace \"\(name)\": see `tenon access test`")
+                HiddenKeyspace.denial(of: name))
         }
         let names = (directory?.keyspaces ?? []).filter { !$0.id.isSystem }.prefix(10).map(\.name)
         return CallError(

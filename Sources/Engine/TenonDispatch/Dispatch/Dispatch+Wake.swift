@@ -5,20 +5,20 @@ extension Dispatch {
     /// Handles deadlines, ends of pauses, and silent links.
     ///
     /// One pass over all slots serves all calls, so a call needs no timer of its own.
-    /// - Complexity: O(slots).
+    /// - Complexity: O(links) while the calls only wait for answers; O(slots) if one can be due.
     package mutating func wake(at now: Instant) {
         excuseLinks(at: now)
         nextWake = .distantFuture
         let hadNewLeaders = hasNewLeaders
         hasNewLeaders = false
-        var owesAnswers = [Bool](repeating: false, count: links.count)
-        for slot in 0..<pending.capacity where pending.isUsed(slot) {
-            wake(slot, hadNewLeaders, at: now)
-            // The call may have ended, or moved to a link that was added during this pass.
-            if case .sent(let link) = pending[slot].stage, link < owesAnswers.count {
-                owesAnswers[link] = true
-            }
+        // The visit can add links.
+        let known = links.indices
+        if census.nextVisit <= now || pending.capacity <= Dispatch.slotsAlwaysVisited {
+            visitCalls(hadNewLeaders, at: now)
+        } else {
+            wakeNoLater(than: census.nextVisit)
         }
+        let owesAnswers = known.map { census.awaitsAnswer(on: $0) }
         for link in owesAnswers.indices {
             watch(link, owesAnswers: owesAnswers[link], at: now)
             if links[link].isTunnel, !owesAnswers[link] { closeIfNeedless(tunnel: link) }
@@ -46,6 +46,16 @@ extension Dispatch {
         for link in links.indices { links[link].watch.excuse(at: now) }
     }
 
+    private mutating func visitCalls(_ hadNewLeaders: Bool, at now: Instant) {
+        census.beginVisit()
+        for slot in 0..<pending.capacity where pending.isUsed(slot) {
+            wake(slot, hadNewLeaders, at: now)
+            guard pending.isUsed(slot) else { continue }
+            census.note(due: pending[slot].call.deadline)
+            census.note(pending[slot].stage)
+        }
+    }
+
     private mutating func wake(_ slot: Int, _ hadNewLeaders: Bool, at now: Instant) {
         if pending[slot].call.deadline <= now {
             let error = replacement(ending: pending[slot].call) ?? expiry(of: pending[slot])
@@ -54,7 +64,12 @@ extension Dispatch {
         }
         wakeNoLater(than: pending[slot].call.deadline)
         switch pending[slot].stage {
-        case .pausing(let until) where until <= now: route(slot, at: now)
+        case .pausing(let until) where until <= now:
+            // Another answer that does not fit would only delay the requests that hold the memory.
+            guard claimDroppedBytes(of: slot) else {
+                return pause(slot, for: .milliseconds(20), at: now)
+            }
+            route(slot, at: now)
         case .pausing(let until): wakeNoLater(than: until)
         case .unrouted: route(slot, at: now)
         case .leaderless(let tabletIndex):

@@ -49,6 +49,9 @@ package struct Dispatch {
         package var usesTLS = false
         /// The service token for each hello; empty for none.
         package var token = Secret.empty
+        /// Whether even a lone get or put travels as a batch. The simulator sets this, because most
+        /// of its clients make one call at a time.
+        package var batchesLoneCalls = false
 
         /// Creates the default settings.
         package init() {}
@@ -74,12 +77,12 @@ package struct Dispatch {
     package static let directoriesToCheck = 2
     /// The time between two checks for silent links, while calls wait for answers.
     static let watchInterval = TimeSpan.milliseconds(50)
-    /// The number of slots above which wakes are at least ``wakeDistance`` apart. Each wake visits
+    /// The number of slots above which wakes are at least ``wakeDistance`` apart. A wake can visit
     /// all slots.
     static let slotsBeforeWakeDistance = 1_024
+    /// The number of slots up to which each wake visits all, which finds the exact next deadline.
+    static let slotsAlwaysVisited = 16
     static let wakeDistance = TimeSpan.milliseconds(5)
-    /// The largest capacity that an empty outbox reserves, in bytes.
-    static let outboxBytesKept = 64 << 10
     /// The size from which a request or an answer can keep a slow line busy, in bytes.
     static let longFrameBytes = 64 << 10
     /// The request ID of every ping. No slot has this ID, so the answer to a ping completes no
@@ -91,6 +94,7 @@ package struct Dispatch {
     package var sign: (@Sendable (Operation, Session, _ keyspace: String, ClusterID) -> Bytes?)?
     var random: SeededGenerator
     var pending = SlotMap(vacant: PendingCall.vacant)
+    var census = CallCensus()
     package internal(set) var links: [Link]
     package internal(set) var routes = RouteTable()
     var sessions: SessionAllocator
@@ -156,11 +160,8 @@ package struct Dispatch {
 
     /// Removes and returns the bytes to send on a link.
     package mutating func takeOutbox(of link: Int) -> [UInt8] {
-        let bytes = links[link].outbox.take()
+        let bytes = links[link].outbox.take(isAlwaysBatch: settings.batchesLoneCalls)
         links[link].watch.wrote(bytes: bytes.count)
-        // The next turn will probably send a similar amount. An outbox that grows from zero copies
-        // its bytes about five times.
-        links[link].outbox = ByteWriter(capacity: min(bytes.count, Dispatch.outboxBytesKept))
         return bytes
     }
 
@@ -203,7 +204,14 @@ package struct Dispatch {
     /// Moves a call into a slot and returns its ID.
     mutating func insert(_ call: inout Call, owner: PendingCall.Owner) -> RequestID {
         wakeNoLater(than: call.deadline)
+        census.note(due: call.deadline)
         return pending.insert { $0.begin(&call, for: owner) }
+    }
+
+    /// Sets the stage of a call.
+    mutating func move(_ slot: Int, to stage: PendingCall.Stage) {
+        census.leave(exchange(&pending[slot].stage, with: stage))
+        census.enter(stage)
     }
 
     /// Ends a call with an error, although an attempt may be under way.
@@ -224,6 +232,7 @@ package struct Dispatch {
         if let session = pending[slot].session { sessions.close(session.sequence) }
         let owner = pending[slot].owner
         let id = pending.id(at: slot)
+        census.leave(pending[slot].stage)
         pending.remove(at: slot) { $0.vacate() }
         switch owner {
         case .caller: effects.completions.append(Completion(id: id, result: result))

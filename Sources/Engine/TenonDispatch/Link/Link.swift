@@ -76,10 +76,12 @@ package struct Link {
     private(set) var wasWelcomed = false
     /// Whether a tunnel can begin at the endpoint.
     private(set) var offersTunnels = false
+    /// Whether the node of the present connection accepts a ``RequestBatch``.
+    private(set) var offersBatches = false
     /// Judges the open connection.
     var watch = SilenceWatch()
     /// The bytes to send. `ClientLoop` takes them at the end of each turn.
-    var outbox = ByteWriter()
+    var outbox = Outbox()
     /// Splits the received bytes into frames.
     var decoder = FrameDecoder()
     private var failures = 0
@@ -175,8 +177,8 @@ package struct Link {
         connectSpan = now.since(since)
         watch.asked(at: now)
         state = .greeting(since: now)
-        outbox.raw(Preface.client)
-        outbox.frame(.clientHello) { writer in hello.encode(to: &writer) }
+        outbox.frames.raw(Preface.client)
+        outbox.frames.frame(.clientHello) { writer in hello.encode(to: &writer) }
     }
 
     /// Marks the link as ready, after the client has accepted the node's welcome.
@@ -185,6 +187,7 @@ package struct Link {
         assign(to: welcome.node)
         watch.answered(at: now)
         offersTunnels = welcome.offersTunnels && !isTunnel
+        offersBatches = welcome.offersBatches
         (wasWelcomed, wasSilent, isDetour, suspicions) = (true, false, false, 0)
         failures = 0
         problem = ""
@@ -217,7 +220,7 @@ package struct Link {
         state = .idle
         incarnation += 1
         (credential, goodbye, isDetour, suspicions) = (nil, nil, false, 0)
-        (outbox, decoder, watch) = (ByteWriter(), FrameDecoder(), SilenceWatch())
+        (outbox, decoder, watch) = (Outbox(), FrameDecoder(), SilenceWatch())
         if let owner { assign(to: owner) }
     }
 

@@ -20,6 +20,8 @@ package struct RouteTable {
     /// The reference to each tablet, in the order of the directory. It contains only numbers: a
     /// copy of the ``TabletDescriptor`` for each request would cost reference counting.
     private var references: [TabletReference] = []
+    /// The tablets of ``directory``, which a search reaches without a copy of the directory.
+    private var tablets: [TabletDescriptor] = []
     /// The leader of each tablet, in the order of the directory; 0 if the leader is unknown.
     private var leaders: [NodeID] = []
     /// The earliest time of the next scout for each tablet, in the order of the directory.
@@ -64,6 +66,7 @@ package struct RouteTable {
         }
         highestNode = max(highestNode, directory.nodes.map(\.id).max() ?? highestNode)
         self.directory = directory
+        tablets = directory.tablets
     }
 
     /// Returns the replicas with data of the tablet at `tabletIndex`, and their distances.
@@ -114,8 +117,7 @@ package struct RouteTable {
     ///
     /// - Complexity: O(log tablets).
     package func index(in keyspace: KeyspaceID, holding key: Bytes) -> Int? {
-        guard let tablets = directory?.tablets else { return nil }
-        return tablets.index(in: keyspace, holding: key)
+        tablets.index(in: keyspace, holding: key)
     }
 
     /// Returns the reference to the tablet at `tabletIndex`.

@@ -48,7 +48,7 @@ package struct TransactionAttempt: Sendable {
     private let mayBeRepeated: Bool
     /// Whether the requests of an earlier step may have committed the transaction.
     private var mayHaveRun = false
-    private var asked: [TabletID] = []
+    private var asked: [Participant] = []
 
     /// - Parameters:
     ///   - age: the time of the first attempt.
@@ -60,7 +60,8 @@ package struct TransactionAttempt: Sendable {
     /// Divides the keys among the tablets that the client knows now.
     package mutating func nextStep(among tablets: TabletMap) -> Step {
         // A merge can hide that a vote is missing, so a new session is the safer way.
-        guard mayHaveRun || mayBeRepeated || asked.allSatisfy(tablets.contains) else {
+        guard mayHaveRun || mayBeRepeated || asked.allSatisfy({ tablets.contains($0.tablet) })
+        else {
             return .renew
         }
         if let holder = tablets.onlyHolder(of: transaction) { return .write(to: holder) }
@@ -68,7 +69,7 @@ package struct TransactionAttempt: Sendable {
             if tablets.logic < .combining, transaction.deletesRange { throw .deletesRange }
             let run = try TransactionRun(
                 transaction, age: age, holder: tablets.holder, parts: tablets.parts)
-            asked = run.prepares.map(\.participant.tablet)
+            asked = run.prepares[0].prepare.participants
             return .vote(run)
         } catch {
             guard mayBeRepeated, error != .noTablet, transaction.deletesRange else {

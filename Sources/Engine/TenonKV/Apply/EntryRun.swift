@@ -38,6 +38,8 @@ struct EntryRun {
     var terms = LifeCycleTerms()
     /// The work of this step beside its answers and plain puts, in bytes.
     var workBytes = 0
+    /// Memory for the text of a sum.
+    var digits: [UInt8] = []
     private var answerBytesMax = Int.max
     private var answerBytesBeforeStep = 0
     private(set) var outcomes: [Outcome] = []

@@ -34,7 +34,16 @@ package struct KeyRead: Hashable, Sendable {
         do throws(DecodingError) {
             var commands = try CommandBatch(payload: entry.payload).commandReaders()
             while let command = try commands.next() {
-                if try mayRead(command) { reads += all(of: command) }
+                var reader = ByteReader(command)
+                let header = try CommandHeader(from: &reader)
+                let isPart = header.kind == .prepare
+                if isPart || header.kind == .transaction, header.terms.isEmpty,
+                    let plain = PlainTransaction(reader, isPart: isPart)
+                {
+                    plain.appendReads(to: &reads)
+                } else if try mayRead(header, &reader) {
+                    reads += all(of: command)
+                }
             }
         } catch {
             // The commands before the damage run first.
@@ -74,7 +83,11 @@ package struct KeyRead: Hashable, Sendable {
     private static func all(of transaction: Transaction, _ read: (Operation) -> KeyRead?)
         -> [KeyRead]
     {
-        var reads = transaction.conditions.map { KeyRead($0.key, for: .version, if: $0.condition) }
+        var reads: [KeyRead] = []
+        reads.reserveCapacity(transaction.conditions.count + min(4, transaction.then.count))
+        for item in transaction.conditions {
+            reads.append(KeyRead(item.key, for: .version, if: item.condition))
+        }
         for step in transaction.allSteps { if let found = read(step) { reads.append(found) } }
         return reads
     }
@@ -94,6 +107,12 @@ package struct KeyRead: Hashable, Sendable {
         }
     }
 
+    /// Creates the read of a key that a prepare only writes.
+    init(locking key: Bytes) {
+        self.init(key, for: .lifetime)
+        waitsIfDue = true
+    }
+
     /// Every lock delays an expiry, so a prepare also waits for the keys that it only writes.
     private init?(lockingStep step: Operation) {
         guard let key = step.key else { return nil }
@@ -103,9 +122,9 @@ package struct KeyRead: Hashable, Sendable {
 
     /// Whether the command can read keys. A put reads its key only with terms or a condition,
     /// which is the first byte after the header.
-    private static func mayRead(_ command: Bytes) throws(DecodingError) -> Bool {
-        var reader = ByteReader(command)
-        let header = try CommandHeader(from: &reader)
+    private static func mayRead(_ header: CommandHeader, _ reader: inout ByteReader)
+        throws(DecodingError) -> Bool
+    {
         switch header.kind {
         case .put: return try reader.uint8() != 0 || !header.terms.isEmpty
         case .adjust, .adjustExpiring: return false

@@ -34,9 +34,9 @@ package final class ReadSet {
     /// The unfinished look-ups. The last one is next.
     private var unfinished: [LookUp] = []
     /// The values in the tables, for the keys that no memtable had.
-    private var facts: [StoreKey: NewestValue?] = [:]
+    private var facts = TableFacts()
     /// The values that only the running command needs.
-    private var demanded: [StoreKey: NewestValue?] = [:]
+    private var demanded = TableFacts()
     /// The index of the store's last flush at the first look-up; nil before.
     private var flush: LogIndex?
     private var loaded: PinnedBlocks?
@@ -75,7 +75,7 @@ package final class ReadSet {
             "a union after \(begun) of \(count), and \(other.begun) of \(other.count) reads")
         reads += other.reads
         begun = reads.count
-        facts.merge(other.facts) { $0?.bytes == nil ? $1 : $0 }
+        facts.formUnion(other.facts)
         if let theirs = other.flush { flush = min(flush ?? theirs, theirs) }
         bytes += other.bytes
         answerBytes += other.answerBytes
@@ -85,6 +85,8 @@ package final class ReadSet {
     package func lookUp(in machine: StateMachine) -> BlockRead? {
         flush = flush ?? machine.store.flushed?.index ?? .zero
         defer { loaded = nil }
+        passKeysInMemory(of: machine)
+        guard begun < reads.count || !unfinished.isEmpty else { return nil }
         var missing = BlockRead()
         var waiting: [LookUp] = []
         while waiting.count < ReadSet.missingMax, var next = takeLookUp(in: machine) {
@@ -92,8 +94,33 @@ package final class ReadSet {
             missing.merge(read)
             waiting.append(next)
         }
+        guard !waiting.isEmpty else { return nil }
         unfinished += waiting.reversed()
-        return waiting.isEmpty ? nil : missing
+        return missing
+    }
+
+    /// Finishes the next reads, up to the first key that needs a block.
+    private func passKeysInMemory(of machine: StateMachine) {
+        guard begun < reads.count, unfinished.isEmpty, !machine.expiries.mayExist else { return }
+        let (reads, store, bounds) = (reads, machine.store, machine.bounds)
+        var (next, found) = (begun, 0)
+        while next < reads.count {
+            guard reads[next].purpose != .lifetime else {
+                next += 1
+                continue
+            }
+            let key = StoreKey.user(reads[next].key)
+            guard bounds.contains(key.bytes) else { break }
+            if let entry = store.newestUnflushed(key) {
+                if reads[next].purpose == .answer, !entry.isDeleted { found += entry.count }
+            } else {
+                guard !store.tablesMayContain(key) else { break }
+                if facts.set(nil, for: key) { bytes += ReadSet.factBytes + key.bytes.count }
+            }
+            next += 1
+        }
+        begun = next
+        answerBytes += found
     }
 
     private func takeLookUp(in machine: StateMachine) -> LookUp? {
@@ -149,9 +176,9 @@ package final class ReadSet {
         let kept = value?.bytes?.count ?? 0
         copiedBytes += kept
         if lookUp.isDemanded {
-            demanded.updateValue(value, forKey: lookUp.key)
+            demanded.set(value, for: lookUp.key)
         } else {
-            if facts.updateValue(value, forKey: lookUp.key) == nil {
+            if facts.set(value, for: lookUp.key) {
                 tableBytes += value?.count ?? 0
             }
             bytes += ReadSet.factBytes + lookUp.key.bytes.count + kept
@@ -167,7 +194,8 @@ package final class ReadSet {
     func refresh(in machine: StateMachine) -> BlockRead? {
         awaited = nil
         if let flush, flush != machine.store.flushed?.index ?? .zero {
-            (self.flush, begun, unfinished, facts, demanded) = (nil, 0, [], [:], [:])
+            (self.flush, begun, unfinished) = (nil, 0, [])
+            (facts, demanded) = (TableFacts(), TableFacts())
             (bytes, answerBytes, tableBytes) = (0, 0, 0)
         }
         return lookUp(in: machine)
@@ -205,7 +233,7 @@ package final class ReadSet {
     }
 
     func endCommand() {
-        if !demanded.isEmpty { demanded = [:] }
+        if !demanded.isEmpty { demanded = TableFacts() }
     }
 
     /// Returns the newest value of a key. The value has its bytes if it is small, or if it has the
@@ -221,6 +249,16 @@ package final class ReadSet {
             }
             return known
         }
+    }
+
+    /// Returns the number of a key, which is 0 without a value; nil if the value is no number.
+    func number(of key: Bytes, in store: Store) -> Int64? {
+        if let entry = store.newestUnflushed(.user(key)) {
+            return entry.isDeleted ? 0 : entry.number
+        }
+        guard let value = value(of: key, in: store) else { return 0 }
+        // A value without its bytes is too long for a number.
+        return value.bytes.flatMap(Addition.number)
     }
 
     /// Returns the row with the expiry of a key. A row lacks a fact if the tablet had no expiries

@@ -139,6 +139,7 @@ extension Outcome {
     func compacted() -> Outcome {
         switch self {
         case .conditionFailed(let current?): .conditionFailed(current: current.compacted())
+        case .transaction(_, _, let results) where results.allSatisfy({ $0 == .written }): self
         case .transaction(let version, let succeeded, let results):
             .transaction(
                 version: version, succeeded: succeeded, results: results.map { $0.compacted() })

@@ -59,6 +59,8 @@ struct SessionTable {
         var latestIssue: Timestamp
         var records: [Record] = []
         var head = 0
+        /// The size of the living records.
+        var bytes = 0
         /// Whether the store has a row for this client.
         var isStored = false
         /// Whether the client or one of its records has changed since a flush wrote them.
@@ -112,6 +114,14 @@ struct SessionTable {
     private(set) var recordCount = 0
     private(set) var recordBytes = 0
     var clientCount: Int { slots.count }
+    /// Whether the table is at least half full.
+    var isCrowded: Bool {
+        max(recordCount, clientCount) > bounds.sessionsMax / 2
+            || recordBytes > bounds.sessionBytesMax / 2
+    }
+
+    /// The time by which a new write may be ahead in a crowded table.
+    private static let crowdedAheadMax = TimeSpan.seconds(5)
 
     /// The size of a record besides its outcome: its share of the arrays and queues.
     static let recordOverheadBytes = 128
@@ -127,8 +137,8 @@ struct SessionTable {
     ///
     /// - Parameter version: the version that the write would get, which is the log's time.
     /// - Complexity: at most one hash lookup if the write is the client's newest.
-    mutating func admit(_ session: Session, at version: Timestamp) -> Verdict {
-        if session.firstIssue > version.later(by: bounds.sessionAheadMax) {
+    mutating func admit(_ session: Session, at version: Timestamp, logic: LogicVersion) -> Verdict {
+        if session.firstIssue > version, isTooEarly(session, at: version, logic: logic) {
             reached(.sessionAhead)
             return .ahead
         }
@@ -159,6 +169,15 @@ struct SessionTable {
         }
         let isExpired = session.firstIssue < floor && !isPlanted(.expiredSessionRuns)
         return isExpired ? .expired : .run(client: slot)
+    }
+
+    /// A table full of future writes would raise its floor above all present ones (Rule Q6).
+    private func isTooEarly(_ session: Session, at version: Timestamp, logic: LogicVersion) -> Bool
+    {
+        if session.firstIssue > version.later(by: bounds.sessionAheadMax) { return true }
+        return logic >= .combining && isCrowded && !isPlanted(.sessionsUnshared)
+            && session.firstIssue > version.later(by: Self.crowdedAheadMax)
+            && !hasOutcome(of: TransactionID(session))
     }
 
     /// Whether the table has the outcome of this write.
@@ -387,6 +406,7 @@ struct SessionTable {
         }
         recordCount += 1
         recordBytes += record.bytes
+        clients[slot].bytes += record.bytes
         if !record.isStored { unstoredCount += 1 }
         recordAges.insert(
             SessionAge(
@@ -402,7 +422,9 @@ struct SessionTable {
 
     private mutating func removeRecord(at place: Int, client slot: Int) {
         recordCount -= 1
-        recordBytes -= clients[slot].records[place].bytes
+        let bytes = clients[slot].records[place].bytes
+        recordBytes -= bytes
+        clients[slot].bytes -= bytes
         if clients[slot].records[place].isStored {
             let sequence = clients[slot].records[place].sequence
             removals.append(.record(clients[slot].id, sequence))

@@ -125,7 +125,7 @@ extension StateMachine {
             run.append(outcome)
             return true
         }
-        switch run.verdict.take() ?? sessions.admit(session, at: version) {
+        switch run.verdict.take() ?? sessions.admit(session, at: version, logic: logic) {
         case .answered(.rangesDeleted(let earlier, let done), _):
             run.append(
                 try continueDeletion(command, of: session, after: done, earlier, at: version))
@@ -210,8 +210,19 @@ extension StateMachine {
             let before = store.memtableBytes
             outcome = try runStep(step, of: header.session, at: version, run)
             run.workBytes += store.memtableBytes - before + locks.leastWorkBytes
+        case .prepare:
+            guard run.hasRoom(), let prepare = AdjustingPrepare.read(reader, after: header),
+                let voted = vote(for: prepare, at: version, run)
+            else { fallthrough }
+            run.workBytes += locks.leastWorkBytes
+            return voted
         default:
             guard run.hasRoom() else { return nil }
+            if header.kind == .transaction, allowsPlainTransaction(run),
+                let done = PlainTransaction(reader)?.apply(to: self, at: version, &run)
+            {
+                return done
+            }
             let operation = try Operation(kind: header.kind, from: &reader)
             let before = store.memtableBytes
             defer { run.workBytes += store.memtableBytes - before + locks.workBytes(of: operation) }

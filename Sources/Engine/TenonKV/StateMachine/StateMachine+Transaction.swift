@@ -107,8 +107,10 @@ struct TransactionPlan {
     private(set) var answers = PlannedAnswers()
     /// Whether an addition has met a value that is no number, or has left its bounds.
     private(set) var hasFailedAddition = false
-    /// The index in `writes` of each key's last write.
-    private var lastWrites: [Bytes: Int] = [:]
+    /// The index in `writes` of each key's last write, among the writes after the compared ones.
+    private var laterWrites: [Bytes: Int] = [:]
+    /// So many writes are searched one by one, which costs less than hashing their keys.
+    private static let comparedWritesMax = 8
 
     init(state: StateMachine, reads: ReadSet, version: Timestamp) {
         self.state = state
@@ -118,8 +120,17 @@ struct TransactionPlan {
 
     /// The last write of each key, unless a later step deletes a range with the key.
     var finalWrites: [PlannedWrite] {
-        writes.enumerated()
-            .filter { lastWrites[$1.key] == $0 && !isDeleted($1.key, since: $0) }.map(\.element)
+        if writes.indices.allSatisfy(isFinal) { return writes }
+        return writes.indices.filter(isFinal).map { writes[$0] }
+    }
+
+    private func isFinal(_ place: Int) -> Bool {
+        lastWrite(of: writes[place].key) == place && !isDeleted(writes[place].key, since: place)
+    }
+
+    private func lastWrite(of key: Bytes) -> Int? {
+        laterWrites[key]
+            ?? (0..<min(writes.count, Self.comparedWritesMax)).last { writes[$0].key == key }
     }
 
     mutating func add(_ operation: Operation) {
@@ -149,7 +160,8 @@ struct TransactionPlan {
     mutating func addShared() { answers.append(.written) }
 
     private mutating func append(_ write: PlannedWrite, _ result: OperationResult? = nil) {
-        lastWrites[write.key] = writes.count
+        if writes.isEmpty { writes.reserveCapacity(Self.comparedWritesMax / 2) }
+        if writes.count >= Self.comparedWritesMax { laterWrites[write.key] = writes.count }
         writes.append(write)
         if let result { answers.append(result) }
     }
@@ -172,7 +184,7 @@ struct TransactionPlan {
 
     /// Returns the lifetime of the value that `key` has after the writes so far.
     private func lifetime(of key: Bytes, _ value: NewestValue) -> PlannedWrite.Lifetime? {
-        if let lastWrite = lastWrites[key] { return writes[lastWrite].lifetime }
+        if let lastWrite = lastWrite(of: key) { return writes[lastWrite].lifetime }
         return reads.lifetimeRow(of: key, in: state.store).due(of: value.version).map { .until($0) }
     }
 
@@ -193,7 +205,7 @@ struct TransactionPlan {
 
     /// Returns the value of `key` after the writes so far.
     private func value(of key: Bytes, withBytesIf count: Int? = nil) -> NewestValue? {
-        let lastWrite = lastWrites[key]
+        let lastWrite = lastWrite(of: key)
         if isDeleted(key, since: lastWrite ?? -1) { return nil }
         guard let lastWrite else {
             return reads.value(of: key, withBytesIf: count, in: state.store)

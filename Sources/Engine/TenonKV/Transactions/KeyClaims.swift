@@ -13,7 +13,7 @@ package struct KeyClaims {
     /// The number of ranges from which further ranges stay unclaimed (Rule S9).
     private static let rangesMax = 256
 
-    private var counts: [Bytes: Counts] = [:]
+    private var counts = SlotTable<Bytes, Counts>()
     /// The claimed ranges, as normal lists.
     private var scanned: [KeyInterval] = []
     private var deleted: [KeyInterval] = []
@@ -31,12 +31,9 @@ package struct KeyClaims {
     }
 
     private mutating func change(_ key: Bytes, _ body: (inout Counts) -> Void) {
-        func update(_ slot: inout Counts?) {
-            var changed = slot ?? Counts()
-            body(&changed)
-            slot = changed == Counts() ? nil : changed
-        }
-        update(&counts[key])
+        let slot = counts.findOrAdd(key, Counts())
+        body(&counts[slot])
+        if counts[slot] == Counts() { counts.remove(at: slot) }
     }
 
     package mutating func addRanges(of request: LockRequest) {
@@ -60,7 +57,8 @@ package struct KeyClaims {
     }
 
     private func isClaimed(_ key: Bytes, where isConflict: (Counts) -> Bool) -> Bool {
-        var found = counts[key] ?? Counts()
+        var found = counts.slot(of: key).map { counts[$0] } ?? Counts()
+        guard rangeCount > 0 else { return isConflict(found) }
         if scanned.covers(key) { found.reads += 1 }
         if deleted.covers(key) { found.writes += 1 }
         return isConflict(found)
@@ -70,9 +68,9 @@ package struct KeyClaims {
         request.scanned.contains(where: deleted.overlaps)
             || request.ranges.contains(where: scanned.overlaps)
             || request.ranges.contains(where: deleted.overlaps)
-            // Tidy: the result does not depend on the order.
-            || counts.contains { key, found in
-                request.ranges.covers(key)
+            || counts.slots.contains { slot in
+                let (key, found) = (counts.key(at: slot), counts[slot])
+                return request.ranges.covers(key)
                     || found.writes + found.shares > 0 && request.scanned.covers(key)
             }
     }

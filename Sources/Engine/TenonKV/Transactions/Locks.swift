@@ -1,5 +1,12 @@
 package import TenonCore
 
+/// The way in which a command uses a key.
+package enum LockMode: Int, CaseIterable, Sendable {
+    case read, share, write
+
+    package func excludes(_ other: LockMode) -> Bool { self != other || self == .write }
+}
+
 /// The keys that a command reads and writes. No open transaction may lock them when it runs.
 package struct LockRequest: Hashable, Sendable {
     /// The keys that the command only reads.
@@ -24,29 +31,50 @@ package struct LockRequest: Hashable, Sendable {
     package var sharedKeys: [Bytes] { shares.map(\.key) }
     package var hasRanges: Bool { !ranges.isEmpty || !scanned.isEmpty }
 
+    /// Calls `body` once for each key.
+    package func forEachKey(_ body: (Bytes, LockMode) -> Void) {
+        for key in reads { body(key, .read) }
+        for share in shares { body(share.key, .share) }
+        for key in writes { body(key, .write) }
+    }
+
+    /// Whether the ranges conflict with another command's use of `key`.
+    package func rangesExclude(_ key: Bytes, in mode: LockMode) -> Bool {
+        ranges.covers(key) || mode != .read && scanned.covers(key)
+    }
+
     /// Collects the keys of `operation`. Both lists of a transaction count.
     package init(_ operation: Operation) {
         guard let transaction = operation.steps else {
+            self.init(reads: [], writes: [])
             add(operation)
             return
         }
-        reads = transaction.conditions.map(\.key)
-        var adjustments: [Addition] = []
+        self.init(of: transaction)
+    }
+
+    init(adjusting shares: [Share]) {
+        self.shares = shares
+    }
+
+    init(of transaction: Transaction) {
         for step in transaction.then {
             if case .add(let addition) = step, addition.isShared, !addition.mayExpire {
-                adjustments.append(addition)
+                shares.append(.of(addition))
             } else {
                 add(step)
             }
         }
+        let onlyAdjusts = shares.count == transaction.operationCount && transaction.scanned.isEmpty
+        Share.join(&shares)
+        if onlyAdjusts { return }
+        for condition in transaction.conditions { reads.append(condition.key) }
         for step in transaction.else { add(step) }
         LockRequest.sortDistinct(&writes, without: [])
         LockRequest.sortDistinct(&reads, without: writes)
         if !ranges.isEmpty { ranges = ranges.merged() }
         scanned = transaction.scanned
-        guard !adjustments.isEmpty else { return }
-        shares = Share.all(of: adjustments)
-        guard count > shares.count else { return }
+        guard !shares.isEmpty, count > shares.count else { return }
         let (used, covered) = (Set(reads + writes), (ranges + scanned).merged())
         stopSharing { used.contains($0.key) || covered.covers($0.key) }
     }
@@ -99,20 +127,19 @@ package struct LockTable {
     /// The bytes that take as long to write as the visit of one lock.
     private static let visitBytes = 16
 
-    private var writers: [Bytes: TransactionID] = [:]
-    private var readers: [Bytes: LockHolders] = [:]
-    private var sharers: [Bytes: LockHolders] = [:]
+    private var keys = SlotTable<Bytes, KeyLock>()
+    /// The shared locks, with their numbers.
+    var sums = SharedSums()
     private var scanners = RangeLocks()
     private var deleters = RangeLocks()
 
     /// The number of locks on ranges.
     var rangeCount: Int { scanners.count + deleters.count }
 
-    /// Locks the keys and the ranges of `request`, against which there are no holders.
+    /// Locks the keys and the ranges of `request`, but not its shares. No holder is in the way.
     mutating func lock(_ request: LockRequest, for id: TransactionID) {
-        for key in request.writes { writers[key] = id }
-        for key in request.reads { readers[key, default: LockHolders()].insert(id) }
-        for share in request.shares { sharers[share.key, default: LockHolders()].insert(id) }
+        for key in request.writes { keys[keys.findOrAdd(key, KeyLock(isWritten: true))].insert(id) }
+        for key in request.reads { keys[keys.findOrAdd(key, KeyLock(isWritten: false))].insert(id) }
         if !request.scanned.isEmpty { scanners.lock(request.scanned, for: id) }
         if !request.ranges.isEmpty { deleters.lock(request.ranges, for: id) }
     }
@@ -120,13 +147,19 @@ package struct LockTable {
     mutating func unlock(_ request: LockRequest, of id: TransactionID) {
         if !request.scanned.isEmpty { scanners.unlock(id) }
         if !request.ranges.isEmpty { deleters.unlock(id) }
-        for key in request.writes {
-            let holder = writers.removeValue(forKey: key)
-            precondition(holder == id, "a transaction releases a lock that it does not hold")
-        }
-        for key in request.reads { LockHolders.remove(id, from: &readers[key]) }
-        for share in request.shares { LockHolders.remove(id, from: &sharers[share.key]) }
+        for key in request.writes { unlock(key: key, of: id) }
+        for key in request.reads { unlock(key: key, of: id) }
     }
+
+    private mutating func unlock(key: Bytes, of id: TransactionID) {
+        guard let slot = keys.slot(of: key), keys[slot].remove(id) else {
+            preconditionFailure("write \(id.sequence) releases a lock that it does not hold")
+        }
+        if keys[slot].isFree { keys.remove(at: slot) }
+    }
+
+    /// Whether all locks are shared locks, which never stand in the way of a share.
+    var hasOnlyShares: Bool { keys.isEmpty && rangeCount == 0 }
 
     /// Returns the transactions whose locks stand in the way of `request`.
     ///
@@ -134,33 +167,25 @@ package struct LockTable {
     package func holders(against request: LockRequest) -> Set<TransactionID> {
         var holders: Set<TransactionID> = []
         for key in request.reads {
-            if let id = writers[key] { holders.insert(id) }
-            if let ids = sharers[key] { ids.add(to: &holders) }
+            if let id = writer(of: key) { holders.insert(id) }
+            sums.addHolders(of: key, to: &holders)
         }
         for share in request.shares {
-            if let id = writers[share.key] { holders.insert(id) }
-            if let ids = readers[share.key] { ids.add(to: &holders) }
+            if let slot = keys.slot(of: share.key) { keys[slot].add(to: &holders) }
         }
         for key in request.writes {
-            if let ids = sharers[key] { ids.add(to: &holders) }
-            if let id = writers[key] { holders.insert(id) }
-            if let ids = readers[key] { ids.add(to: &holders) }
+            if let slot = keys.slot(of: key) { keys[slot].add(to: &holders) }
+            sums.addHolders(of: key, to: &holders)
         }
         if rangeCount > 0 { holders.formUnion(rangeHolders(against: request)) }
         guard request.hasRanges else { return holders }
-        // Tidy: the result is a set.
-        for (key, ids) in sharers where request.scanned.covers(key) || request.ranges.covers(key) {
-            ids.add(to: &holders)
+        sums.addHolders(to: &holders) { request.rangesExclude($0, in: .share) }
+        for slot in keys.slots {
+            let key = keys.key(at: slot)
+            if request.rangesExclude(key, in: keys[slot].isWritten ? .write : .read) {
+                keys[slot].add(to: &holders)
+            }
         }
-        if !request.scanned.isEmpty {
-            // Tidy: the result is a set.
-            for (key, id) in writers where request.scanned.covers(key) { holders.insert(id) }
-        }
-        guard !request.ranges.isEmpty else { return holders }
-        // Tidy: the result is a set.
-        for (key, id) in writers where request.ranges.covers(key) { holders.insert(id) }
-        // Tidy: the result is a set.
-        for (key, ids) in readers where request.ranges.covers(key) { ids.add(to: &holders) }
         return holders
     }
 
@@ -175,7 +200,7 @@ package struct LockTable {
 
     /// Returns the work of checking the ranges of `operation`, as bytes that take as long to write.
     func workBytes(of operation: Operation) -> Int {
-        let count = writers.count + readers.count + sharers.count + rangeCount
+        let count = keys.count + sums.count + rangeCount
         guard count > 0 else { return 0 }
         func deletesRange(_ step: Operation) -> Bool {
             if case .deleteRange = step { true } else { false }
@@ -190,11 +215,13 @@ package struct LockTable {
     var leastWorkBytes: Int { LockTable.visitBytes * rangeCount }
 
     func isLocked(_ key: Bytes) -> Bool {
-        writers[key] != nil || readers[key] != nil || sharers[key] != nil || scanners.contains(key)
+        keys.contains(key) || sums.pool(of: key) != nil || scanners.contains(key)
             || deleters.contains(key)
     }
 
-    func writer(of key: Bytes) -> TransactionID? { writers[key] }
+    func writer(of key: Bytes) -> TransactionID? {
+        keys.slot(of: key).flatMap { keys[$0].isWritten ? keys[$0].one : nil }
+    }
 
     /// Returns the transactions that delete a range with one of `keys`.
     func rangeDeleters(of keys: [Bytes]) -> [TransactionID] {
@@ -202,25 +229,28 @@ package struct LockTable {
     }
 }
 
-/// The transactions that hold the same lock. Most locks have one holder, which needs no allocation.
-private struct LockHolders {
-    private var one: TransactionID?
-    private var others: Set<TransactionID> = []
+/// The writer or the readers of a key. Most locks have one holder, which needs no allocation.
+private struct KeyLock {
+    let isWritten: Bool
+    private(set) var one: TransactionID?
+    private var others: Set<TransactionID>?
+
+    init(isWritten: Bool) { self.isWritten = isWritten }
+
+    var isFree: Bool { one == nil && others?.isEmpty != false }
 
     /// Adds a transaction that does not hold the lock yet.
     mutating func insert(_ id: TransactionID) {
-        if one == nil { one = id } else { others.insert(id) }
+        if one == nil { one = id } else if others?.insert(id) == nil { others = [id] }
     }
 
-    /// Removes a holder, and leaves nil after the last holder.
-    static func remove(_ id: TransactionID, from slot: inout LockHolders?) {
-        guard var holders = slot.take() else { return }
-        if holders.one == id { holders.one = nil } else { holders.others.remove(id) }
-        if holders.one != nil || !holders.others.isEmpty { slot = holders }
+    /// Returns whether the transaction was a holder.
+    mutating func remove(_ id: TransactionID) -> Bool {
+        (one == id ? one.take() : others?.remove(id)) != nil
     }
 
     func add(to all: inout Set<TransactionID>) {
         if let one { all.insert(one) }
-        all.formUnion(others)
+        if let others { all.formUnion(others) }
     }
 }

@@ -83,12 +83,14 @@ struct PlannedDeletions {
     }
 }
 
-/// A transaction for which this tablet has voted yes, and whose outcome the log does not have yet.
+/// The locks and writes of an open transaction besides its shares.
 ///
-/// It is a class, because each look-up of a struct would retain eight arrays.
-final class OpenTransaction {
-    let header: TransactionHeader
-    let vote: Decision
+/// It is a class, because each copy of a struct would retain nine arrays.
+final class LockedPlan: Sendable {
+    static let empty = LockedPlan(
+        locks: LockRequest(reads: [], writes: []), then: [], otherwise: [],
+        deletions: PlannedDeletions())
+
     /// The locked keys, which are sorted.
     let locks: LockRequest
     /// The writes if the conditions of all participants hold, and the writes otherwise.
@@ -101,25 +103,20 @@ final class OpenTransaction {
 
     /// The bytes that count for each key, besides its length.
     private static let keyOverheadBytes = 64
-    private static let shareOverheadBytes = 512
 
     init(
-        _ header: TransactionHeader, vote: Decision, locks: LockRequest, then: [PlannedWrite],
+        locks: LockRequest, then: [PlannedWrite],
         otherwise: [PlannedWrite], deletions: PlannedDeletions
     ) {
-        self.header = header
-        self.vote = vote
         let scanned = locks.scanned.map { $0.compacted() }
         self.deletions = PlannedDeletions(
             then: deletions.then.map { $0.compacted() },
             otherwise: deletions.otherwise.map { $0.compacted() })
         let deleted = self.deletions.then + self.deletions.otherwise
         let ranges = deleted.isEmpty || isPlanted(.deletedRangeUnlocked) ? [] : deleted.merged()
-        var kept = LockRequest(
+        self.locks = LockRequest(
             reads: locks.reads.map { $0.compacted() }, writes: locks.writes.map { $0.compacted() },
             scanned: scanned, ranges: ranges)
-        kept.shares = locks.shares
-        self.locks = kept
         self.then = then.map(\.compacted)
         self.otherwise = otherwise.map(\.compacted)
         var bytes = 0
@@ -129,22 +126,47 @@ final class OpenTransaction {
             bytes += Self.keyOverheadBytes + range.lower.count
             if let upper = range.upper { bytes += Self.keyOverheadBytes + upper.count }
         }
-        for share in locks.shares { bytes += Self.shareOverheadBytes + share.key.count }
         for write in then { bytes += write.byteCount }
         for write in otherwise { bytes += write.byteCount }
         byteCount = bytes
+    }
+}
+
+/// A transaction for which this tablet has voted yes, and whose outcome the log does not have yet.
+struct OpenTransaction {
+    /// The bytes that count for each share, besides its key.
+    private static let shareOverheadBytes = 512
+
+    let header: TransactionHeader
+    let vote: Decision
+    let shares: [Share]
+    /// Nil if the transaction only adjusts numbers.
+    let plan: LockedPlan?
+
+    /// The size of the keys and values, which is equal on all replicas.
+    var byteCount: Int {
+        shares.reduce(plan?.byteCount ?? 0) { $0 + Self.shareOverheadBytes + $1.key.count }
+    }
+
+    func writes(in interval: KeyInterval) -> Bool {
+        if shares.contains(where: { interval.contains($0.key) }) { return true }
+        guard let plan else { return false }
+        return plan.locks.writes.contains(where: interval.contains)
+            || plan.locks.ranges.overlaps(interval)
     }
 
     /// Layout: header · vote · read keys · written keys · two lists of writes. Each list begins
     /// with a count 4. If the transaction has scanned, its ranges follow.
     func encode(to writer: inout ByteWriter) {
+        let plan = plan ?? .empty
+        let locks = plan.locks
         header.encode(to: &writer)
         vote.encode(to: &writer)
         for keys in [locks.reads, locks.writes] {
             writer.uint32(UInt32(keys.count))
             for key in keys { writer.lengthPrefixed(key) }
         }
-        for writes in [then, otherwise] {
+        for writes in [plan.then, plan.otherwise] {
             writer.uint32(UInt32(writes.count))
             for write in writes { write.encode(to: &writer) }
         }
@@ -160,11 +182,9 @@ final class OpenTransaction {
         let (reads, writes) = (try reader.keys(), try reader.keys())
         let (then, otherwise) = (try reader.writes(), try reader.writes())
         let scanned = reader.remaining == 0 ? [] : try reader.scannedRanges()
-        var locks = LockRequest(reads: reads, writes: writes, scanned: scanned)
-        locks.shares = shares
-        return OpenTransaction(
-            header, vote: vote, locks: locks, then: then, otherwise: otherwise, deletions: deletions
-        )
+        let locks = LockRequest(reads: reads, writes: writes, scanned: scanned)
+        let plan = LockedPlan(locks: locks, then: then, otherwise: otherwise, deletions: deletions)
+        return OpenTransaction(header: header, vote: vote, shares: shares, plan: plan)
     }
 }
 

@@ -11,33 +11,54 @@ struct Share: Hashable, Sendable {
     /// The bounds for the number before the transaction.
     private(set) var lowest = Int128(Int64.min)
     private(set) var highest = Int128(Int64.max)
+    /// The number in the store, if the share begins a pool and the value is a number.
+    var stored: Int64?
 
-    /// Returns one share for each key of `additions`, in the order of the keys.
-    static func all(of additions: consuming [Addition]) -> [Share] {
+    /// Returns the share of a single addition.
+    static func of(_ addition: Addition) -> Share {
+        let amount = Int128(addition.amount)
+        return Share(
+            key: addition.key, amount: amount,
+            lowest: max(Int128(Int64.min), Int128(addition.lowest) - amount),
+            highest: min(Int128(Int64.max), Int128(addition.highest) - amount))
+    }
+
+    /// Leaves one share for each key, in the order of the keys.
+    static func join(_ shares: inout [Share]) {
+        guard shares.count > 1 else { return }
         // The sort is stable, so the additions to a key keep their order.
-        if additions.count > 1 { additions.sort { $0.key < $1.key } }
-        var shares: [Share] = []
-        for addition in additions {
-            if shares.last?.key != addition.key { shares.append(Share(key: addition.key)) }
-            shares[shares.count - 1].append(addition)
+        shares.sort { $0.key < $1.key }
+        var last = 0
+        for place in 1..<shares.count {
+            let next = shares[place]
+            if shares[last].key == next.key {
+                shares[last].append(next)
+            } else {
+                last += 1
+                shares[last] = next
+            }
         }
-        return shares
+        shares.removeLast(shares.count - last - 1)
     }
 
-    private mutating func append(_ addition: Addition) {
-        amount += Int128(addition.amount)
-        lowest = max(lowest, Int128(addition.lowest) - amount)
-        highest = min(highest, Int128(addition.highest) - amount)
+    private mutating func append(_ next: Share) {
+        lowest = max(lowest, next.lowest - amount)
+        highest = min(highest, next.highest - amount)
+        amount += next.amount
     }
 
-    /// Returns nil if the additions succeed on `number`. Otherwise, returns a share that adds
-    /// nothing, and keeps the number on the side on which they fail.
+    /// Returns whether the additions succeed on `number`. Otherwise, the share then adds nothing,
+    /// and keeps the number on the side on which they fail.
     ///
     /// - Parameter number: nil for a value that is no number.
-    func failure(on number: Int128?) -> Share? {
-        guard let number else { return Share(key: key) }
-        if number < lowest { return Share(key: key, highest: lowest - 1) }
-        return number > highest ? Share(key: key, lowest: highest + 1) : nil
+    mutating func decide(on number: Int128?) -> Bool {
+        switch number {
+        case nil: self = Share(key: key)
+        case let number? where number < lowest: self = Share(key: key, highest: lowest - 1)
+        case let number? where number > highest: self = Share(key: key, lowest: highest + 1)
+        default: return true
+        }
+        return false
     }
 
     /// Layout: key · amount 16 · lowest 16 · highest 16.

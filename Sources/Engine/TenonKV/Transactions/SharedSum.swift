@@ -21,26 +21,44 @@ struct SharedSum {
         /// The lowest allowed number after all debits, and the highest after all credits.
         var floor = Int128.min
         var ceiling = Int128.max
+        /// The numbers of shares that have exactly this floor, and this ceiling.
+        private var atFloor = 0
+        private var atCeiling = 0
 
         init() {}
 
         init(_ share: Share) {
             (debits, credits) = (min(share.amount, 0), max(share.amount, 0))
             (floor, ceiling) = (share.lowest + debits, share.highest + credits)
+            (atFloor, atCeiling) = (1, 1)
         }
 
         mutating func include(_ other: Spread) {
             debits += other.debits
             credits += other.credits
-            (floor, ceiling) = (max(floor, other.floor), min(ceiling, other.ceiling))
+            if other.floor > floor { (floor, atFloor) = (other.floor, 0) }
+            if other.floor == floor { atFloor += other.atFloor }
+            if other.ceiling < ceiling { (ceiling, atCeiling) = (other.ceiling, 0) }
+            if other.ceiling == ceiling { atCeiling += other.atCeiling }
+        }
+
+        /// Takes a share out. Returns false if the floor or the ceiling is unknown now.
+        mutating func exclude(_ other: Spread) -> Bool {
+            debits -= other.debits
+            credits -= other.credits
+            if other.floor == floor { atFloor -= 1 }
+            if other.ceiling == ceiling { atCeiling -= 1 }
+            return atFloor > 0 && atCeiling > 0
         }
     }
 
     /// The largest number of holders. A change needs a new logic version (Rule S6).
     private static let holdersMax = 1_024
 
-    /// The holders, in the order of their votes.
-    private var holders: [Holder] = []
+    /// The holder with the lowest vote. Most pools have no other holder, and allocate nothing.
+    private var oldest: Holder?
+    /// The other holders, in the order of their votes.
+    private var later: [Holder] = []
     private var spread = Spread()
     /// The committed amounts that the store lacks, in the order of their distinct versions.
     private var waiting: [(version: Timestamp, amount: Int128)] = []
@@ -55,40 +73,54 @@ struct SharedSum {
     }
 
     /// The holder with the lowest vote; nil at the end of the pool.
-    var first: (id: TransactionID, vote: Timestamp)? { holders.first.map { ($0.id, $0.vote) } }
+    var first: (id: TransactionID, vote: Timestamp)? { oldest.map { ($0.id, $0.vote) } }
     /// The number of holders and waiting amounts.
-    var count: Int { holders.count + waiting.count }
+    var count: Int { (oldest == nil ? 0 : 1) + later.count + waiting.count }
+
+    func addHolders(to all: inout Set<TransactionID>) {
+        if let oldest { all.insert(oldest.id) }
+        for holder in later { all.insert(holder.id) }
+    }
 
     /// Decides the additions of a new transaction, which follows all committed amounts.
     ///
-    /// - Returns: the share to hold, and whether the additions succeed. Nil if the transaction must
-    ///   wait, because its outcome depends on the holders, or could change theirs.
-    func decide(_ wanted: Share) -> (share: Share, succeeds: Bool)? {
-        guard holders.count < SharedSum.holdersMax else { return nil }
+    /// - Parameter share: becomes the share to hold.
+    /// - Returns: whether the additions succeed. Nil if the transaction must wait, because its
+    ///   outcome depends on the holders, or could change theirs.
+    func decide(_ share: inout Share) -> Bool? {
+        guard later.count + 1 < SharedSum.holdersMax else { return nil }
         let settled = stored.map { $0 + waitingTotal }
-        let failure = wanted.failure(on: settled)
-        var all = Spread(failure ?? wanted)
+        let succeeds = share.decide(on: settled)
+        var all = Spread(share)
         if !isPlanted(.shareIgnoresHolders) { all.include(spread) }
         if let settled, settled + all.debits < all.floor || settled + all.credits > all.ceiling {
             return nil
         }
-        return (failure ?? wanted, failure == nil)
+        return succeeds
     }
 
     mutating func hold(_ share: Share, for id: TransactionID, vote: Timestamp) {
-        let place = holders.firstPlace { $0.vote > vote }
-        holders.insert(Holder(id: id, vote: vote, spread: Spread(share)), at: place)
-        spread.include(holders[place].spread)
+        var holder = Holder(id: id, vote: vote, spread: Spread(share))
+        spread.include(holder.spread)
+        guard let first = oldest else { return oldest = holder }
+        if vote < first.vote { (oldest, holder) = (holder, first) }
+        later.insert(holder, at: later.firstPlace { $0.vote > holder.vote })
     }
 
-    /// - Complexity: O(holders).
+    /// Visits all holders only if the last holder with the strictest bound leaves.
     mutating func release(_ id: TransactionID) {
-        holders.removeAll { $0.id == id }
-        spread = holders.reduce(into: Spread()) { $0.include($1.spread) }
+        let leaving: Holder? =
+            if oldest?.id == id {
+                exchange(&oldest, with: later.isEmpty ? nil : later.removeFirst())
+            } else {
+                later.firstIndex { $0.id == id }.map { later.remove(at: $0) }
+            }
+        guard let leaving, !spread.exclude(leaving.spread) else { return }
+        spread = later.reduce(into: oldest?.spread ?? Spread()) { $0.include($1.spread) }
     }
 
     /// Takes a committed amount. Two transactions can get the same version from different tablets.
-    mutating func commit(_ amount: Int128, at version: Timestamp) {
+    private mutating func commit(_ amount: Int128, at version: Timestamp) {
         let place = waiting.firstPlace { $0.version >= version }
         if place < waiting.count, waiting[place].version == version {
             waiting[place].amount += amount
@@ -98,19 +130,32 @@ struct SharedSum {
         waitingTotal += amount
     }
 
-    /// Removes the amounts that no holder can precede, and passes on their sums in order.
-    mutating func settle(_ write: (Bytes, Timestamp) -> Void) {
-        let limit = isPlanted(.sumWrittenEarly) ? .newest : first?.vote ?? .newest
+    /// Commits `amount` unless `version` is nil. Then removes the amounts that no holder can
+    /// precede, and passes on their sums in order.
+    mutating func settle(
+        adding amount: Int128, at version: Timestamp?, _ write: (Int64, Timestamp) -> Void
+    ) {
+        let limit = isPlanted(.sumWrittenEarly) ? .newest : oldest?.vote ?? .newest
+        if let version {
+            if waiting.isEmpty, version < limit { return write(add(amount, at: version), version) }
+            commit(amount, at: version)
+        }
         let count = waiting.firstPlace { $0.version >= limit }
-        for (version, amount) in waiting[..<count] {
-            guard let sum = stored.flatMap({ Int64(exactly: $0 + amount) }) else {
-                preconditionFailure("the addition at \(version) has a vote, but no sum")
-            }
-            (stored, pool.hasWritten) = (Int128(sum), true)
+        for place in 0..<count {
+            let (version, amount) = waiting[place]
             waitingTotal -= amount
-            write(Bytes(String(sum)), version)
+            write(add(amount, at: version), version)
         }
         waiting.removeFirst(count)
+    }
+
+    /// Adds to the stored number, and returns the sum.
+    private mutating func add(_ amount: Int128, at version: Timestamp) -> Int64 {
+        guard let sum = stored.flatMap({ Int64(exactly: $0 + amount) }) else {
+            preconditionFailure("the addition at \(version) has a vote, but no sum")
+        }
+        (stored, pool.hasWritten) = (Int128(sum), true)
+        return sum
     }
 
     /// Layout: (flag 1, stored number 16) · count 4 · (version 8 · amount 16)…

@@ -13,8 +13,6 @@ struct ShareVerdict {
     /// The shares, in the order of their keys.
     var shares: [Share] = []
     var succeeds = true
-    /// The pools that a yes vote begins.
-    var begun: [(key: Bytes, sum: SharedSum)] = []
 
     /// Whether a share stands for the additions to `key`.
     func covers(_ key: Bytes) -> Bool {
@@ -29,7 +27,13 @@ struct ShareVerdict {
 /// and the row of a number's first holder also has the amounts.
 struct SharedSums {
     /// A sum that the store must get.
-    typealias Write = (key: Bytes, value: Bytes, version: Timestamp)
+    typealias Write = (key: Bytes, number: Int64, version: Timestamp)
+
+    /// The stored value with which a pool begins.
+    struct Start {
+        /// Nil if the value is no number.
+        let number: Int64?
+    }
 
     /// The size of all holders and waiting amounts from which no transaction joins a pool. One
     /// command may have to write all amounts. A change needs a new logic version (Rule S6).
@@ -37,42 +41,69 @@ struct SharedSums {
     /// The bytes that count for a holder or an amount, besides its key.
     private static let overheadBytes = 64
 
-    private var sums: [Bytes: SharedSum] = [:]
+    private var sums = SlotTable<Bytes, SharedSum>()
     private var bytes = 0
 
     var isEmpty: Bool { sums.isEmpty }
+    /// The number of pools.
+    var count: Int { sums.count }
 
-    subscript(key: Bytes) -> SharedSum? { sums[key] }
+    func pool(of key: Bytes) -> SharedPool? { sums.slot(of: key).map { sums[$0].pool } }
+
+    /// Returns the holder of `key` with the lowest vote; nil if the key has no pool.
+    func firstHolder(of key: Bytes) -> (id: TransactionID, vote: Timestamp)? {
+        sums.slot(of: key).flatMap { sums[$0].first }
+    }
+
+    func addHolders(of key: Bytes, to all: inout Set<TransactionID>) {
+        if let slot = sums.slot(of: key) { sums[slot].addHolders(to: &all) }
+    }
+
+    /// - Complexity: O(pools).
+    func addHolders(to all: inout Set<TransactionID>, where isWanted: (Bytes) -> Bool) {
+        for slot in sums.slots where isWanted(sums.key(at: slot)) {
+            sums[slot].addHolders(to: &all)
+        }
+    }
 
     /// Whether `share` must wait for the present holders of its key.
     func excludes(_ share: Share) -> Bool {
-        sums[share.key].map { bytes >= SharedSums.bytesMax || $0.decide(share) == nil } ?? false
+        guard let slot = sums.slot(of: share.key) else { return false }
+        var share = share
+        return bytes >= SharedSums.bytesMax || sums[slot].decide(&share) == nil
     }
 
     /// Decides the shares of a transaction. Returns nil if the transaction must wait.
     ///
-    /// - Parameter begin: returns a new pool for a key without holders; nil to leave the key out.
-    func decide(_ wanted: [Share], begin: (Bytes) -> SharedSum?) -> ShareVerdict? {
+    /// - Parameter begin: returns the value of a key without holders; nil to leave the key out.
+    func decide(_ wanted: [Share], begin: (Bytes) -> Start?) -> ShareVerdict? {
         var verdict = ShareVerdict()
         for var share in wanted {
-            let running = sums[share.key]
-            guard let sum = running ?? begin(share.key) else { continue }
-            share.key = share.key.compacted()
-            guard running == nil || bytes < SharedSums.bytesMax, let decided = sum.decide(share)
-            else {
-                reached(.shareWaited)
-                return nil
+            if let slot = sums.slot(of: share.key) {
+                guard bytes < SharedSums.bytesMax, let succeeds = sums[slot].decide(&share) else {
+                    reached(.shareWaited)
+                    return nil
+                }
+                if !succeeds { verdict.succeeds = false }
+                share.key = sums.key(at: slot)
+            } else {
+                guard let start = begin(share.key) else { continue }
+                if !share.decide(on: start.number.map { Int128($0) }) { verdict.succeeds = false }
+                (share.key, share.stored) = (share.key.compacted(), start.number)
             }
-            if running == nil { verdict.begun.append((share.key, sum)) }
-            verdict.shares.append(decided.share)
-            if !decided.succeeds { verdict.succeeds = false }
+            verdict.shares.append(share)
         }
         return verdict
     }
 
-    mutating func hold(_ verdict: ShareVerdict, for id: TransactionID, vote: Timestamp) {
-        for (key, sum) in verdict.begun { sums[key] = sum }
-        for share in verdict.shares { change(share.key) { $0.hold(share, for: id, vote: vote) } }
+    /// Adds decided shares to their pools, and begins the missing pools at `since`.
+    mutating func hold(_ shares: [Share], for id: TransactionID, vote: Timestamp, since: Timestamp)
+    {
+        for share in shares {
+            let slot = sums.findOrAdd(share.key, SharedSum(stored: share.stored, since: since))
+            sums[slot].hold(share, for: id, vote: vote)
+            bytes += SharedSums.overheadBytes + share.key.count
+        }
     }
 
     /// Ends the shares of a transaction, and returns the sums that are final now.
@@ -85,46 +116,45 @@ struct SharedSums {
         for share in shares {
             change(share.key) { sum in
                 if let id { sum.release(id) }
-                if let version { sum.commit(share.amount, at: version) }
-                sum.settle { writes.append((share.key, $0, $1)) }
+                sum.settle(adding: share.amount, at: version) { writes.append((share.key, $0, $1)) }
             }
         }
         precondition(bytes == 0 || !sums.isEmpty, "no number is shared, but \(bytes) B")
         return writes
     }
 
-    private mutating func change(_ key: Bytes, _ body: (inout SharedSum) -> Void) {
-        guard let place = sums.index(forKey: key) else {
+    private mutating func change<Failure>(
+        _ key: Bytes, _ body: (inout SharedSum) throws(Failure) -> Void
+    ) throws(Failure) {
+        guard let slot = sums.slot(of: key) else {
             preconditionFailure("a share is in none of \(sums.count) pools")
         }
-        let before = sums.values[place].count
-        body(&sums.values[place])
-        let after = sums.values[place].count
+        let before = sums[slot].count
+        try body(&sums[slot])
+        let after = sums[slot].count
         bytes += (after - before) * (SharedSums.overheadBytes + key.count)
-        if after == 0 { sums.remove(at: place) }
+        if after == 0 { sums.remove(at: slot) }
     }
 
     // MARK: Rows
 
     /// Layout for each share: flag 1 · the number's amounts if `id` is its first holder.
     func encodeAmounts(of shares: [Share], for id: TransactionID, to writer: inout ByteWriter) {
-        for sum in shares.map({ sums[$0.key] }) {
+        for sum in shares.map({ sums.slot(of: $0.key).map { sums[$0] } }) {
             writer.flag(sum?.first?.id == id)
             if sum?.first?.id == id { sum?.encodeAmounts(to: &writer) }
         }
     }
 
-    /// Restores the shares of an open transaction. The holders may come in any order.
-    mutating func restore(_ open: OpenTransaction, amounts reader: inout ByteReader)
+    /// Restores the amounts of held shares. The holders may come in any order.
+    mutating func restoreAmounts(of shares: [Share], from reader: inout ByteReader)
         throws(DecodingError)
     {
-        for share in open.locks.shares {
-            var sum = sums.removeValue(forKey: share.key) ?? SharedSum(stored: nil, since: .zero)
-            let before = sum.count
-            sum.hold(share, for: open.header.id, vote: open.vote.version)
-            if try reader.flag("first holder") { try sum.restoreAmounts(from: &reader) }
-            bytes += (sum.count - before) * (SharedSums.overheadBytes + share.key.count)
-            sums[share.key] = sum
+        for share in shares {
+            guard try reader.flag("first holder") else { continue }
+            try change(share.key) { (sum) throws(DecodingError) in
+                try sum.restoreAmounts(from: &reader)
+            }
         }
     }
 }

@@ -23,7 +23,7 @@ extension StateMachine {
     ) throws(DecodingError) -> Outcome? {
         switch (step, session) {
         case (.prepare(let prepare), let session?):
-            let locks = wanted ?? LockRequest(.transaction(prepare.part))
+            let locks = wanted ?? LockRequest(of: prepare.part)
             return vote(for: prepare, prepare.header(session), wanting: locks, at: version, run)
         case (.commit(let id, let decision), nil): return try commit(id, decision, at: version, run)
         case (.abort(let id), nil): return abort(id, at: version)
@@ -39,21 +39,12 @@ extension StateMachine {
         for prepare: Prepare, _ header: TransactionHeader, wanting wanted: LockRequest,
         at version: Timestamp, _ run: EntryRun
     ) -> Outcome? {
-        guard prepare.participants.contains(Participant(tablet: tablet, generation: generation))
-        else { return .notRun(.outsideTablet) }
-        // A client can name the same write with a later first issue, after its session has expired.
-        guard transactions.hasSpace, !transactions.contains(header.id) else {
+        guard takesPart(in: header) else { return .notRun(.outsideTablet) }
+        guard let verdict = decide(wanted.shares, of: header.id, run) else {
             return .notRun(.locked)
         }
         let part = prepare.part
         var locks = wanted
-        let verdict = transactions.sums.decide(locks.shares) { key in
-            // A value without its bytes is too long for a number.
-            let text: Bytes? =
-                if let value = run.reads.value(of: key, in: store) { value.bytes } else { "0" }
-            return SharedSum(stored: text.flatMap(Addition.number), since: version)
-        }
-        guard let verdict else { return .notRun(.locked) }
         let then = planIfSucceeding(part, sharing: verdict, at: version, run)
         let otherwise = plan(part.else, at: version, run)
         var answers = then?.answers ?? PlannedAnswers()
@@ -68,20 +59,56 @@ extension StateMachine {
         if isPlanted(.rangeLocksLeftOut) {
             locks = LockRequest(reads: locks.reads, writes: locks.writes)
         }
-        locks.shares = verdict.shares
         let deletions = PlannedDeletions(
             then: then?.deleted.ranges ?? [], otherwise: otherwise.deleted.ranges)
-        transactions.add(
-            OpenTransaction(
-                header, vote: decision, locks: locks, then: then?.finalWrites ?? [],
-                otherwise: otherwise.finalWrites, deletions: deletions), sharing: verdict)
-        events.append(.voted(header, decision))
+        let kept = LockedPlan(
+            locks: locks, then: then?.finalWrites ?? [], otherwise: otherwise.finalWrites,
+            deletions: deletions)
         let thenCount = found.count - otherwise.answers.count
         let results = found.indices.map { index in
             let step = index < thenCount ? index : part.then.count + index - thenCount
             return Vote.Result(place: prepare.places[step], result: found[index])
         }
-        var vote = Vote(tablet: tablet, among: header.participants, decision, results: results)
+        return voteYes(
+            OpenTransaction(header: header, vote: decision, shares: verdict.shares, plan: kept),
+            results)
+    }
+
+    /// Votes yes if nothing stands in the way. Otherwise, returns nil without any effect.
+    func vote(for prepare: AdjustingPrepare, at version: Timestamp, _ run: EntryRun) -> Outcome? {
+        let header = prepare.header
+        for share in prepare.shares {
+            guard bounds.contains(share.key),
+                !expiries.mayExist || run.reads.lifetimeRow(of: share.key, in: store).expiry == nil
+            else { return nil }
+        }
+        guard takesPart(in: header), locks.hasOnlyShares || !meetsLock(prepare.locks),
+            let verdict = decide(prepare.shares, of: header.id, run)
+        else { return nil }
+        let decision = Decision(version: version, succeeded: verdict.succeeds)
+        return voteYes(
+            OpenTransaction(header: header, vote: decision, shares: verdict.shares, plan: nil),
+            verdict.succeeds ? prepare.results : [])
+    }
+
+    private func takesPart(in header: TransactionHeader) -> Bool {
+        header.participants.contains(Participant(tablet: tablet, generation: generation))
+    }
+
+    /// Decides the shares of a new transaction. Returns nil if the transaction must wait.
+    private func decide(_ shares: [Share], of id: TransactionID, _ run: EntryRun) -> ShareVerdict? {
+        // A client can name the same write with a later first issue, after its session has expired.
+        guard transactions.hasSpace, !transactions.contains(id) else { return nil }
+        return transactions.sums.decide(shares) {
+            .init(number: run.reads.number(of: $0, in: store))
+        }
+    }
+
+    private func voteYes(_ open: OpenTransaction, _ results: [Vote.Result]) -> Outcome {
+        transactions.add(open, since: open.vote.version)
+        events.append(.voted(open.header, open.vote))
+        var vote = Vote(
+            tablet: tablet, among: open.header.participants, open.vote, results: results)
         if logic >= .combining { vote.listVoters() }
         return .voted(vote)
     }
@@ -91,24 +118,31 @@ extension StateMachine {
     private func commit(
         _ id: TransactionID, _ decision: Decision, at version: Timestamp, _ run: EntryRun
     ) throws(DecodingError) -> Outcome? {
-        guard let open = transactions.open[id] else { return .upkeep(version: version) }
-        let (vote, writes) = (open.vote, decision.succeeded ? open.then : open.otherwise)
+        guard let slot = transactions.open.slot(of: id) else { return .upkeep(version: version) }
+        let open = transactions.open[slot]
+        let vote = open.vote
         guard decision == decision.joined(with: vote), decision.version < version else {
             throw .malformed("a commit at \(decision.version) after a vote at \(vote.version)")
         }
-        // The entry does not name the keys, so their rows were not looked up before.
-        let rows = expiries.mayExist ? writes.filter(\.replacesExpiry) : []
-        guard run.reads.demand(rows.map { LifetimeRow.key(of: $0.key) }, in: self) else {
-            return nil
+        if let plan = open.plan {
+            let writes = decision.succeeded ? plan.then : plan.otherwise
+            // The entry does not name the keys, so their rows were not looked up before.
+            let rows = expiries.mayExist ? writes.filter(\.replacesExpiry) : []
+            guard run.reads.demand(rows.map { LifetimeRow.key(of: $0.key) }, in: self) else {
+                return nil
+            }
+            defer { run.reads.endCommand() }
+            write(transactions.end(at: slot, with: decision))
+            for range in decision.succeeded ? plan.deletions.then : plan.deletions.otherwise {
+                deleteRange(range, at: decision.version, isLate: true)
+            }
+            write(
+                writes,
+                at: isPlanted(.commitAtOwnVersion) ? vote.version : decision.version, by: version,
+                run)
+        } else {
+            write(transactions.end(at: slot, with: decision))
         }
-        defer { run.reads.endCommand() }
-        write(transactions.end(id, with: decision))
-        for range in decision.succeeded ? open.deletions.then : open.deletions.otherwise {
-            deleteRange(range, at: decision.version, isLate: true)
-        }
-        write(
-            writes,
-            at: isPlanted(.commitAtOwnVersion) ? vote.version : decision.version, by: version, run)
         events.append(.committed(open.header, decision))
         expiries.revisitSkipped()
         return .written(version: decision.version)
@@ -117,15 +151,18 @@ extension StateMachine {
     /// Releases the locks of an open transaction, and writes the sums that have waited for it.
     private func abort(_ id: TransactionID, at version: Timestamp) -> Outcome {
         expiries.revisitSkipped()
-        guard let header = transactions.open[id]?.header else { return .upkeep(version: version) }
-        let sums = transactions.end(id, with: nil)
+        guard let slot = transactions.open.slot(of: id) else { return .upkeep(version: version) }
+        let header = transactions.open[slot].header
+        let sums = transactions.end(at: slot, with: nil)
         write(sums)
         events.append(.aborted(header))
         return sums.isEmpty ? .upkeep(version: version) : .written(version: version)
     }
 
     func write(_ sums: [SharedSums.Write]) {
-        for sum in sums { write(sum.key, sum.value, at: sum.version, isLate: true) }
+        for sum in sums {
+            write(sum.key, Addition.text(of: sum.number), at: sum.version, isLate: true)
+        }
     }
 
     /// Makes sure that the tablet never votes yes, unless it has done so already.
@@ -135,7 +172,8 @@ extension StateMachine {
     private func refuse(_ header: TransactionHeader, at version: Timestamp) {
         guard !transactions.contains(header.id) else { return }
         let session = header.session
-        switch sessions.admit(session, at: version) {
+        // A no vote frees the locks in other tablets, so even a crowded table takes it.
+        switch sessions.admit(session, at: version, logic: .first) {
         case .ahead: return
         case .run(let client) where isPlanted(.sessionForgetsNo):
             sessions.forgo(session, client: client)
@@ -159,7 +197,9 @@ extension StateMachine {
 
     /// Whether the lock of an open transaction stands in the way of `request`.
     func meetsLock(_ request: LockRequest) -> Bool {
-        guard !locks.holders(against: request).isEmpty else { return false }
+        guard !locks.holders(against: request).isEmpty else {
+            return false
+        }
         reached(.commandMetLock)
         return true
     }
@@ -177,18 +217,21 @@ extension StateMachine {
     }
 
     /// The lowest vote of all open transactions. - Complexity: O(open transactions).
-    package var oldestVote: Timestamp? { transactions.open.values.lazy.map(\.vote.version).min() }
+    package var oldestVote: Timestamp? { lowestVote { _ in true } }
 
     /// The last event of each open or remembered transaction. A new leader continues from there.
     package var standingEvents: [TransactionEvent] {
-        transactions.open.sorted { $0.key < $1.key }.map { .voted($1.header, $1.vote) }
-            + transactions.commits.sorted { $0.key < $1.key }.map {
-                .committed($1.header, $1.decision)
-            }
+        let (open, commits) = (transactions.open, transactions.commits)
+        let votes = open.slots.map { open[$0] }.sorted { $0.header.id < $1.header.id }
+        let ends = commits.slots.map { commits[$0] }.sorted { $0.header.id < $1.header.id }
+        return votes.map { .voted($0.header, $0.vote) }
+            + ends.map { .committed($0.header, $0.decision) }
     }
 
     /// Returns the age of an open transaction; nil if the transaction is not open.
-    package func age(of id: TransactionID) -> Timestamp? { transactions.open[id]?.header.age }
+    package func age(of id: TransactionID) -> Timestamp? {
+        transactions.open.slot(of: id).map { transactions.open[$0].header.age }
+    }
 
     /// Whether the applied entries prove that this tablet casts no further vote for a transaction.
     /// A result of false proves nothing.
@@ -201,15 +244,21 @@ extension StateMachine {
     /// none.
     package func lowestVote(writing keys: [Bytes]) -> Timestamp? {
         let votes = keys.compactMap { key in
-            locks.writer(of: key).flatMap { transactions.open[$0]?.vote.version }
-                ?? transactions.sums[key]?.first?.vote
+            locks.writer(of: key).flatMap { transactions.vote(of: $0) }
+                ?? transactions.sums.firstHolder(of: key)?.vote
         }
-        let deleting = locks.rangeDeleters(of: keys).compactMap { transactions.open[$0] }
-        return (votes + deleting.map(\.vote.version)).min()
+        let deleting = locks.rangeDeleters(of: keys).compactMap { transactions.vote(of: $0) }
+        return (votes + deleting).min()
     }
 
     /// Returns the pool of the shared lock on `key`; nil if the key has no such lock.
-    package func sharedPool(of key: Bytes) -> SharedPool? { transactions.sums[key]?.pool }
+    package func sharedPool(of key: Bytes) -> SharedPool? { transactions.sums.pool(of: key) }
+
+    /// Whether no lock stands in the way of `request`, and all its shares can join their pools.
+    package func admits(_ request: LockRequest) -> Bool {
+        locks.holders(against: request).isEmpty
+            && !request.shares.contains { transactions.sums.excludes($0) }
+    }
 
     /// Returns the locks for which `request` has to wait now. A share that cannot join the pool of
     /// its key waits like a writer, and so does a share whose key `isClosed`.
@@ -224,13 +273,16 @@ extension StateMachine {
     ///
     /// - Complexity: O(locks).
     package func lowestVote(writingIn interval: KeyInterval) -> Timestamp? {
-        guard hasOpenTransactions else { return nil }
-        return transactions.open.values.lazy
-            .filter {
-                $0.locks.writes.contains(where: interval.contains)
-                    || $0.locks.ranges.overlaps(interval)
-                    || $0.locks.shares.contains { interval.contains($0.key) }
-            }.map(\.vote.version).min()
+        lowestVote { $0.writes(in: interval) }
+    }
+
+    private func lowestVote(where counts: (OpenTransaction) -> Bool) -> Timestamp? {
+        let open = transactions.open
+        var lowest: Timestamp?
+        for slot in open.slots where open[slot].vote.version < lowest ?? .newest {
+            if counts(open[slot]) { lowest = open[slot].vote.version }
+        }
+        return lowest
     }
 
     /// Returns the highest version up to which no key in `interval` can change any more.

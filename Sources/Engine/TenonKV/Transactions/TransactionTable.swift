@@ -23,15 +23,14 @@ struct TransactionTable {
     private static let tag: UInt8 = 3
 
     private let tablet: TabletID
-    private(set) var open: [TransactionID: OpenTransaction] = [:]
-    private(set) var commits: [TransactionID: Commit] = [:]
+    private(set) var open = SlotTable<TransactionID, OpenTransaction>()
+    private(set) var commits = SlotTable<TransactionID, Commit>()
     private(set) var locks = LockTable()
-    private(set) var sums = SharedSums()
     private var openBytes = 0
     /// The transactions whose rows in the store the next flush replaces or deletes.
     private var outdated: Set<TransactionID> = []
     /// The transactions that have a row in the store.
-    private var stored: Set<TransactionID> = []
+    private var stored = SlotTable<TransactionID, Void>()
     /// Rows that came with a copy of another tablet's store, at a split.
     private var foreignRows: [Bytes] = []
 
@@ -44,48 +43,59 @@ struct TransactionTable {
             && locks.rangeCount < TransactionTable.openRangesMax
     }
 
-    func contains(_ id: TransactionID) -> Bool { open[id] != nil || commits[id] != nil }
+    var sums: SharedSums { locks.sums }
 
-    mutating func add(_ transaction: OpenTransaction, sharing verdict: ShareVerdict) {
-        let id = transaction.header.id
-        let earlier = open.updateValue(transaction, forKey: id)
+    func contains(_ id: TransactionID) -> Bool { open.contains(id) || commits.contains(id) }
+
+    /// Returns the version of an open transaction's vote.
+    func vote(of id: TransactionID) -> Timestamp? {
+        open.slot(of: id).map { open[$0].vote.version }
+    }
+
+    /// - Parameter since: the start of the pools that the transaction begins.
+    mutating func add(_ transaction: OpenTransaction, since: Timestamp) {
+        let (id, next) = (transaction.header.id, open.count)
+        let slot = open.findOrAdd(id, transaction)
         precondition(
-            earlier == nil && commits[id] == nil,
+            slot == next && !commits.contains(id),
             "tablet \(tablet) votes twice for write \(id.sequence)")
         openBytes += transaction.byteCount
-        locks.lock(transaction.locks, for: id)
-        sums.hold(verdict, for: id, vote: transaction.vote.version)
+        if let plan = transaction.plan { locks.lock(plan.locks, for: id) }
+        locks.sums.hold(transaction.shares, for: id, vote: transaction.vote.version, since: since)
         noteChange(of: id)
     }
 
-    /// Ends an open transaction, and returns the shared sums that are final now.
+    /// Ends the transaction in a slot of ``open``, and returns the shared sums that are final now.
     ///
     /// - Parameter decision: the commit, which the table remembers; nil for an abort.
-    mutating func end(_ id: TransactionID, with decision: Decision?) -> [SharedSums.Write] {
-        guard let transaction = open.removeValue(forKey: id) else {
-            preconditionFailure("tablet \(tablet) ends write \(id.sequence), which is not open")
-        }
+    mutating func end(at slot: Int, with decision: Decision?) -> [SharedSums.Write] {
+        let transaction = open.remove(at: slot)
+        let id = transaction.header.id
         openBytes -= transaction.byteCount
         precondition(openBytes >= 0, "open transactions of \(openBytes) B")
-        locks.unlock(transaction.locks, of: id)
-        commits[id] = decision.map { (transaction.header, $0) }
+        if let plan = transaction.plan { locks.unlock(plan.locks, of: id) }
+        if let decision { commits.findOrAdd(id, (transaction.header, decision)) }
         noteChange(of: id)
         let version = decision?.succeeded == true ? decision?.version : nil
-        return end(transaction.locks.shares, of: id, at: version)
+        return end(transaction.shares, of: id, at: version)
     }
 
     /// Ends shares like ``SharedSums/end(_:of:at:)``, and notes the rows that have their amounts.
     mutating func end(_ shares: [Share], of id: TransactionID?, at version: Timestamp?)
         -> [SharedSums.Write]
     {
-        let writes = sums.end(shares, of: id, at: version)
+        let writes = locks.sums.end(shares, of: id, at: version)
         guard !stored.isEmpty else { return writes }
-        for share in shares { if let first = sums[share.key]?.first { noteChange(of: first.id) } }
+        for share in shares {
+            if let first = sums.firstHolder(of: share.key) { noteChange(of: first.id) }
+        }
         return writes
     }
 
     mutating func forget(_ id: TransactionID) {
-        if commits.removeValue(forKey: id) != nil { noteChange(of: id) }
+        guard let slot = commits.slot(of: id) else { return }
+        commits.remove(at: slot)
+        noteChange(of: id)
     }
 
     /// Most transactions are gone before the next flush, and never get a row.
@@ -115,12 +125,11 @@ struct TransactionTable {
     /// - Complexity: O(transactions), besides the sort of the changes.
     mutating func writeChanges(to store: Store, at version: Timestamp) {
         for key in foreignRows { store.delete(.system(key), at: version) }
-        // Tidy: the result is a set.
-        let unstored = Set(open.keys).union(commits.keys).subtracting(stored)
-        for id in unstored.union(outdated).sorted() {
+        let all = open.slots.map(open.key) + commits.slots.map(commits.key)
+        for id in (all.filter { !stored.contains($0) } + outdated).sorted() {
             if let row = row(of: id) {
                 store.put(key(of: id), row, at: version)
-                stored.insert(id)
+                stored.findOrAdd(id, ())
             } else {
                 store.delete(key(of: id), at: version)
                 stored.remove(id)
@@ -131,11 +140,11 @@ struct TransactionTable {
 
     private func row(of id: TransactionID) -> Bytes? {
         var writer = ByteWriter()
-        if let transaction = open[id] {
-            let shares = transaction.locks.shares
-            let kind: UInt8 = !transaction.deletions.isEmpty ? 4 : shares.isEmpty ? 1 : 3
+        if let transaction = open.slot(of: id).map({ open[$0] }) {
+            let (shares, deletions) = (transaction.shares, (transaction.plan ?? .empty).deletions)
+            let kind: UInt8 = !deletions.isEmpty ? 4 : shares.isEmpty ? 1 : 3
             writer.uint8(kind)
-            if kind == 4 { transaction.deletions.encode(to: &writer) }
+            if kind == 4 { deletions.encode(to: &writer) }
             if kind != 1 {
                 writer.uint32(UInt32(shares.count))
                 for share in shares { share.encode(to: &writer) }
@@ -144,7 +153,7 @@ struct TransactionTable {
                 writer.lengthPrefixed(Bytes(amounts.take()))
             }
             transaction.encode(to: &writer)
-        } else if let commit = commits[id] {
+        } else if let commit = commits.slot(of: id).map({ commits[$0] }) {
             writer.uint8(2)
             commit.header.encode(to: &writer)
             commit.decision.encode(to: &writer)
@@ -167,11 +176,13 @@ struct TransactionTable {
         case 4:
             let deletions = try PlannedDeletions.read(from: &reader)
             try restoreOpen(id, hasShares: true, deletions, from: &reader)
-        case 2: commits[id] = (try TransactionHeader(from: &reader), try Decision(from: &reader))
+        case 2:
+            let commit = (try TransactionHeader(from: &reader), try Decision(from: &reader))
+            commits.findOrAdd(id, commit)
         case let kind: throw .unknownKind(field: "transaction", value: UInt64(kind))
         }
         try reader.finish()
-        stored.insert(id)
+        stored.findOrAdd(id, ())
     }
 
     private mutating func restoreOpen(
@@ -188,10 +199,12 @@ struct TransactionTable {
         }
         let transaction = try OpenTransaction.read(
             from: &reader, shares: shares, deletions: deletions)
-        guard transaction.header.id == id, locks.holders(against: transaction.locks).isEmpty
+        var wanted = (transaction.plan ?? .empty).locks
+        wanted.shares = shares
+        guard transaction.header.id == id, locks.holders(against: wanted).isEmpty
         else { throw .malformed("locks of write \(id.sequence) of client \(id.client)") }
-        add(transaction, sharing: ShareVerdict())
-        try sums.restore(transaction, amounts: &amounts)
+        add(transaction, since: .zero)
+        try locks.sums.restoreAmounts(of: shares, from: &amounts)
         try amounts.finish()
     }
 }

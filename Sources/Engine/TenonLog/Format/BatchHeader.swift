@@ -9,12 +9,12 @@ internal import TenonCore
 ///
 ///     offset  bytes
 ///       0     8     magic "TENONBAT"
-///       8     2     format version (1; 2 if encrypted)
+///       8     2     format version (1; 2 if encrypted; 3 if encrypted with a nonce mask)
 ///      10     2     cell
 ///      12     1     compression of the body (0: none, 1: an LZ4 block)
 ///      13     3     zeros
 ///      16     4     key ID (0: not encrypted)
-///      20     4     bytes of this header: 68 (encrypted: 124) + 53 for each listed record
+///      20     4     bytes of this header: 68, 124 or 132 by version, + 53 for each listed record
 ///      24     8     use number of the segment
 ///      32     8     batch number
 ///      40     4     bytes of the body as stored
@@ -24,6 +24,7 @@ internal import TenonCore
 ///      56     4     number of records in the previous batch
 ///      60     4     CRC-32C of the body as stored
 ///      64           record list of the previous batch (RecordSummary, 53 bytes each)
+///       …     8     version 3: the nonce mask
 ///       …    32     if encrypted: the salt of the segment use
 ///       …     8     if encrypted: the rest sum (``BlockSums``)
 ///       …    16     if encrypted: the tag of all header bytes before this field
@@ -33,8 +34,8 @@ internal import TenonCore
 /// its record list if its body is damaged (Rule L8).
 ///
 /// All integers are little-endian. A new version of this header also needs a new version of the
-/// segment header. Older software refuses an unknown segment header, but would take an unknown
-/// batch header for a torn write.
+/// segment header, or a logic version in the folder (Rule U1). Older software refuses those, but
+/// would take an unknown batch header for a torn write.
 struct BatchHeader: Hashable, Sendable {
     /// The compression of the body.
     enum Algorithm: UInt8, Sendable {
@@ -59,15 +60,19 @@ struct BatchHeader: Hashable, Sendable {
     var keyStamp: KeyStamp?
     /// The ``BlockSums`` of the file after this batch; 0 if the batch is not encrypted.
     var restSum: UInt64 = 0
+    /// Random bits that are combined with both nonces of the batch; 0 before version 3.
+    var nonceMask: UInt64 = 0
 
     static let magic: UInt64 = 0x5441_424E_4F4E_4554  // "TENONBAT" in byte order
     static let formatVersion: UInt16 = 1
     static let encryptedVersion: UInt16 = 2
+    static let maskedVersion: UInt16 = 3
+    static let maskBytes = 8
     static let fixedBytes = 64
     /// Bytes that encryption adds to a header: the salt, the rest sum and the tag.
     static let keyFieldsBytes = KeyStamp.saltBytes + 8 + KeyStamp.tagBytes
-    /// Bytes that encryption adds to a batch.
-    static let encryptionBytes = keyFieldsBytes + KeyStamp.tagBytes
+    /// Bytes that encryption adds to a batch, at most.
+    static let encryptionBytes = maskBytes + keyFieldsBytes + KeyStamp.tagBytes
     /// The largest body in bytes, and so the bound of ``LogConfiguration/batchBytesMax``. Headers
     /// with a larger value are invalid.
     static let bodyBytesMax = Limits.frameBytesMax * 2
@@ -81,6 +86,7 @@ struct BatchHeader: Hashable, Sendable {
     var bytes: Int {
         BatchHeader.fixedBytes + previousDirectory.count + 4
             + (keyStamp == nil ? 0 : BatchHeader.keyFieldsBytes)
+            + (nonceMask == 0 ? 0 : BatchHeader.maskBytes)
     }
     /// Bytes of the batch on disk, including the padding.
     var batchBytes: Int { Block.roundedUp(bytes + storedBytes) }
@@ -93,9 +99,12 @@ struct BatchHeader: Hashable, Sendable {
         writer.replace(from: 0, with: fixedFields())
         if let key {
             let end = bytes - 4 - KeyStamp.tagBytes
-            writer.replace(from: end - 8 - KeyStamp.saltBytes, with: key.stamp.salt)
+            let salt = end - 8 - KeyStamp.saltBytes
+            if nonceMask != 0 { writer.patch(uint64: nonceMask, at: salt - BatchHeader.maskBytes) }
+            writer.replace(from: salt, with: key.stamp.salt)
             writer.patch(uint64: restSum, at: end - 8)
-            let tag = key.sealer.tag(of: Bytes(writer.bytes)[0..<end], nonce: number.headerNonce)
+            let tag = key.sealer.tag(
+                of: Bytes(writer.bytes)[0..<end], nonce: number.headerNonce ^ nonceMask)
             writer.replace(from: end, with: tag)
         }
         let checksum = CRC32C(writer.bytes, in: 0..<bytes - 4).rawValue
@@ -106,7 +115,8 @@ struct BatchHeader: Hashable, Sendable {
     private func fixedFields() -> [UInt8] {
         var writer = ByteWriter(capacity: BatchHeader.fixedBytes)
         writer.uint64(BatchHeader.magic)
-        writer.uint16(keyStamp == nil ? BatchHeader.formatVersion : BatchHeader.encryptedVersion)
+        let encrypted = nonceMask == 0 ? BatchHeader.encryptedVersion : BatchHeader.maskedVersion
+        writer.uint16(keyStamp == nil ? BatchHeader.formatVersion : encrypted)
         writer.uint16(cell)
         writer.uint8(algorithm.rawValue)
         writer.zeros(3)
@@ -137,7 +147,8 @@ struct BatchHeader: Hashable, Sendable {
         var reader = start
         guard try reader.uint64() == magic else { throw .malformed("magic") }
         let version = try reader.uint16()
-        let isEncrypted = version == encryptedVersion
+        let isMasked = version == maskedVersion
+        let isEncrypted = version == encryptedVersion || isMasked
         guard version == formatVersion || isEncrypted else { throw .malformed("version") }
         let cell = try reader.uint16()
         let algorithmByte = try reader.uint8()
@@ -157,10 +168,13 @@ struct BatchHeader: Hashable, Sendable {
         let bodyChecksum = try reader.uint32()
         guard
             headerBytes == bytes(directoryCount: directoryCount)
-                + (isEncrypted ? keyFieldsBytes : 0), bodyBytes <= bodyBytesMax,
+                + (isEncrypted ? keyFieldsBytes : 0) + (isMasked ? maskBytes : 0),
+            bodyBytes <= bodyBytesMax,
             storedBytes <= bodyBytes + (isEncrypted ? KeyStamp.tagBytes : 0)
         else { throw .malformed("lengths") }
         let directory = try reader.bytes(directoryCount * RecordSummary.encodedBytes)
+        let nonceMask = isMasked ? try reader.uint64() : 0
+        guard isMasked == (nonceMask != 0) else { throw .malformed("nonce mask") }
         var keyStamp: KeyStamp?
         var restSum: UInt64 = 0
         if isEncrypted {
@@ -177,7 +191,7 @@ struct BatchHeader: Hashable, Sendable {
             cell: cell, algorithm: algorithm, use: use, number: number, storedBytes: storedBytes,
             bodyBytes: bodyBytes, recordCount: recordCount, previousChecksum: previousChecksum,
             bodyChecksum: bodyChecksum, previousDirectory: directory.compacted(),
-            checksum: checksum, keyStamp: keyStamp, restSum: restSum)
+            checksum: checksum, keyStamp: keyStamp, restSum: restSum, nonceMask: nonceMask)
     }
 
     /// Whether a holder of `key` wrote this header, which begins at `offset` of `piece`. Without a
@@ -186,13 +200,15 @@ struct BatchHeader: Hashable, Sendable {
         guard keyStamp == key?.stamp else { return false }
         guard let key, !isPlanted(.batchHeaderTrusted) else { return true }
         return key.sealer.isAuthentic(
-            Bytes(sharing: piece, in: offset..<offset + bytes - 4), nonce: number.headerNonce)
+            Bytes(sharing: piece, in: offset..<offset + bytes - 4),
+            nonce: number.headerNonce ^ nonceMask)
     }
 
     /// Returns the body `stored` without its encryption; nil if the tag is wrong.
     func decrypted(_ stored: Bytes, key: FileKey?) -> Bytes? {
         guard let key, !stored.isEmpty else { return stored }
-        return try? Bytes(key.sealer.open(stored, nonce: number.bodyNonce, authenticating: Bytes()))
+        return try? Bytes(
+            key.sealer.open(stored, nonce: number.bodyNonce ^ nonceMask, authenticating: Bytes()))
     }
 
     /// Decodes the records of this batch from the body `stored`.

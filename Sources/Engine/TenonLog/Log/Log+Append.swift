@@ -14,8 +14,7 @@ extension Log {
     package func append(_ records: [LogRecord]) throws(LogError) {
         try requireWorking()
         checkFit(records)
-        let batches = try split(records)
-        let bytes = batches.joined().reduce(0) { $0 + $1.encodedBytes }
+        let (batches, bytes) = try split(records)
         let purpose: WritePurpose = records.contains(where: \.holdsEntries) ? .entries : .states
         if purpose == .entries, !admits(bytes: bytes) {
             reached(.logRefusedWhenFull)
@@ -30,9 +29,6 @@ extension Log {
     /// Writes one batch and makes it durable. Without records, the batch is a seal.
     func write(_ records: [BatchRecord], for purpose: WritePurpose) throws(LogError) {
         try makeRoom(for: purpose) { $0.boundBytes(records) }
-        // Allocate the space before planning the batch. If the disk is full, the writer is then
-        // unchanged, and the next attempt makes the same batch under the same number.
-        try zeroActive(upTo: writer.offset + writer.boundBytes(records))
         let batch = writer.nextBatch
         try writeBatch(atMost: writer.boundBytes(records)) { $0.plan(records) }
         if purpose != .entries || records.contains(where: \.mayFree) { oldestTablets = nil }
@@ -49,8 +45,8 @@ extension Log {
     func writeBatch(
         atMost bytes: Int, isSynced: Bool = true, _ plan: (inout LogWriter) -> PlannedWrite
     ) throws(LogError) {
-        // Write zeros first, while nothing has changed yet. The batch then overwrites allocated
-        // space, so the disk cannot be full.
+        // Allocate the space before planning the batch. If the disk is full, the writer is then
+        // unchanged, and the next attempt makes the same batch under the same number.
         try zeroActive(upTo: writer.offset + bytes)
         let planned = plan(&writer)
         try performWrite(planned, isSynced: isSynced)
@@ -83,8 +79,13 @@ extension Log {
         #endif
     }
 
-    /// Divides `records` into batches within the configured bounds.
-    private func split(_ records: [LogRecord]) throws(LogError) -> [[BatchRecord]] {
+    /// Divides `records` into batches within the configured bounds, and counts their bytes.
+    private func split(_ records: [LogRecord]) throws(LogError) -> ([[BatchRecord]], bytes: Int) {
+        let whole = records.map { BatchRecord.given($0) }
+        let wholeBytes = whole.reduce(0) { $0 + $1.encodedBytes }
+        if wholeBytes <= configuration.batchBytesMax, whole.count <= configuration.batchRecordsMax {
+            return (whole.isEmpty ? [] : [whole], wholeBytes)
+        }
         var batches: [[BatchRecord]] = []
         var batch: [BatchRecord] = []
         var batchBytes = 0
@@ -104,7 +105,7 @@ extension Log {
             }
         }
         if !batch.isEmpty { batches.append(batch) }
-        return batches
+        return (batches, batches.joined().reduce(0) { $0 + $1.encodedBytes })
     }
 
     /// Returns `record`, or several records with the same entries if one batch cannot hold all of

@@ -23,6 +23,8 @@ extension Log {
                     first.index > standing.base && first.index <= standing.last.next,
                     "entries of tablet \(tablet) from \(first.index), "
                         + "log from \(standing.base) to \(standing.last)")
+                // Most appends have a single record, and so need no table.
+                if records.count == 1 { return }
                 standing.last = last.index
                 standings[tablet] = standing
             case .repaired(let tablet, let replica, let entries):

@@ -15,6 +15,7 @@ extension Log {
     package func use(_ keyring: (any Keyring)?) {
         let former = used.compactMap(\.key?.stamp.key).last ?? currentKey
         self.keyring = keyring?.succeeding(former) ?? self.keyring
+        if keyring?.masksNonces == true, !isPlanted(.noncesUnmasked) { writer.maskSource = keyring }
     }
 
     /// Whether a file has content that is not encrypted with the current key.

@@ -190,7 +190,7 @@ extension Log {
     /// Fills a part of `file` with durable zeros.
     func writeZeros(_ part: Range<Int>, to file: any File) throws(LogError) {
         try performGrowing { () throws(FileError) in
-            try file.write([UInt8](repeating: 0, count: part.count), at: part.lowerBound)
+            try file.writeZeros(part)
             try file.sync()
             // Nothing reads the zeros, and they would push tables out of the page cache.
             // Batches fill whole blocks, so an append needs no read (Docs/Design/Storage.md).

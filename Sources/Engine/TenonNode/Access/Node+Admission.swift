@@ -37,6 +37,8 @@ extension Node {
         if mode == .off, !isSystem, case .none = safeguards, caller.mayUseAllData { return }
         let operation = try request.body.decodedOperation()
         try requirePermission(request, operation, caller)
+        let covered = safeguards?.coveredAction(of: request.body, operation)
+        if let covered { try requireApproval(of: covered, request, operation, caller) }
         var evidence: WriteEvidence?
         if let safeguards, let operation, !operation.onlyReads {
             if let reason = safeguards.denial(of: operation, by: caller.credential, signature) {
@@ -46,6 +48,23 @@ extension Node {
         }
         waiter.followUp = try followUp(
             of: &request, operation, evidence == nil ? mode : .strict, caller, evidence, now: now)
+    }
+
+    /// Whether the rules allow each request of a batch, and ask for no record and no safeguard.
+    func admitsUnrecorded(_ batch: RequestBatch, of caller: Caller) -> Bool {
+        let keyspace = batch.header.keyspace
+        let mode = access.copy.rules.audited.mode(of: keyspace)
+        guard (try? refresh(caller)) != nil, keyspace <= access.copy.rules.lastKeyspace,
+            !keyspace.isSystem, batch.header.tablet != .directory,
+            mode == .off || batch.kind == .gets && mode != .all && mode != .strict,
+            case .none = access.copy.safeguards(of: keyspace)
+        else { return false }
+        if mode == .off, caller.mayUseAllData { return true }
+        return caller.principal.problem == nil
+            && batch.members.allSatisfy { member in
+                let request = batch.request(of: member)
+                return denial(of: request, try? request.body.decodedOperation(), caller) == nil
+            }
     }
 
     /// Checks a request that the server carries out itself.
@@ -65,6 +84,13 @@ extension Node {
         return event(for: request.body, by: client.caller)
     }
 
+    /// Whether a write is a gateway's. Its rows refer to each other, so none of them may expire.
+    func isOfGateway(_ command: Bytes, in keyspace: KeyspaceID) -> Bool {
+        cluster.directory.keyspace(keyspace)?.suitsGateway != false
+            && (try? RequestBody.write(command: command).decodedOperation()).map(GatewayMark.isOn)
+                == true
+    }
+
     /// Brings the rights of a caller up to date.
     private func refresh(_ caller: Caller) throws(Refusal) {
         guard access.copy.isKnown || caller.credential.isInsecure else {
@@ -81,13 +107,48 @@ extension Node {
         }
     }
 
+    /// Checks a request that the two-person rule covers, and records a person's use (Rule H4).
+    private func requireApproval(
+        of kind: GuardedAction.Kind, _ request: Request, _ operation: Operation?, _ caller: Caller
+    ) throws(Refusal) {
+        let (all, id, actor) = (accessRules.safeguards, request.header.keyspace, caller.credential)
+        if case .backup = request.body, all.admitsAgent(actor) { return }
+        if all.permits(kind, in: id, by: actor, at: nil) { return }
+        guard let time = clock.runningTime else { throw Tablet.rulesOutdated }
+        let name = cluster.directory.keyspace(id)?.name ?? "KEYSPACE"
+        guard all.permits(kind, in: id, by: actor, at: time) else {
+            throw deny(
+                request, operation, caller,
+                because: "the two-person rule covers this request: a person needs `tenon approval "
+                    + "give \(kind.name) \(name)` from another person, and a program needs `tenon "
+                    + "approval give exempt \(name) \(caller.principal.name)` from two")
+        }
+        // The pages of an export become one event for each second.
+        audit.appendUntrusted(event("approval use", by: caller, detail: "\(kind.name) \(name)"))
+    }
+
+    /// Denies a request for a hidden keyspace. Records it, unless the client's directory was old.
+    private func deny(keyspace name: String, to caller: Caller) -> Refusal {
+        if let id = cluster.directory.keyspace(named: name)?.id,
+            !caller.rights.rules.contains(where: { $0.rule.concerns(id) })
+        {
+            counters.requestsDenied += 1
+            var event = event("keyspace use", by: caller, detail: name)
+            (event.outcome, event.keyspace) = (.denied, id)
+            audit.appendUntrusted(event)
+        }
+        return Refusal(.denied, HiddenKeyspace.denial(of: name))
+    }
+
     private func requirePermission(_ request: Request, _ operation: Operation?, _ caller: Caller)
         throws(Refusal)
     {
         let reason =
             caller.principal.problem
             ?? denial(of: request, operation, caller).map { "\(caller.principal.name) \($0)" }
-        if let reason { throw deny(request, operation, caller, because: reason) }
+        guard let reason else { return }
+        if let name = HiddenKeyspace.name(in: request) { throw deny(keyspace: name, to: caller) }
+        throw deny(request, operation, caller, because: reason)
     }
 
     private func denial(of request: Request, _ operation: Operation?, _ caller: Caller) -> String? {
@@ -113,8 +174,11 @@ extension Node {
         }
         let reason = Permission.denial(of: request.body, operation, in: keyspace, for: caller)
         switch request.body {
-        case .keys(.forBackup), .direct(.key(.enrolAgent)):
+        case .keys(.forBackup), .direct(.key(.enrolAgent)), .direct(.key(.custody(.notePlace))):
             return reason ?? Permission.denial(ofAgent: caller, accessRules.safeguards)
+        case .get(let key, _, _) where reason != nil && key == GatewayMark.ownerKey:
+            let listed = cluster.directory.keyspace(keyspace)
+            return listed.map(caller.rights.maySeekGateway) == true ? nil : reason
         default: return reason
         }
     }
@@ -165,6 +229,7 @@ extension Node {
             let limit = caller.rights.scanLimit(
                 from: scan.from, to: scan.to, in: request.header.keyspace)
         else { return nil }
+        access.scans.resume(at: clock.eventTime, now: now)
         switch access.scans.reserve(
             max(1, scan.limit), for: caller.principal.name, limit: limit, now: now)
         {
@@ -201,8 +266,13 @@ extension Node {
     /// Returns the directory as far as a caller may see it.
     func describe(for caller: Caller) -> Directory {
         if caller.node != nil { return describe() }
-        return caller.rights.duties.contains(.operator)
-            ? describe() : describe().clipped(to: caller.rights)
+        var copy = describe()
+        copy.safeguards = access.copy.assumingHolds(copy.safeguards)
+        let isAgent =
+            caller.rights.allowsEverywhere(.export)
+            && accessRules.safeguards.admitsAgent(caller.credential)
+        if !isAgent { copy.custody.recipient?.label = .empty }
+        return caller.rights.duties.contains(.operator) ? copy : copy.clipped(to: caller.rights)
     }
 }
 
@@ -339,7 +409,15 @@ extension Node {
 
     /// Adds the state of duties and audit to a status.
     func reportAccess(in status: inout NodeStatus, now: Instant) {
+        if !configuration.assumedHolds.isEmpty {
+            status.warnings.append(
+                "holds: the node runs with --assume-hold; run `tenon keyspace hold`, and restart "
+                    + "the node without the option")
+        }
         guard audit.isEnabled else { return }
+        if let warning = accessRules.lockoutWarning(at: clock.eventTime) {
+            status.warnings.append(warning)
+        }
         status.security = NodeStatus.mutualTLS
         status.warnings += access.serverWarnings
         status.counters.auditBytesWaiting = UInt64(audit.bytes)

@@ -1,6 +1,7 @@
 import TenonCore
 import TenonDirectory
 import TenonKV
+import TenonLog
 import TenonRaft
 package import TenonWire
 
@@ -11,9 +12,14 @@ struct NodeAccess {
     var controller = AccessController()
     /// Tablets led here whose rules floor may be too low.
     var floorsDue: Set<TabletID> = []
-    let scans = ScanBudgets()
+    let scans: ScanBudgets
     /// The warnings of the server for the status.
     var serverWarnings: [String] = []
+
+    init(_ start: NodeStart) {
+        copy = RulesCopy(start.rules, assumedHolds: start.assumedHolds)
+        scans = ScanBudgets(note: start.scanNote)
+    }
 }
 
 /// The way of a revocation through the cluster (Rule P1):
@@ -65,6 +71,17 @@ extension Node {
 
     /// Saves new rules, and tells the other nodes. Asks them for rules if this node has none.
     func spreadRules(now: Instant) {
+        if !access.copy.isKnown, let tablet = ledDirectory, isDirectoryRead(tablet),
+            controller.state.numbers != nil
+        {
+            adopt(controller.state.rules)
+        }
+        if access.scans.isNoteDue(now: now) {
+            let note = access.scans.takeNote(at: clock.eventTime, now: now)
+            if logicInForce >= .combining {
+                log.append([.metadata(key: ScanBudgets.key, value: note)])
+            }
+        }
         let isAsking = !access.copy.isKnown && access.copy.beginRequest(now: now)
         if let message = isAsking ? .wantRules : access.copy.takeAnnouncement(now: now) {
             for link in peers.links { tell(.access(message), to: link.node) }

@@ -33,17 +33,24 @@ enum Permission {
                 .export, from: backup.keys.lower, to: backup.keys.upper, in: keyspace)
                 ? nil : lacks(.export)
         case .direct(.backup(.begin)), .direct(.backup(.progress)), .keys(.forBackup),
-            .direct(.key(.enrolAgent)):
+            .direct(.key(.enrolAgent)), .direct(.key(.custody(.notePlace))):
             caller.rights.allowsEverywhere(.export)
                 ? nil : "may not export all keyspaces: see `tenon access test`"
         case .direct(.backup(.end)) where caller.rights.allowsEverywhere(.export): nil
-        case .direct(.key), .keys(.export): needs([.security], caller)
+        case .direct(.key(.custody(.noteOrigin))): needs([.operator], caller)
+        case .direct(.key), .keys(.export), .keys(.beginExport), .keys(.confirmExport):
+            needs([.security], caller)
         case .keys(.list), .security(.receipt): needs(Duty.allCases, caller)
+        case .security(.checkMasterKey): needs(Duty.allCases, caller)
         case .status, .monitor, .security(.showCertificate): needs(Duty.allCases, caller)
         case .accessReport, .security(.auditHead): needs([.security, .auditor], caller)
         case .security(.digest): needs([.auditor], caller)
         case .direct(.access(.safeguard(.approve))), .direct(.access(.safeguard(.withdraw))):
             needs(Duty.allCases, caller)
+        case .direct(.access(.safeguard(.breakGlass))):
+            caller.credential.certifiedName == BreakGlass.principal
+                || isPlanted(.anybodyBreaksGlass)
+                ? nil : "has not shown the key of the CA: see `tenon approval break-glass`"
         case .direct(.access(.inviteSuccessor)):
             needs([.security], caller) ?? needs([.operator], caller)
         case .direct(.access), .security(.createKey), .security(.installCertificate),

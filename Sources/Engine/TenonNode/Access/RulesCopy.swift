@@ -33,11 +33,47 @@ struct RulesCopy {
     private var nextAnnouncement = Instant.zero
     private var nextRequest = Instant.zero
 
+    /// The keyspaces of ``NodeConfiguration/assumedHolds``.
+    private let assumedHolds: [KeyspaceID]
+    /// The safeguards of the rules, and the assumed holds.
+    private var guarded: [KeyspaceSafeguards] = []
+
     /// - Parameter found: the rules with which the node starts; nil if they are unknown.
-    init(_ found: AccessRules?) {
+    init(_ found: AccessRules?, assumedHolds: [KeyspaceID] = []) {
+        self.assumedHolds = assumedHolds
         rules = found ?? .founding
         isKnown = found != nil
         saved = found?.version
+        collectSafeguards()
+    }
+
+    private mutating func collectSafeguards() {
+        guarded = assumingHolds(rules.safeguards).keyspaces
+    }
+
+    /// The name under which clients see an assumed hold.
+    private static let assumedHold = "assumed"
+
+    /// Adds the assumed holds, so that agents and commands respect them as well.
+    func assumingHolds(_ safeguards: Safeguards) -> Safeguards {
+        var all = safeguards
+        for id in assumedHolds where all[id].holds.isEmpty { all[id].holds = [Self.assumedHold] }
+        return all
+    }
+
+    /// Refuses an order that would end an assumed hold or its keyspace.
+    func requireNoAssumedHold(against order: DirectoryOrder, in directory: Directory)
+        throws(Refusal)
+    {
+        let id: KeyspaceID? =
+            switch order {
+            case .dropKeyspace(let name), .access(.safeguard(.release(let name, Self.assumedHold))):
+                directory.keyspace(named: name)?.id
+            case .key(.destroy(_, let id)): id
+            default: nil
+            }
+        guard let id, assumedHolds.contains(id) else { return }
+        throw Refusal(.denied, "a legal hold is assumed: restart the nodes without --assume-hold")
     }
 
     /// The version that this node would have after a crash.
@@ -46,13 +82,14 @@ struct RulesCopy {
     /// Returns the safeguards of a keyspace; nil if it has none.
     @inline(__always)
     func safeguards(of keyspace: KeyspaceID) -> KeyspaceSafeguards? {
-        rules.safeguards.keyspaces.first { $0.keyspace == keyspace }
+        guarded.first { $0.keyspace == keyspace }
     }
 
     /// Replaces the copy by newer rules. Returns false if the rules are not newer.
     mutating func adopt(_ newer: AccessRules) -> Bool {
         guard !isKnown || newer.version > rules.version else { return false }
         rules = newer
+        collectSafeguards()
         isKnown = true
         nextAnnouncement = .zero
         nextRequest = .zero

@@ -15,6 +15,11 @@ extension KeyspaceSafeguards {
     func denial(of operation: Operation, by credential: Credential, _ signature: SignatureVerdict)
         -> String?
     {
+        // The gateway deletes a key of etcd with a put.
+        if !holds.isEmpty, GatewayMark.isOn(operation) {
+            return
+                "no gateway can serve a keyspace under a legal hold: see `tenon keyspace release`"
+        }
         if !holds.isEmpty, operation.mayDelete {
             return
                 "the keyspace is under a legal hold, which forbids deletes: see `tenon keyspace describe`"
@@ -26,6 +31,19 @@ extension KeyspaceSafeguards {
         }
         guard case .invalid = signature else { return nil }
         return "the signature of the write does not fit the certificate of this connection"
+    }
+
+    /// Returns the action of a request that needs two persons; nil if it takes none (Rule H4).
+    func coveredAction(of body: RequestBody, _ operation: Operation?) -> GuardedAction.Kind? {
+        switch body {
+        case .scan, .backup: return guardsExports ? .export : nil
+        case .watch(let watch):
+            return guardsExports && watch.to != watch.from.successor ? .export : nil
+        default:
+            guard guardsRangeDeletions, let operation else { return nil }
+            for case .deleteRange in operation.allSteps { return .deleteRange }
+            return nil
+        }
     }
 
     /// Returns the evidence that the audit log must get; nil if the keyspace needs none.

@@ -10,7 +10,7 @@ extension RequestBody {
         switch self {
         // The server records a login with the name of the gateway's client.
         case .security(.authorize): false
-        case .security(.showCertificate), .security(.auditHead): false
+        case .security(.showCertificate), .security(.auditHead), .security(.checkMasterKey): false
         case .keys, .security(.receipt): false
         case .transferLeadership, .acceptClock, .injectFault, .clearFaults, .security, .compact:
             true
@@ -39,12 +39,13 @@ extension RequestBody {
         case .accessReport: ("access list", "")
         case .security(.authorize): ("gateway login", "")
         case .keys(.list), .security(.receipt): ("key status", "")
-        case .keys(.export): ("key export", "")
+        case .keys(.export), .keys(.beginExport), .keys(.confirmExport): ("key export", "")
         case .keys(.forBackup): ("key export", "to a backup agent")
         case .security(.showCertificate): ("cert show", "")
         case .security(.createKey): ("cert renew", "new key")
         case .security(.installCertificate): ("cert renew", "new certificate")
         case .security(.installAuthorities): ("cert ca", "new list of authorities")
+        case .security(.checkMasterKey): ("key status", "")
         case .security(.auditHead): ("audit head", "")
         case .security(.digest): ("audit list", "by key")
         }
@@ -92,11 +93,15 @@ extension DirectoryOrder {
         case .join(let name, let address, _, _, _): ("node join", "\(name) at \(address)")
         case .drain(let node): ("node drain", node)
         case .undrain(let node): ("node undrain", node)
+        case .site(let order): (order.action.verb, order.arguments)
         case .remove(let node, nil): ("node remove", node)
         case .remove(let node, let replacement?): ("node replace", "\(node) by \(replacement)")
         case .createKeyspace(let name, _): ("keyspace create", name)
-        case .alterKeyspace(let name, _): ("keyspace alter", name)
+        case .alterKeyspace(let name, .lift): ("keyspace alter", "\(name) --ack majority --force")
+        case .alterKeyspace(let name, let settings):
+            ("keyspace alter", name + (settings.acknowledgement.map { " --ack \($0.name)" } ?? ""))
         case .dropKeyspace(let name): ("keyspace drop", name)
+        case .repair(let order): order.auditText
         case .moveReplica(let tablet, let from, let to):
             ("tablet move", "\(tablet) from \(from) to \(to)")
         case .mergeTablet(let tablet): ("tablet merge", "\(tablet)")
@@ -111,6 +116,10 @@ extension DirectoryOrder {
         case .key(.rewrap): ("key rewrap", "")
         case .key(.export): ("key export", "")
         case .key(.enrolAgent): ("key export", "to a backup agent")
+        case .key(.custody(.setRecipient(let key))): ("key recovery", key.fingerprint)
+        case .key(.custody(.notePlace(let place))): ("backup location", place.agent)
+        case .key(.custody(.noteOrigin(let name, let source))):
+            ("restore", "\(name) from \(source.name) in \(source.location)")
         case .key(.destroy(let name, _)): ("keyspace destroy", name)
         case .raiseLogic(let version): ("upgrade finish", "logic version \(version)")
         case .backup(.begin(let record)), .backup(.progress(let record)):
@@ -155,6 +164,10 @@ extension SafeguardOrder {
             (persons.isEmpty ? "approval off" : "approval on", persons.joined(separator: ", "))
         case .approve(let action, _): ("approval give", "\(action)")
         case .withdraw(let action): ("approval withdraw", "\(action)")
+        case .cover(let kind, let keyspace):
+            ("approval cover", kind == .prune ? kind.name : "\(kind.name) \(keyspace)")
+        case .breakGlass(let reason):
+            ("approval break-glass", BreakGlass.isReason(reason) ? reason : "")
         }
     }
 }

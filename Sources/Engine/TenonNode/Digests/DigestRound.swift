@@ -88,6 +88,7 @@ struct ContentReports {
             version = report.version
             digests = []
         }
+        digests.removeAll { $0.node == node }
         digests.append((node, report.digest))
     }
 }
@@ -97,6 +98,11 @@ struct DigestComparisons {
     private var rounds: [TabletID: DigestRound] = [:]
     /// Reports about the newest content digest of each tablet.
     private var contents: [TabletID: ContentReports] = [:]
+    /// The scheduled comparison, if this node has led the directory, or an asked tablet.
+    var schedule: ComparisonSchedule?
+    var run: ComparisonRun?
+
+    func reports(of tablet: TabletID) -> ContentReports? { contents[tablet] }
 
     /// Counts a follower's log digest. If the report is for another entry than the last one, a new
     /// round begins.

@@ -15,6 +15,9 @@ package struct ClusterView {
     private(set) var homes: HomeView
     /// The sites of all nodes, from ``directory``.
     private(set) var sites: SiteView
+    /// The tablets that must drop their acknowledgement rule, from ``directory`` (Rule C13).
+    private(set) var lifts: [(tablet: TabletID, number: Generation)]
+    private(set) var ruleWarnings: [String]
     /// The node that last announced itself as the directory's leader; 0 while unknown.
     package var leader = NodeID(0)
     var places = TabletPlaces()
@@ -59,6 +62,8 @@ package struct ClusterView {
         abandonedTablets = start.abandonedTablets
         homes = HomeView(directory)
         sites = SiteView(directory)
+        lifts = directory.pendingLifts
+        ruleWarnings = directory.acknowledgementWarnings
     }
 
     /// Returns the piece at `offset` of the copy with this version. If `offset` is 0 or that copy
@@ -101,6 +106,8 @@ package struct ClusterView {
         places.directoryChanged()
         homes = HomeView(newer)
         sites = SiteView(newer)
+        lifts = newer.pendingLifts
+        ruleWarnings = newer.acknowledgementWarnings
         isSaved = false
         // Clients route by the copies of all nodes, so the other nodes must learn of the new
         // version at once.

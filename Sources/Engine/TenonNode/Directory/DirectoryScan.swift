@@ -1,25 +1,30 @@
 import TenonCore
+import TenonDirectory
 import TenonKV
 import TenonStore
 
-/// Reads the whole content of tablet 1, one page in each turn (Rule S9).
+/// Reads and decodes the whole content of tablet 1, one page in each turn (Rule S9).
 struct DirectoryScan {
     enum Step {
         /// These blocks must be loaded first, and then passed to ``add(_:)``.
         case needs(BlockRead)
         case more
-        case done([(key: Bytes, value: StoredValue)], at: Timestamp)
+        case done(DirectoryState)
+        case malformed(DecodingError)
         /// The version of the scan is no longer readable. A new scan must begin.
         case stale
         /// A job is loading blocks.
         case waiting
     }
 
+    /// The records of a page: a few milliseconds of work.
+    static let recordsPerTurn = 1_024
+
     /// The last entry that was applied when the scan began.
     let index: LogIndex
     private var blocks = PinnedBlocks()
     private var isWaiting = false
-    private var items: [(key: Bytes, value: StoredValue)] = []
+    private var state = DirectoryState()
     private var token: Bytes?
 
     init(at index: LogIndex) { self.index = index }
@@ -31,17 +36,23 @@ struct DirectoryScan {
 
     mutating func step(_ machine: StateMachine) -> Step {
         guard !isWaiting else { return .waiting }
-        let request = TabletScan(.everything, pageToken: token)
+        let request = TabletScan(.everything, limit: Self.recordsPerTurn, pageToken: token)
         switch machine.scan(request, blocks: blocks) {
         case .needs(let read):
             isWaiting = true
             return .needs(read)
         case .ready(.failure): return .stale
         case .ready(.success(let page)):
-            items += page.items.map { ($0.key, $0.value) }
+            do throws(DecodingError) {
+                try state.add(page.items.map { (key: $0.key, value: $0.value) })
+            } catch {
+                return .malformed(error)
+            }
             token = page.pageToken
             blocks = PinnedBlocks()
-            return token == nil ? .done(items, at: page.at) : .more
+            guard token == nil else { return .more }
+            state.finish(at: page.at)
+            return .done(state)
         }
     }
 }

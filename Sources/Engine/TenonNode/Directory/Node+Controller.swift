@@ -17,10 +17,10 @@ extension Node {
             }
             followLogic()
         }
-        // Each turn comes here, and a call of a method would copy the whole controller.
+        // Many turns come here, and a call of a method would copy the whole controller.
         guard now >= controller.nextRound, isDirectoryRead(tablet) else { return }
         if controller.mayChange(applied: tablet.machine.appliedIndex),
-            let change = nextAccessChange()
+            let change = nextAccessChange() ?? continueComparison(leading: tablet, now: now)
         {
             write(change, to: tablet)
         }
@@ -30,6 +30,7 @@ extension Node {
                     address: cluster.addresses.confirmedAddress(of: node.id), of: node.id)
             }
         }
+        controller.take(members.detector.findings(in: cluster.directory, now: now), at: clock.time)
         // Founders refuse peers with an older program, so all of them know this version.
         var founding = cluster.directory
         founding.logic = ClusterLogic(identity.logicVersion)
@@ -93,6 +94,7 @@ extension Node {
     func tell(_ message: ClusterMessage, to node: NodeID) {
         if node == id {
             members.ownMessages.append(message)
+            schedule.wantRounds()
         } else {
             peers.send(.cluster(message), to: node)
         }
@@ -132,6 +134,7 @@ extension Node {
             if let refusal = controller.refusal(ofRepeated: order, now: waiter.arrivedAt) {
                 throw refusal
             }
+            try access.copy.requireNoAssumedHold(against: order, in: cluster.directory)
             var change = try controller.state.change(
                 for: order, by: waiter.connection.caller.credential.holder, at: time,
                 isAlive: isAnswering, programs: program,

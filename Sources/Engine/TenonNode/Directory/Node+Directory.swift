@@ -50,10 +50,9 @@ extension Node {
     /// Reads tablet 1 again after a write, a page in each turn.
     private func readDirectory(_ tablet: Tablet) {
         guard tablet.problem == nil, !tablet.applying.isPaused else { return }
-        if cluster.scan == nil { cluster.scan = DirectoryScan(at: tablet.machine.appliedIndex) }
-        guard var scan = cluster.scan else { return }
+        var scan = cluster.scan.take() ?? DirectoryScan(at: tablet.machine.appliedIndex)
         switch scan.step(tablet.machine) {
-        case .waiting: break
+        case .waiting: cluster.scan = scan
         case .needs(let read):
             cluster.scan = scan
             start(
@@ -62,25 +61,19 @@ extension Node {
         case .more:
             cluster.scan = scan
             wantTurn()
-        case .stale: cluster.scan = nil
-        case .done(let items, let version):
-            cluster.scan = nil
-            take(items, at: version, readAfter: scan.index)
+        case .stale: break
+        case .malformed(let error):
+            notice(.error, .fileDamaged, "the directory cannot be read: \(error)")
+        case .done(let state): take(state, readAfter: scan.index)
         }
     }
 
-    private func take(
-        _ items: [(key: Bytes, value: StoredValue)], at version: Timestamp,
-        readAfter index: LogIndex
-    ) {
-        do throws(DecodingError) {
-            controller.read(try DirectoryState(items, at: version), through: index)
-        } catch {
-            return notice(.error, .fileDamaged, "the directory cannot be read: \(error)")
-        }
+    private func take(_ state: DirectoryState, readAfter index: LogIndex) {
+        controller.read(state, through: index)
         guard controller.state.numbers != nil else { return }
         adopt(controller.state.directory)
-        adopt(controller.state.rules)
+        // A replica that still applies its log can have rules from before a revocation.
+        if knowsAccessRules || isPlanted(.lostRulesGuessed) { adopt(controller.state.rules) }
     }
 
     func resumeDirectoryScan(with loaded: LoadedBlocks) {
@@ -117,14 +110,20 @@ extension Node {
 
     /// Replaces this node's copy of the directory if `copy` is newer, and applies the changes.
     func adopt(_ copy: Directory) {
-        let before = cluster.directory.nodes
+        let before = cluster.directory
         guard cluster.update(copy) else { return }
         rememberLoss()
-        if copy.nodes != before {
+        if copy.nodes != before.nodes {
             adoptNodes(copy.nodes)
             members.nextReport = .zero
         }
-        applyKeyspaces()
+        // Most changes concern only the record of a tablet, and no setting of the other tablets.
+        let keepsSettings =
+            copy.nodes == before.nodes && copy.keyspaces == before.keyspaces
+            && copy.logic == before.logic && copy.backups == before.backups && cluster.homes.isEmpty
+        guard keepsSettings else { return applyKeyspaces() }
+        admission.adopt(copy, now: monitor.requests.now)
+        applyLeaderPriority()
     }
 
     /// Notes in the log which replicas this node may have forgotten (Rule I3).
@@ -172,7 +171,8 @@ extension Node {
     var leaderPriority: LeaderPriority {
         if clock.agreed.state.isOwnClockWrong { return .last }
         let isServing = cluster.directory.node(id).map { $0.state == .serving } ?? true
-        return isServing ? .first : .drained
+        guard isServing else { return .drained }
+        return cluster.directory.repair.troubles(of: id).contains(.crashLoop) ? .remote : .first
     }
 
     /// Applies the current ``leaderPriority`` to all tablets. If a tablet has another voter in a

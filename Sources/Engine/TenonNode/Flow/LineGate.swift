@@ -27,10 +27,12 @@ struct LineGate {
     private(set) var bytes = 0
 
     var isEmpty: Bool { bytes == 0 }
+    /// Whether a write of any size may continue at once.
+    var isOpen: Bool { isEmpty && credit > 0 }
 
     /// Whether a write of `count` bytes may continue at once. If so, it uses up its credit.
     mutating func admits(_ count: Int, of connection: ConnectionID, now: Instant) -> Bool {
-        if isEmpty, credit > 0 {
+        if isOpen {
             credit -= count
             return true
         }

@@ -25,6 +25,9 @@ struct HeartbeatPace {
         idleSilenceMax = tenth * 7
     }
 
+    /// Whether the current pause is longer than that of a busy node.
+    var isSlow: Bool { next > last + interval }
+
     /// Whether the answers to the last heartbeat should have arrived (Rule C1).
     func areAnswersDue(now: Instant) -> Bool { now >= last + interval }
 

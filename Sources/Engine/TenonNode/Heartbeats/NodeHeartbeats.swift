@@ -43,6 +43,9 @@ struct NodeHeartbeats {
         peers.indices.allSatisfy { peers[$0].pulse.answeredAt == pace.last }
     }
 
+    /// Whether all groups of this node are idle, and no peer owes an answer.
+    var isIdle: Bool { pace.isSlow && isAnswered }
+
     /// Updates the peers after nodes joined or left the cluster.
     /// - Returns: the tablets whose groups may have to wake.
     mutating func setOthers(_ others: [NodeID]) -> [TabletID] {
@@ -280,6 +283,11 @@ struct NodeHeartbeats {
 
     /// Returns the peers with recent round trips, in ascending order.
     func fresh(now: Instant, bound: TimeSpan) -> [NodeID] {
-        peers.filter { $0.pulse.isFresh(now: now, bound: bound) }.map(\.node)
+        var nodes: [NodeID] = []
+        nodes.reserveCapacity(peers.count)
+        for place in peers.indices where peers[place].pulse.isFresh(now: now, bound: bound) {
+            nodes.append(peers[place].node)
+        }
+        return nodes
     }
 }

@@ -30,6 +30,7 @@ struct RelayOutbox {
     }
 
     mutating func takeAll() -> [Batch] {
+        guard !batches.isEmpty else { return [] }
         defer { batches.removeAll(keepingCapacity: true) }
         return batches
     }

@@ -422,7 +422,7 @@ package struct NodeFolder: Sendable {
     {
         guard keys == nil, let plan = cluster.encryption else { return }
         let made: FolderKeys
-        do { made = try FolderKeys.make(for: plan, provider) } catch {
+        do { made = try FolderKeys.make(for: plan, at: cluster.logic.inForce, provider) } catch {
             throw .masterKey(directory: directory, error)
         }
         do { try made.write(in: directory, fileSystem) } catch { throw .file(error) }

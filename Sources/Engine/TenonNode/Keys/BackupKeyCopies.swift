@@ -10,7 +10,10 @@ struct BackupKeyCopies {
 
     /// The digest of the keys on this node's disk. It does not depend on their material.
     private(set) var digest: UInt64 = 0
-    private(set) var hasUnexported = false
+    /// The keys that no export has.
+    private var unexported: [KeyRecord] = []
+    /// The keys of the last export that has begun on this node, and the generation of its order.
+    private var offer: (order: UInt64, ids: Set<KeyID>)?
     private var peers: [NodeID: UInt64] = [:]
     private var nextAnnouncement = Instant.zero
 
@@ -23,7 +26,34 @@ struct BackupKeyCopies {
             sum.combine(UInt64((key.isExported ? 1 : 0) + (key.hasMaterial ? 2 : 0)))
         }
         if exchange(&digest, with: sum.value) != sum.value { nextAnnouncement = .zero }
-        hasUnexported = records.contains { $0.hasMaterial && !$0.isExported }
+        unexported = records.filter { $0.hasMaterial && !$0.isExported }
+    }
+
+    /// Returns the warning about keys that only the cluster has; nil if there are none (Rule B3).
+    func warning(in directory: Directory) -> String? {
+        guard !unexported.isEmpty else { return nil }
+        let danger =
+            KeyCustody.warningPrefix + ", so these backups would be lost with the cluster: "
+        guard directory.custody.recipient != nil else {
+            return danger + "run `tenon key recovery create`, or `tenon key export`"
+        }
+        let places = directory.custody.recoverablePlaces.reversed()
+        let isWrapped =
+            unexported.allSatisfy { key in places.contains { $0.hasWrapped(key) } }
+            && directory.backups.allSatisfy { backup in places.contains { $0.agent == backup.agent }
+            }
+        return isWrapped
+            ? nil
+            : danger + "let each agent run a round with this release, or run `tenon key export`"
+    }
+
+    mutating func noteOffer(of records: [KeyRecord], for order: EncryptionPlan.Deed) {
+        offer = (order.generation, Set(records.map(\.id)))
+    }
+
+    /// Returns the keys that this node has sent for an order to export; nil if it has sent none.
+    func offer(for order: EncryptionPlan.Deed) -> Set<KeyID>? {
+        offer?.order == order.generation ? offer?.ids : nil
     }
 
     mutating func note(_ digest: UInt64, of node: NodeID) { peers[node] = digest }

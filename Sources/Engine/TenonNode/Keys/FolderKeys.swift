@@ -12,11 +12,18 @@ package struct RootKey: Hashable, Sendable {
 }
 
 extension RootKey {
-    /// Creates a key, and checks that the master key opens it again. May block for seconds.
-    package init(generation: UInt64, _ provider: any KeyProvider) throws(MasterKeyError) {
+    /// Creates a key, and checks that the present master key alone opens it again (Rule K5). May
+    /// block for seconds.
+    package init(
+        generation: UInt64, _ provider: any KeyProvider, cipher: Cipher = .aes256GCM,
+        after former: RootKey? = nil
+    ) throws(MasterKeyError) {
         let material = provider.makeMaterial()
-        self.init(material: material, wrapped: try provider.wrap(material), generation: generation)
-        guard try provider.unwrap(wrapped) == material else {
+        var wrapped = try provider.wrap(material, with: cipher)
+        if let former { wrapped.succeed(former.wrapped) }
+        self.init(material: material, wrapped: wrapped, generation: generation)
+        let present = isPlanted(.rewrapCheckedByOldKey) ? nil : provider.withoutOldKey
+        guard try (present ?? provider).unwrap(wrapped) == material else {
             throw MasterKeyError("\(wrapped.masterKey) does not unwrap the key that it has wrapped")
         }
     }
@@ -149,14 +156,17 @@ package struct FolderKeys: Sendable {
     }
 
     /// Creates the first keys of a node that joins an encrypted cluster. May block for seconds.
-    static func make(for plan: EncryptionPlan, _ provider: (any KeyProvider)?)
+    static func make(
+        for plan: EncryptionPlan, at logic: LogicVersion, _ provider: (any KeyProvider)?
+    )
         throws(MasterKeyError) -> FolderKeys
     {
         let provider = try plan.require(provider)
         var ledger = KeyLedger()
         ledger.follow(plan, for: [], KeyMaker(provider: provider))
-        return FolderKeys(
-            ledger, root: try RootKey(generation: plan.masterGeneration, provider), provider)
+        let root = try RootKey(
+            generation: plan.masterGeneration, provider, cipher: plan.wrappingCipher(at: logic))
+        return FolderKeys(ledger, root: root, provider)
     }
 
     private static func keyring(of root: RootKey, _ cipher: Cipher, _ provider: any KeyProvider)
@@ -168,13 +178,21 @@ package struct FolderKeys: Sendable {
     }
 }
 
+extension MasterKeyError {
+    static let missing = MasterKeyError(
+        "no master key: the cluster is encrypted, so give --master-key")
+}
+
 extension EncryptionPlan {
+    /// Returns the cipher for a root key. Older programs unwrap only with AES (Rule U1).
+    func wrappingCipher(at logic: LogicVersion) -> Cipher {
+        logic >= .combining ? cipher : .aes256GCM
+    }
+
     /// Returns the provider of a node, if the node can follow the plan with it.
     @discardableResult
     package func require(_ provider: (any KeyProvider)?) throws(MasterKeyError) -> any KeyProvider {
-        guard let provider else {
-            throw MasterKeyError("no master key: the cluster is encrypted, so give --master-key")
-        }
+        guard let provider else { throw .missing }
         guard provider.ciphers.contains(cipher) else {
             throw MasterKeyError("\(KeyError.unsupported(cipher))")
         }

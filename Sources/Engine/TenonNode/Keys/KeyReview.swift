@@ -1,4 +1,5 @@
 package import TenonCore
+import TenonStore
 import TenonWire
 
 /// The keys that the log and the open stores of a node use at one moment.
@@ -63,6 +64,15 @@ struct KeyReview {
         !spareLogKeys.isEmpty || !spareStoreKeys.isEmpty || !clearedKeyspaces.isEmpty
     }
 
+    /// Keeps the keys of each keyspace that has a stray folder. If a folder's manifest names no
+    /// known key, the folder may belong to any keyspace.
+    mutating func keepKeys(for survey: FolderSurvey, in ledger: KeyLedger) {
+        let named = ledger.storeKeys.filter { survey.strayKeys.contains($0.id) }
+        let (isKnown, held) = (Set(named.map(\.id)) == survey.strayKeys, Set(named.map(\.keyspace)))
+        spareStoreKeys.subtract(ledger.storeKeys.filter { !isKnown || held.contains($0.keyspace) })
+        clearedKeyspaces.removeAll { !isKnown || held.contains($0.keyspace) }
+    }
+
     /// Adds the sizes to the status. Returns whether only the key `current` is in use.
     private mutating func count(_ usage: KeyUsage, current: KeyID?) -> Bool {
         let used = usage.usedKeys
@@ -81,8 +91,10 @@ struct KeyReview {
 /// The files of a data folder that ``KeyUse`` does not cover.
 package struct FolderSurvey: Sendable {
     /// A folder that belongs to no open store, such as a quarantined replica or a split's new
-    /// tablet. Its keys are unknown. Nil if there is none.
+    /// tablet. Nil if there is none.
     let strayFolder: String?
+    /// The keys of the manifests in all such folders; ``KeyID/plain`` stands for an unknown key.
+    let strayKeys: Set<KeyID>
     /// Whether the identity, the directory or the access rules are not under the newest key.
     private(set) var hasOutdatedCopies = false
 
@@ -100,7 +112,9 @@ package struct FolderSurvey: Sendable {
             // A deleted folder must not return after a power cut.
             try fileSystem.syncDirectory(parent)
         }
-        strayFolder = paths.first { !known.contains($0) }
+        paths.removeAll(where: known.contains)
+        strayFolder = paths.first
+        strayKeys = Set(paths.map { ClosedStore.manifestKey(in: $0, fileSystem) })
         let logKey = keyring?.current ?? KeyID.plain
         func isOutdated(_ file: CheckedFile) throws(FileError) -> Bool {
             let path = "\(folder)/\(file.name)"

@@ -23,6 +23,7 @@ struct KeyVault {
     private(set) var status = EncryptionStatus()
     /// The last failure of the key service, while the node needs the service.
     private(set) var serviceProblem: String?
+    var watch = MasterKeyWatch()
     private var root: RootKey?
     private var isChanged: Bool
     private var saving: FolderKeys?
@@ -92,6 +93,18 @@ struct KeyVault {
         }
     }
 
+    /// Takes the result of a check. The node still has all keys, so it can repair their file.
+    mutating func endCheck(_ check: MasterKeyCheck, now: Instant) {
+        watch.end(with: check, now: now)
+        if check.isFileDamaged { isChanged = true }
+    }
+
+    var health: MasterKeyHealth {
+        var health = watch.health
+        health.replaced = usable?.root.wrapped.replaced ?? []
+        return health
+    }
+
     // MARK: The file
 
     /// Returns the keys if they must be written now. The caller then writes them.
@@ -107,6 +120,7 @@ struct KeyVault {
     mutating func endSaving(hasFailed: Bool, now: Instant) {
         guard let saved = saving.take() else { preconditionFailure("no keys were being saved") }
         guard !hasFailed else { return (isChanged, nextSave) = (true, now + Self.busyInterval) }
+        if usable?.root != saved.root { watch.rootChanged() }
         usable = saved
         status.masterKey = saved.root.wrapped.masterKey
         filesChanged()
@@ -157,13 +171,15 @@ struct KeyVault {
     mutating func endSurvey(_ survey: FolderSurvey?, at time: WallTime) {
         isSurveying = false
         strayFolder = survey?.strayFolder
-        guard let review = surveyed.take(), let survey, survey.strayFolder == nil,
-            !survey.hasOutdatedCopies, isSaved, let plan, let root
+        guard var review = surveyed.take(), let survey, !survey.hasOutdatedCopies, isSaved,
+            let plan, let root
         else { return }
+        if !isPlanted(.closedReplicaLosesKeys) { review.keepKeys(for: survey, in: ledger) }
+        guard strayFolder == nil || review.hasSpares else { return }
         var rest = ledger
         rest.storeKeys.removeAll(where: review.spareStoreKeys.contains)
         usable = FolderKeys(rest, root: root, maker.provider)
         change { [maker] in $0.retire(after: review, plan, maker, at: time) }
-        (isFolderClean, nextReview) = (isSaved, .zero)
+        (isFolderClean, nextReview) = (isSaved && strayFolder == nil, .zero)
     }
 }

@@ -11,6 +11,7 @@ struct LogRekeying {
     /// The time of the next step; the distant future if none is needed.
     private(set) var dueAt: Instant
     private var keyring: (any Keyring)?
+    private var masksNonces = false
     private var step: (key: KeyID, began: Instant)?
 
     /// - Parameter keyring: the keys with which the log was opened.
@@ -25,11 +26,16 @@ struct LogRekeying {
         (keyring, dueAt) = (newer, .zero)
     }
 
+    /// Lets the log use nonce masks from now on.
+    mutating func maskNonces() {
+        if !exchange(&masksNonces, with: true) { use(keyring) }
+    }
+
     /// Returns the keys for the next step, if the step is due.
     mutating func beginStep(now: Instant) -> (any Keyring)? {
         guard now >= dueAt, let keyring else { return nil }
         (step, dueAt) = ((keyring.current, now), .distantFuture)
-        return keyring
+        return masksNonces ? keyring.maskingNonces : keyring
     }
 
     /// Notes the end of any work of the log thread.

@@ -6,21 +6,25 @@ package import TenonWire
 
 /// A background job of ``KeyVault``.
 enum KeyJob {
-    case wrap, save, survey, sealIdentity
+    case wrap, check, save, survey, sealIdentity
 }
 
 /// Carries out the decisions of ``KeyVault``. A node without a master key has no vault.
 extension Node {
     /// Starts the work on keys that is due.
     func runKeyRound(now: Instant) {
+        if cluster.directory.encryption != nil { endIfKeyless(isPeerEncrypted: false) }
         guard let provider = configuration.keyProvider else { return }
+        if identity.logicVersion >= .combining { log.rekeying.maskNonces() }
         if let plan = cluster.directory.encryption { vault?.adopt(plan) }
         if vault?.isReviewDue(now: now) == true { reviewKeys(now: now) }
         if let generation = vault?.beginWrapping(now: now) {
+            let cipher = vault?.plan?.wrappingCipher(at: identity.logicVersion) ?? .aes256GCM
+            let former = opening.folderKeys?.root
             start(.keys(.wrap), lane: .service) {
                 .rootKey(
                     Result { () throws(MasterKeyError) in
-                        try RootKey(generation: generation, provider)
+                        try RootKey(generation: generation, provider, cipher: cipher, after: former)
                     })
             }
         }
@@ -33,7 +37,44 @@ extension Node {
                 })
             if isPlanted(.keyUsedBeforeSaved) { handOutKeys() }
         }
+        if let triesWrapping = vault?.watch.begin(now: now) {
+            let (hasKeys, fileSystem) = (opening.folderKeys != nil, opening.fileSystem)
+            start(.keys(.check), lane: .service) { [dataFolder] in
+                .masterKeyChecked(
+                    MasterKeyCheck(
+                        of: dataFolder, hasKeys: hasKeys, triesWrapping: triesWrapping, provider,
+                        fileSystem))
+            }
+        }
         announceBackupKeys(now: now)
+    }
+
+    /// Answers ``SecurityRequest/checkMasterKey``.
+    package func checkMasterKey() -> Answer {
+        var writer = ByteWriter()
+        writer.uint64(isFormed ? vault?.watch.request() ?? 0 : 0)
+        return .document(Bytes(writer.take()))
+    }
+
+    /// Tells a peer that this node is encrypted, before any entry uses the new link (Rule K6).
+    func tellOfEncryption(_ peer: NodeID) {
+        guard opening.folderKeys != nil else { return }
+        tell(.backupKeys(.have(digest: backupKeys.digest)), to: peer)
+    }
+
+    /// Ends a node that could only write plain files in an encrypted cluster (Rule K6).
+    ///
+    /// - Parameter isPeerEncrypted: while no node has keys, a failing key service ends no node.
+    func endIfKeyless(isPeerEncrypted: Bool) {
+        guard opening.folderKeys == nil, !isPlanted(.keylessNodeRuns) else { return }
+        do throws(MasterKeyError) {
+            guard let provider = configuration.keyProvider else { throw .missing }
+            try cluster.directory.encryption?.require(provider)
+            guard isPeerEncrypted, let problem = vault?.serviceProblem else { return }
+            effects.halt = "the cluster is encrypted, but this node gets no key: \(problem)"
+        } catch {
+            (effects.halt, effects.isHaltFinal) = ("\(error)", true)
+        }
     }
 
     /// - Complexity: O(tables).
@@ -66,7 +107,9 @@ extension Node {
 
     func finished(_ job: KeyJob, _ outcome: JobOutcome, now: Instant) {
         let time = clock.eventTime
+        let formerWarning = vault?.watch.last.warning
         switch (job, outcome) {
+        case (.check, .masterKeyChecked(let check)): vault?.endCheck(check, now: now)
         case (.wrap, .rootKey(let result)): vault?.endWrapping(result, now: now)
         case (.save, .done): vault?.endSaving(hasFailed: false, now: now)
         case (.save, .fileFailure(let error)):
@@ -79,6 +122,12 @@ extension Node {
         // After a failure, the next survey finds the old file.
         case (.sealIdentity, _): followLogic()
         default: preconditionFailure("job \(job) gave \(outcome)")
+        }
+        // Older programs refuse a list of events with a new kind.
+        if let warning = vault?.watch.last.warning {
+            if warning != formerWarning { notice(.warning, .certificateWarning, warning) }
+        } else if formerWarning != nil {
+            notice(.info, .certificateWarning, "the master key opens the node again")
         }
         handOutKeys()
         runKeyRound(now: now)
@@ -151,7 +200,8 @@ extension Node {
 
     /// The problems with keys, for the status.
     var keyWarnings: [String] {
-        var problems = [vault?.serviceProblem]
+        var problems = [vault?.watch.last.warning, vault?.serviceProblem]
+        for exposure in vault?.watch.last.exposures ?? [] { problems.append(exposure) }
         do throws(MasterKeyError) {
             try cluster.directory.encryption?.require(configuration.keyProvider)
         } catch {
@@ -161,11 +211,7 @@ extension Node {
         if opening.folderKeys != nil, cluster.directory.encryption == nil, ledDirectory != nil {
             warnings.append("keys: backups are no longer encrypted: run `tenon key enable`")
         }
-        if backupKeys.hasUnexported {
-            warnings.append(
-                "keys: a key of backups is not exported, so these backups would be lost with the "
-                    + "cluster: run `tenon key export`")
-        }
+        if let warning = backupKeys.warning(in: cluster.directory) { warnings.append(warning) }
         return warnings
     }
 }
@@ -185,6 +231,7 @@ extension Node {
     }
 
     func handle(_ message: BackupKeyMessage, from node: NodeID, now: Instant) {
+        endIfKeyless(isPeerEncrypted: true)
         guard let saved = opening.folderKeys?.ledger.backupKeys else { return }
         switch message {
         case .have(let digest):
@@ -210,7 +257,8 @@ extension Node {
         do throws(Refusal) {
             if let refusal = refusalUnlessDirectoryIsLed(tablet) { throw refusal }
             guard let plan = cluster.directory.encryption else { return document([]) }
-            if request == .export { try requireExportOrder(of: caller, in: plan) }
+            let isExport = request != .list && request != .forBackup
+            let order = isExport ? try exportOrder(of: caller, in: plan) : nil
             // A certificate of destruction must not miss an agent.
             guard request != .forBackup || plan.hasAgent(caller.credential.holder) else {
                 throw Refusal(.denied, "the agent is not enrolled: run `tenon backup run` again")
@@ -225,12 +273,19 @@ extension Node {
             records = try durableBackupKeys(tablet).filter {
                 $0.hasMaterial && !plan.isDestroyed($0.keyspace)
             }
-            if request == .export {
-                for place in records.indices { records[place].isExported = true }
-                keep(backupKeys: records, now: now)
-                // A certificate of destruction must not miss an export.
-                _ = try durableBackupKeys(tablet)
+            guard let order else { return document(records) }
+            if request == .beginExport {
+                backupKeys.noteOffer(of: records, for: order)
+                guard isPlanted(.exportCountsAtOnce) else { return document(records) }
+            } else if request == .confirmExport {
+                // After a change of the leader, the empty answer lets the sender begin again.
+                let offered = backupKeys.offer(for: order) ?? []
+                records.removeAll { !offered.contains($0.id) }
             }
+            for place in records.indices { records[place].isExported = true }
+            keep(backupKeys: records, now: now)
+            // The mark must outlive this node, because it protects rounds from pruning.
+            _ = try durableBackupKeys(tablet)
             return document(records)
         } catch {
             return .refusal(error)
@@ -241,12 +296,15 @@ extension Node {
         .document(WireList(records).encoded())
     }
 
-    private func requireExportOrder(of caller: Caller, in plan: EncryptionPlan) throws(Refusal) {
+    private func exportOrder(of caller: Caller, in plan: EncryptionPlan) throws(Refusal)
+        -> EncryptionPlan.Deed
+    {
         guard let order = plan.exports.last(where: { $0.name == "\(caller.credential.holder)" }),
             let time = clock.time, time <= order.time.later(by: Node.exportWindow)
         else {
             throw Refusal(.denied, "no export of keys is ordered: run `tenon key export` again")
         }
+        return order
     }
 
     /// Returns the keys, if a majority of the directory's voters has them on disk (Rule K4).

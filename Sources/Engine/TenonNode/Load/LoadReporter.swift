@@ -24,6 +24,17 @@ struct LoadReporter {
         tablet.load?.sample(body, keyBytesMax: tablet.configuration.sampledKeyBytesMax)
     }
 
+    /// Counts each request of a batch.
+    mutating func count(_ batch: RequestBatch, on tablet: Tablet, now: Instant) {
+        guard var meter = tablet.load.take() else { return begin(tablet, now: now) }
+        for member in batch.members where meter.count() {
+            meter.sample(
+                batch.request(of: member).body, keyBytesMax: tablet.configuration.sampledKeyBytesMax
+            )
+        }
+        tablet.load = meter
+    }
+
     private mutating func begin(_ tablet: Tablet, now: Instant) {
         guard !tablet.record.keyspace.isSystem else { return }
         metered.insert(tablet.id)

@@ -91,10 +91,15 @@ struct LogQueue: ~Copyable {
 
     // MARK: The log thread
 
+    /// Whether ``takeWork(now:)`` is worth a call.
+    func mayHaveWork(now: Instant) -> Bool {
+        writing == nil && (!waiting.isEmpty || now >= nextDeadline)
+    }
+
     /// Returns the next work for the log thread; nil while the thread is busy or has nothing to do.
     mutating func takeWork(now: Instant) -> LogWork? {
         guard writing == nil else { return nil }
-        if let keyring = rekeying.beginStep(now: now) {
+        if now >= rekeying.dueAt, let keyring = rekeying.beginStep(now: now) {
             (writing, writingSince) = (RecordBatch(), now)
             return .rekey(keyring)
         }

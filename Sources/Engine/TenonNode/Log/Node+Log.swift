@@ -14,7 +14,7 @@ extension Node {
         switch outcome {
         case .written(let completions, let hasSpaceAgain):
             if hasSpaceAgain { notice(.info, .logFreed, "the log has room again") }
-            for completion in completions { recordsDurable(completion) }
+            for completion in completions { recordsDurable(completion, now: now) }
         case .full(let isFirst):
             guard isFirst else { return }
             reached(.logWasFull)
@@ -25,9 +25,13 @@ extension Node {
         }
     }
 
-    private func recordsDurable(_ completion: RecordBatch.Completion) {
+    private func recordsDurable(_ completion: RecordBatch.Completion, now: Instant) {
         switch completion.event {
-        case .persisted(let write): scheduleTablet(completion.tablet)?.raft.persisted(write)
+        case .persisted(let write):
+            guard let tablet = tablets.peek(completion.tablet) else { return }
+            tablet.raft.note(now: now)
+            tablet.raft.persisted(write)
+            noteCopy(of: tablet, now: now)
         case .replicaRemoved: removeFolder(ofReplicaIn: completion.tablet)
         case .newTabletRecorded: newTabletRecorded(of: completion.tablet)
         }

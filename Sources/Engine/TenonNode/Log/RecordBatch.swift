@@ -54,7 +54,7 @@ struct RecordBatch {
     mutating func append(
         _ more: [LogRecord], completing done: [(tablet: TabletID, event: DurableEvent)] = []
     ) {
-        records += more
+        if records.isEmpty { records = more } else { records += more }
         entryBytes += RecordBatch.entryBytes(of: more)
         for (tablet, event) in done {
             completions.append(Completion(tablet: tablet, event: event, recordCount: records.count))

@@ -61,6 +61,7 @@ extension Node {
         renewBans(now: now)
         if now >= merges.nextSearch { searchMerges(now: now) }
         guard !merges.receivers.isEmpty || !merges.senders.isEmpty else { return }
+        schedule.wantRounds()
         for (id, receiver) in merges.receivers.sorted(by: { $0.key < $1.key }) {
             if !advance(receiver, now: now) { merges.receivers[id] = nil }
         }

@@ -176,6 +176,7 @@ extension Node {
         }
         opening.cache.resize(towards: memoryShares.cacheBytes)
         allowance.memory.bytesMax = memoryShares.writeBytes
+        allowance.memory.isOverBudget = memoryShares.excessBytes > 0
         monitor.awaited.expire(now: now)
         noteContact(now: now)
         reviewAssignedReplicas(now: now)
@@ -307,8 +308,9 @@ extension Node {
         status.counters.operations = monitor.requests.operations
         status.counters.predictedFailure = isAiling(id) ? 1 : 0
         status.warnings = [forecastWarning, diskWarning, memoryWarning].compactMap { $0 }
-        status.warnings += keyWarnings
+        status.warnings += keyWarnings + cluster.ruleWarnings
         status.encryption = encryptionStatus
+        status.masterKey = vault?.health
         status.counters.diskReserveBytes = UInt64(disk.reserve.bytes)
         status.counters.diskShort = disk.reserve.isShort ? 1 : 0
         status.counters.replicaMemoryBytes = UInt64(monitor.census.replicaMemoryBytes)
@@ -349,7 +351,7 @@ extension Node {
     private var memoryWarning: String? {
         guard memoryShares.excessBytes > 0 else { return nil }
         return "the table indexes and sessions of \(configuration.name) do not fit into its "
-            + "memory budget: raise --memory-bytes, or add nodes"
+            + "memory budget, so it refuses most writes: raise --memory-bytes, or add nodes"
     }
 
     private var stateName: String {

@@ -21,9 +21,9 @@ struct TabletTally {
     /// Whether the rate will change even without a further request.
     var hasRequests: Bool { requests > 0 || requestsPerSecond > 0 }
 
-    mutating func countRequest(now: Instant) {
+    mutating func countRequests(_ count: Int, now: Instant) {
         if !hasRequests { windowStart = now }
-        requests += 1
+        requests += UInt64(count)
     }
 
     /// Computes the rate, if the current period is over.

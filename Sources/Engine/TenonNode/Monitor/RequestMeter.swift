@@ -88,17 +88,18 @@ final class RequestMeter {
     func answered(_ waiter: RequestWaiter, with answer: Answer, bytes: Int) {
         let (row, kind) = (Int(waiter.row), Int(waiter.kind.rawValue))
         let duration = now.since(waiter.arrivedAt)
+        let count = UInt64(waiter.count)
         var reason: Refusal.Reason?
         if case .refusal(let refusal) = answer {
             reason = refusal.reason
             keyspaces[row].refusals[Int(refusal.reason.rawValue)] += 1
             if refusal.isOutcomeUnknown { keyspaces[row].unknownOutcomes += 1 }
         } else {
-            keyspaces[row].requests[kind].count(duration, Int(waiter.requestBytes), bytes)
-            if waiter.row != Self.directoryRow, waiter.row != Self.auditRow { operations += 1 }
+            keyspaces[row].requests[kind].count(count, duration, Int(waiter.requestBytes), bytes)
+            if waiter.row != Self.directoryRow, waiter.row != Self.auditRow { operations += count }
         }
         guard duration >= slowBound else { return }
-        keyspaces[row].requests[kind].slow += 1
+        keyspaces[row].requests[kind].slow += count
         if slow.count < Self.slowPerRoundMax { recordSlow(waiter, duration, reason) }
     }
 
@@ -162,8 +163,9 @@ final class RequestMeter {
 }
 
 extension KeyspaceMetrics.Requests {
-    fileprivate mutating func count(_ span: TimeSpan, _ received: Int, _ sent: Int) {
-        duration.record(span)
+    fileprivate mutating func count(_ times: UInt64, _ span: TimeSpan, _ received: Int, _ sent: Int)
+    {
+        duration.record(span, times: times)
         requestBytes += UInt64(received)
         responseBytes += UInt64(sent)
     }

@@ -26,6 +26,7 @@ extension PendingRead {
             switch question {
             case .get(let key, _), .lifetime(let key): $0.key = key
             case .getMany(let keys, _): $0.key = keys.first
+            case .batch(let body): $0.key = self.waiter.members?.first.map { body[$0.payload] }
             case .scan(let scan): $0.key = scan.from
             case .watch(let watch): $0.key = watch.from
             case .backup(let backup): $0.key = backup.keys.lower

@@ -73,11 +73,11 @@ final class ClientConnection {
         memory.admitsRequest(of: bytes, beside: requestBytes)
     }
 
-    /// Adds a request, which counts `bytes` until it is answered. Returns the request's waiter.
-    func began(_ request: RequestID, bytes: Int, now: Instant) -> RequestWaiter {
-        waiting += 1
+    /// Adds `count` requests, which count `bytes` until they are answered. Returns their waiter.
+    func began(_ request: RequestID, count: Int = 1, bytes: Int, now: Instant) -> RequestWaiter {
+        waiting += count
         streak.noteArrival()
-        memory.requestCount += 1
+        memory.requestCount += count
         requestBytes += bytes
         memory.requestBytes += bytes
         return RequestWaiter(
@@ -86,14 +86,16 @@ final class ClientConnection {
     }
 
     private func ended(_ waiter: RequestWaiter, with answer: Answer) {
-        precondition(waiting > 0, "an answer to request \(waiter.request) that nobody waits for")
-        waiting -= 1
+        let count = waiter.count
+        precondition(
+            waiting >= count, "an answer to request \(waiter.request) that nobody waits for")
+        waiting -= count
         if waiter.ticket.isHeld {
             let isServed = if case .refusal = answer { false } else { true }
             admission.finish(waiter.ticket, isServed: isServed)
         }
         guard isOpen else { return }
-        memory.requestCount -= 1
+        memory.requestCount -= count
         requestBytes -= Int(waiter.requestBytes)
         memory.requestBytes -= Int(waiter.requestBytes)
         if waiter.loadingBytes > 0 { uncountLoading(Int(waiter.loadingBytes)) }
@@ -101,6 +103,11 @@ final class ClientConnection {
             waiting > 0 || requestBytes == 0 && loadingBytes == 0,
             "connection \(id) has no request, but \(requestBytes) B of requests and "
                 + "\(loadingBytes) B of blocks")
+    }
+
+    /// Frees the place of a request that has no answer yet.
+    func release(_ ticket: AdmissionTicket) {
+        if ticket.isHeld { admission.finish(ticket, isServed: false) }
     }
 
     // MARK: Answers
@@ -120,8 +127,19 @@ final class ClientConnection {
     /// Appends the answer to a request, unless the answer must wait for the audit log.
     /// - Returns: whether this is the connection's first output of this turn.
     func answer(_ waiter: RequestWaiter, _ answer: Answer) -> Bool {
+        if waiter.isBatch { return send(answer, toBatch: waiter) }
         guard let followUp = waiter.followUp else { return send(answer, to: waiter) }
         return followUp.finish(waiter, answer).map { send($0, to: waiter) } ?? false
+    }
+
+    /// Sends a document as the ``AnswerBatch`` of all requests, or a refusal to each request.
+    private func send(_ answer: Answer, toBatch waiter: RequestWaiter) -> Bool {
+        guard case .document(let body) = answer else {
+            return waiter.singles.reduce(false) { send(answer, to: $1) || $0 }
+        }
+        ended(waiter, with: answer)
+        meter.answered(waiter, with: answer, bytes: isOpen ? Frame.headerBytes + body.count : 0)
+        return send(.answerBatch) { $0.raw(body) }
     }
 
     private func send(_ answer: Answer, to waiter: RequestWaiter) -> Bool {
@@ -227,13 +245,13 @@ final class ClientConnection {
     /// for the read.
     func hold(_ read: consuming PendingRead, of tablet: Tablet) {
         // A client that reads nothing must not take the turns of its principal's other clients.
-        let ticket = exchange(&read.waiter.ticket, with: AdmissionTicket())
-        if ticket.isHeld { admission.finish(ticket, isServed: false) }
+        read.waiter.leaveWindow()
         guard isOpen else { return read.waiter.followUp?.abandon() ?? () }
         reached(.readHeldForClient)
         if read.waiter.loadingBytes > 0 { uncountLoading(Int(read.waiter.loadingBytes)) }
         read.waiter.loadingBytes = 0
         read.blocks = nil
+        read.slices = nil
         read.notBefore = max(read.notBefore, tablet.machine.appliedIndex)
         if !holdsReads { memory.add(holding: self) }
         let wasHeld = read.wasHeld

@@ -31,6 +31,7 @@ extension Node {
             version: client.version, cluster: formation.cluster ?? .none, node: id,
             epoch: identity.epoch, clusterTime: time ?? .zero)
         welcome.offersTunnels = client.followsMerges
+        welcome.offersBatches = client.followsMerges
         touch(client, client.send(.serverWelcome) { welcome.encode(to: &$0) })
     }
 
@@ -79,30 +80,52 @@ extension Node {
         now: Instant
     ) {
         guard let client = clients[connection], !client.isDismissed else { return }
-        monitor.counters.requests += 1
         monitor.requests.now = now
         do {
-            guard frame.kind == .request else {
+            switch frame.kind {
+            case .request:
+                try begin(frame.id, bytes: frame.body.count, of: client, signature, now: now) {
+                    try Request(from: frame.body)
+                }
+            case .requestBatch:
+                let batch = try RequestBatch(from: frame.body)
+                if BatchIntake(batch: batch, client: client, node: self, now: now).start() {
+                    return
+                }
+                for member in batch.members {
+                    begin(member.id, bytes: member.countedBytes, of: client, .unchecked, now: now) {
+                        batch.request(of: member)
+                    }
+                }
+            default:
                 throw DecodingError.unknownKind(
                     field: "frame of a client", value: UInt64(frame.kind.rawValue))
             }
-            let bytes = frame.body.count
-            let isAdmitted =
-                client.waiting < configuration.requestsPerConnectionMax
-                && client.admitsRequest(of: bytes)
-            var waiter = client.began(frame.id, bytes: isAdmitted ? bytes : 0, now: now)
-            guard isAdmitted else { return answer(waiter, .refusal(Node.tooManyRequests)) }
-            var request = try Request(from: frame.body)
-            monitor.requests.began(request, &waiter)
-            do throws(Refusal) {
-                try admit(&request, &waiter, signature, now: now)
-            } catch {
-                return answer(waiter, .refusal(error))
-            }
-            dispatch(request, &waiter, now: now)
         } catch {
             dismiss(client, "malformed request: \(error)")
         }
+    }
+
+    /// Starts or refuses a single request. `decode` runs only if the client has memory for it.
+    @inline(__always)
+    private func begin(
+        _ id: RequestID, bytes: Int, of client: ClientConnection, _ signature: SignatureVerdict,
+        now: Instant, decode: () throws -> Request
+    ) rethrows {
+        monitor.counters.requests += 1
+        let isAdmitted =
+            client.waiting < configuration.requestsPerConnectionMax
+            && client.admitsRequest(of: bytes)
+        var waiter = client.began(id, bytes: isAdmitted ? bytes : 0, now: now)
+        guard isAdmitted else { return answer(waiter, .refusal(Node.tooManyRequests)) }
+        var request = try decode()
+        monitor.requests.began(request, &waiter)
+        do throws(Refusal) {
+            try admit(&request, &waiter, signature, now: now)
+        } catch {
+            return answer(waiter, .refusal(error))
+        }
+        dispatch(request, &waiter, now: now)
     }
 
     /// Sends a goodbye, and closes the connection at the end of the turn.
@@ -123,8 +146,8 @@ extension Node {
     func dispatch(_ request: Request, _ waiter: inout RequestWaiter, now: Instant) {
         switch request.body {
         case .describe, .status, .accessReport, .keys:
-            guard waiter.connection.takesAnswers else {
-                return answer(waiter, .refusal(Node.answersUnread))
+            if let refusal = surveyRefusal(of: request.body, for: waiter.connection, now: now) {
+                return answer(waiter, .refusal(refusal))
             }
         default: break
         }
@@ -133,6 +156,7 @@ extension Node {
         case .status:
             return answer(waiter, .status(status(for: waiter.connection.caller, now: now)))
         case .injectFault, .clearFaults: return answer(waiter, .refusal(Node.faultsDenied))
+        case .security(.checkMasterKey): return answer(waiter, checkMasterKey())
         case .security: return answer(waiter, .refusal(Node.noCertificates))
         case .monitor:
             return answer(waiter, .refusal(Refusal(.invalid, "only a server keeps observations")))
@@ -163,7 +187,8 @@ extension Node {
     private static let noCertificates = Refusal(
         .invalid, "this node runs with --insecure, and has no certificates and no audit log")
 
-    private func refusal(of header: RequestHeader) -> Refusal? {
+    /// Returns a refusal if this node serves no request of the header's epoch; nil otherwise.
+    func refusal(of header: RequestHeader) -> Refusal? {
         guard isFormed else {
             return Refusal(
                 .unavailable, "the cluster is not formed yet: all its nodes must be up once",
@@ -185,7 +210,7 @@ extension Node {
 
     /// Returns a refusal if the client has routed the request by an outdated descriptor of the
     /// tablet; nil otherwise.
-    private func routingRefusal(of header: RequestHeader, for tablet: Tablet) -> Refusal? {
+    func routingRefusal(of header: RequestHeader, for tablet: Tablet) -> Refusal? {
         guard header.generation == tablet.generation else {
             return Refusal(
                 .staleDescriptor, "tablet \(tablet.id) is of generation \(tablet.generation)")
@@ -213,8 +238,8 @@ extension Node {
         let staleness: Staleness = waiter.kind.isWrite ? .none : request.body.staleness
         let isStale = if case .none = staleness { false } else { true }
         // A request that the tablet will only redirect uses no quota.
-        if isLeader || isStale, !takeTurn(for: request, &waiter, now: now) { return }
-        tablet.tally.countRequest(now: now)
+        if isLeader || isStale, !takeTurn(for: request, on: tablet, &waiter, now: now) { return }
+        tablet.tally.countRequests(1, now: now)
         // Stale reads would not follow the leadership to another node.
         if isLeader, !isStale, configuration.balanceAboveRate > 0 {
             loads.count(request.body, on: tablet, now: now)
@@ -274,7 +299,9 @@ extension Node {
         do {
             var checked = try StateMachine.validate(command, bounds: tablet.machine.bounds)
             var command = command
-            if let terms = access.copy.safeguards(of: tablet.record.keyspace)?.terms, !terms.isEmpty
+            if let terms = access.copy.safeguards(of: tablet.record.keyspace)?.terms,
+                !terms.isEmpty,
+                terms.isHeld || !isOfGateway(command, in: tablet.record.keyspace)
             {
                 command = try checked.impose(terms, on: command)
             }
@@ -284,9 +311,13 @@ extension Node {
                     of: command, on: tablet, now: now)
                 ?? (participants.isEmpty ? nil : participantRefusal(of: participants, on: tablet))
             {
+                if refusal.reason == .diskFull { tablet.noteRefusal(of: command) }
                 return tablet.answer(waiter, .refusal(refusal), into: &output)
             }
-            if let refusal = quotaRefusal(of: command, on: tablet) {
+            if let refusal = quotaRefusal(
+                of: command, checked.session, on: tablet, for: waiter, now: now)
+            {
+                tablet.noteRefusal(of: command)
                 reached(.quotaRefused)
                 return tablet.answer(waiter, .refusal(refusal), into: &output)
             }
@@ -310,7 +341,15 @@ extension Node {
         // `noteLogSpace` visits all tablets, which takes too long for each write. So it runs only
         // after a change.
         if allowance.isShort(log) != allowance.shortage.isShort { noteLogSpace(now: now) }
-        switch tablet.raft.logSpace {
+        var space = tablet.raft.logSpace
+        if space != .here || allowance.memory.isOverBudget {
+            if Command.isTransactionWithoutValues(command) {
+                space = .here
+            } else if space == .here, let refusal = memoryRefusal(on: tablet, now: now) {
+                return refusal
+            }
+        }
+        switch space {
         case .here: return hasShare(for: command.count, of: tablet) ? nil : Tablet.overloaded
         case .elsewhere: return Node.spaceElsewhere
         case .nowhere: return tablet.noLogSpace

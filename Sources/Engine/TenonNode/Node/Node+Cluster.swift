@@ -48,6 +48,8 @@ struct MemberWork {
     var nextSpread = Instant.zero
     /// Messages about the cluster that this node sends to itself.
     var ownMessages: [ClusterMessage] = []
+    /// Finds the members that the directory should replace or avoid.
+    var detector = FailureDetector()
 }
 
 extension Node {
@@ -72,6 +74,9 @@ extension Node {
             controller.take(
                 report, from: node, threshold: configuration.balanceAboveRate,
                 patience: configuration.balancePatience, now: now)
+        case .disk(let report): members.detector.take(report, from: node, now: now)
+        case .vacated(let version):
+            if prepareController() { controller.note(vacated: node, knowing: version) }
         case .quotaUse(let use): admission.note(use, of: node, now: now)
         case .locality(let text):
             guard prepareController() else { return }
@@ -93,6 +98,7 @@ extension Node {
             create(record, provedBy: configuration, now: now)
         case .merge(let message): handle(message, from: node, now: now)
         case .mergeBan(let ban): merges.oldReaders.heard(ban, now: now)
+        case .comparison(let message): handle(message, from: node, now: now)
         case .splitTablet(let order): split(order, now: now)
         case .requestSplit(let request):
             guard prepareController() else { return }
@@ -165,7 +171,9 @@ extension Node {
         requestSizeSplits(now: now)
         guard now >= members.nextRound else { return }
         members.nextRound = now + MemberWork.interval
+        for (id, number) in cluster.lifts { liftRule(of: id, as: number, now: now) }
         for id in members.targets.keys.sorted() { advance(id, now: now) }
+        if now >= members.detector.nextLook { runDetector(now: now) }
         raiseFloors()
         if logicInForce >= .aging,
             let load = loads.takeReport(for: cluster.leader, of: tablets, now: now)
@@ -176,15 +184,39 @@ extension Node {
         takeOwnMessages(now: now)
     }
 
+    private func liftRule(of id: TabletID, as number: Generation, now: Instant) {
+        guard tablets.peek(id)?.raft.role == .leader, let tablet = scheduleTablet(id) else {
+            return
+        }
+        wake(tablet, now: now)
+        tablet.raft.liftAcknowledgement(as: number, now: now)
+        wantTurn()
+    }
+
+    /// Whether a late target would undo a lift, or drop a rule that the keyspace has (Rule C13).
+    private func isOutdated(_ target: MemberWork.Target, of tablet: Tablet) -> Bool {
+        guard logicInForce >= .combining,
+            let keyspace = cluster.directory.keyspace(tablet.record.keyspace)
+        else { return false }
+        guard target.acknowledgement == .majority else { return keyspace.lift != nil }
+        let rule = tablet.raft.membership.acknowledgement.rule
+        return keyspace.lift == nil && rule != .majority && rule == keyspace.policy.acknowledgement
+    }
+
     private func advance(_ id: TabletID, now: Instant) {
         guard let tablet = scheduleTablet(id), tablet.servesAsLeader,
-            let target = members.targets[id]
+            let target = members.targets[id], !isOutdated(target, of: tablet)
         else {
             members.targets[id] = nil
             return
         }
-        // An idle leader does not know which voters answer (Rule C7).
-        if tablet.raft.membership.incoming.contains(where: \.isWitness) { wake(tablet, now: now) }
+        // An idle leader does not know which voters answer (Rules C7, C13).
+        let membership = tablet.raft.membership
+        if membership.incoming.contains(where: \.isWitness)
+            || membership.acknowledgement.rule != target.acknowledgement.rule
+        {
+            wake(tablet, now: now)
+        }
         if tablet.advanceMembers(towards: target, now: now) {
             members.targets[id] = nil
             members.reportsDue.insert(id)

@@ -32,6 +32,7 @@ extension Node {
     /// Takes the outcome of a background job that has ended.
     package func jobFinished(_ job: JobID, _ outcome: JobOutcome, now: Instant) {
         monitor.requests.now = now
+        schedule.wantRounds()
         switch jobs.finish(job) {
         case .tablet(let id, let replica, let tabletJob):
             guard let tablet = scheduleTablet(id), tablet.replica == replica else { return }

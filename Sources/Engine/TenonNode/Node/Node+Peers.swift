@@ -96,6 +96,7 @@ extension Node {
         peers.up(node, stream, logic: logic)
         if stream == .consensus {
             cluster.addresses.linkUp(node)
+            tellOfEncryption(node)
             tellDirectoryVersion(to: node)
             access.copy.announceSoon()
             tellHistoryHolds(to: node, now: now)
@@ -106,6 +107,7 @@ extension Node {
         }
         if stream == .bulk { snapshotLinkUp(node) }
         clock.askSoon()
+        schedule.wantRounds()
     }
 
     /// Notes that a link from this node was closed, or could not be opened.
@@ -239,7 +241,9 @@ extension Node {
         case .historyRemembered(let id, let version, let lasts):
             tablets.peek(id)?.history.holds.heard(remembered: version, for: lasts, now: now)
         case .snapshotProgress(let progress): snapshotProgressed(progress, from: node, now: now)
-        case .cluster(let message): handle(message, from: node, now: now)
+        case .cluster(let message):
+            schedule.wantRounds()
+            handle(message, from: node, now: now)
         case .clockQuestion(let askedAt): clockAsked(by: node, askedAt: askedAt, now: now)
         case .clockAnswer(let answer): clockAnswered(answer, by: node, now: now)
         case .repairQuestion(let tablet, let range): repairAsked(tablet, range, by: node)
@@ -287,11 +291,15 @@ extension Node {
     func step(_ message: RaftMessage, from node: NodeID, now: Instant) {
         // Before the cluster is formed, no replica votes (Rule I1).
         guard isFormed else { return }
-        guard let tablet = scheduleTablet(message.tablet) else {
+        guard let tablet = tablets.peek(message.tablet) else {
             return splits.earlyPreVotes.keep(message, from: node)
         }
+        let isCopy =
+            if case .appendAccepted = message.body { !tablet.raft.isResting } else { false }
+        if !isCopy { visitSoon(tablet) }
+        defer { if isCopy { noteCopy(of: tablet, now: now) } }
         guard tablet.takesMessages, message.to == tablet.replica else { return }
-        if !tablet.raft.membership.contains(message.from) {
+        if tablet.raft.node(of: message.from) == nil {
             if handleNonMember(message, of: tablet, from: node) { return }
             tablet.contacts.note(message.from, on: node)
         }

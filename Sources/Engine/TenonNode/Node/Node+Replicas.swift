@@ -39,6 +39,8 @@ extension Node {
             // replica.
             return tell(.replicaRemoved(record.tablet, record.replica), to: cluster.leader)
         }
+        // A late order must not bring a copy to a node that is about to end (Rule R5).
+        if isLeaving, !record.membership.isVoter(record.replica) { return }
         if let tablet = scheduleTablet(record.tablet) {
             guard tablet.replica < record.replica else { return }
             remove(record.tablet, tablet.replica, provedBy: configuration, now: now)
@@ -263,6 +265,14 @@ extension Node {
         }
         guard now >= due else { return }
         tablet.contacts.nextQuestion = now + MemberWork.patience
+        if !tablet.raft.isWhole, logicInForce >= .combining, !isPlanted(.removalTrustsRecords) {
+            // The lost entries can hold any configuration, so the directory's record proves
+            // nothing. Only the tablet's leader answers this number (Rule R5).
+            for node in cluster.directory.nodes {
+                tell(.askMembership(tablet.id, tablet.replica, newest: .last), to: node.id)
+            }
+            return
+        }
         let membership = tablet.raft.membership
         let question = ClusterMessage.askMembership(
             tablet.id, tablet.replica, newest: membership.number)
@@ -302,7 +312,9 @@ extension Node {
         guard let absent = configurationNumber(without: member, in: tablet),
             tablet.split.proposed == nil
         else { return }
-        if absent >= newest { return tellRemoved(tablet.id, member, provedBy: absent) }
+        if absent >= newest || newest == .last {
+            return tellRemoved(tablet.id, member, provedBy: absent)
+        }
         // The replica knows a configuration that was never committed, and waits for a newer number.
         // So the leader proposes the same members again, under the next number.
         do throws(MembershipChangeError) {

@@ -1,4 +1,5 @@
 package import TenonCore
+import TenonDirectory
 import TenonLog
 import TenonRaft
 import TenonWire
@@ -7,14 +8,16 @@ extension Node {
     /// Does the work that the events since the last turn made possible. Returns the work for the
     /// server, such as frames to send, log writes and jobs.
     package func turn(now: Instant, wallTime: WallTime) -> Effects {
-        schedule.wantsTurn = false
+        let areRoundsDue = schedule.beginTurn(now: now)
         monitor.requests.now = now
         let time = readClock(now: now, wallTime: wallTime)
         continueInquiries(now: now)
         if isFormed {
-            runMemberRound(now: now)
-            runDirectoryRound(now: now)
-            spreadRules(now: now)
+            if areRoundsDue {
+                runMemberRound(now: now)
+                runDirectoryRound(now: now)
+                spreadRules(now: now)
+            }
             resumeAfterLinks()
             requeueHeldReads(now: now)
             startQueuedRequests(now: now)
@@ -29,7 +32,7 @@ extension Node {
             tablets.touch(holder)
             wantTurn()
         }
-        effects.logWork = log.takeWork(now: now)
+        if log.mayHaveWork(now: now) { effects.logWork = log.takeWork(now: now) }
         if isFormed {
             continueHeartbeats(now: now)
             callWaitingElections()
@@ -92,7 +95,7 @@ extension Node {
         tablet.raft.note(heartbeats.roundTrips)
         tablet.times.newestAcceptable = clock.newestAcceptable
         if tablet.expiry.rulesVersion != access.copy.rules.version {
-            tablet.expiry.follow(accessRules, in: tablet.record.keyspace)
+            tablet.expiry.follow(access.copy, in: tablet.record.keyspace)
         }
         noteRelays(tablet)
         noteLinkSpace(tablet)
@@ -127,6 +130,7 @@ extension Node {
         observe(tablet)
         tablets.largeEntries.note(tablet)
         tablets.setTimer(of: tablet)
+        if tablet.id == .directory { schedule.wantRounds() }
         if tablet.raft.isResting { tablet.reads.releaseSpare() }
     }
 
@@ -177,16 +181,20 @@ extension Node {
 
     /// The latest time of the next turn, even if no event occurs.
     package var nextDeadline: Instant {
-        var next = schedule.nextDeadline(isFormed: isFormed)
+        let isIdle =
+            heartbeats.isIdle && snapshots.isEmpty && !admission.hasWaiting
+            && (cluster.leader != id || controller.isCalm)
+        var next = schedule.nextDeadline(isFormed: isFormed, isIdle: isIdle)
         if isFormed {
             if let due = tablets.nextDeadline { next = min(next, due) }
             next = min(min(next, heartbeatDeadline), admission.nextDeadline)
         }
+        if !snapshots.isEmpty { next = min(next, snapshots.pace.nextDeadline) }
         return min(next, log.nextDeadline)
     }
 
     private func collectOutput(now: Instant) {
-        effects.clientOutput += clients.takeOutput()
+        effects.clientOutput = clients.takeOutput()
         peers.takeFrames(logPosition: log.promisedPosition, now: now, into: &effects)
         if peers.canResume { wantTurn() }
         let dropped = peers.takeDroppedAsTooLong()

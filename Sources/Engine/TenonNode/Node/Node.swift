@@ -101,7 +101,7 @@ package final class Node {
         clients = ClientTable(start.configuration)
         admission = RequestAdmission(
             waitMax: configuration.queueWait, windowMin: configuration.admissionWindowMin)
-        access = NodeAccess(copy: RulesCopy(start.rules))
+        access = NodeAccess(start)
         audit = AuditQueue(of: start.identity.node, start.configuration)
         monitor = NodeMonitor(
             requests: RequestMeter(slowBound: start.configuration.slowBound),
@@ -159,6 +159,8 @@ package final class Node {
     }
 
     package var id: NodeID { identity.node }
+    /// The disk space that deletes may need, in bytes (Rule L6).
+    package var diskReserveBytes: Int { disk.reserve.bytes }
     /// The path of the data folder.
     var dataFolder: String { disk.folder }
 
@@ -183,10 +185,25 @@ package final class Node {
     /// Returns the replica of a tablet for a change, and schedules the tablet for the next turn.
     /// - Complexity: O(1).
     func scheduleTablet(_ id: TabletID) -> Tablet? {
-        guard let tablet = tablets.schedule(id) else { return nil }
+        guard let tablet = tablets.peek(id) else { return nil }
+        visitSoon(tablet)
+        return tablet
+    }
+
+    /// Prepares a tablet for a change, and schedules it for the next turn.
+    func visitSoon(_ tablet: Tablet) {
+        tablets.touch(tablet)
         tablet.times.agreed = clock.time
         tablet.times.newestAcceptable = clock.newestAcceptable
-        return tablet
+    }
+
+    /// Follows the news that a disk has written entries of a tablet. Of the disks of a group, only
+    /// the one that completes the quorum costs the leader a visit.
+    func noteCopy(of tablet: Tablet, now: Instant) {
+        guard !tablet.agenda.isTouched, tablet.onlyAwaitsCopies else { return visitSoon(tablet) }
+        tablet.proposals.note(
+            durable: tablet.raft.durableIndex, commit: tablet.raft.commit, now: now)
+        tablets.setTimer(of: tablet)
     }
 
     /// Lets `body` change a tablet, and takes the tablet's output.

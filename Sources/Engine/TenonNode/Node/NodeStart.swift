@@ -68,6 +68,14 @@ package struct NodeStart {
     private(set) var forgottenReplicas: [ReplicaRecord] = []
     private var lostEntryCount = 0
     var peerMemories: [(key: UInt64, memory: PeerMemory)] = []
+    /// The last note of ``ScanBudgets``.
+    private(set) var scanNote = Bytes()
+    /// The known keyspaces of ``NodeConfiguration/assumedHolds``.
+    var assumedHolds: [KeyspaceID] {
+        configuration.assumedHolds.compactMap {
+            ClusterView(self).directory.keyspace(named: $0)?.id
+        }
+    }
     let standing: FolderStanding
     /// The nodes of a changed `--cluster` list, if the folder has no directory; otherwise empty.
     private(set) var listedMembers: [ClusterMember] = []
@@ -185,7 +193,11 @@ package struct NodeStart {
             from: dataFolder, opening.fileSystem, keyring: opening.folderKeys?.logKeyring)
         switch content {
         case .whole(let saved): rules = saved
-        case .missing: rules = configuration.isStartedWithJoin ? nil : .founding
+        case .missing:
+            // A cluster with certificates changes its first rules as soon as it has formed.
+            let isLost =
+                hasEntries && configuration.auditSecret != nil && !isPlanted(.lostRulesGuessed)
+            rules = configuration.isStartedWithJoin || isLost ? nil : .founding
         case .damaged:
             notices.append(
                 Notice(
@@ -327,6 +339,7 @@ package struct NodeStart {
                 }
                 return
             }
+            if key == ScanBudgets.key { return scanNote = value }
             if key == LossNote.key {
                 lossNote = try LossNote(decoding: value)
                 return

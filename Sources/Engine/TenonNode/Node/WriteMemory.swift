@@ -11,6 +11,8 @@
 struct WriteMemory {
     /// The bound, which ``MemoryShares`` can lower.
     var bytesMax: Int
+    /// Whether the node exceeds its budget although the bound is at its lowest (Rule Q7).
+    var isOverBudget = false
     /// Bytes of all memtables, and of all log entries in memory.
     private(set) var bytes = 0
 

@@ -121,6 +121,16 @@ struct Admission<Item> {
         return flows.start(cost, in: flow)
     }
 
+    /// Starts `count` requests of the smallest cost; nil unless each of them could start now. A rate
+    /// counts only single requests.
+    mutating func start(together count: Int, in flow: Int) -> AdmissionTicket? {
+        guard flows.all[flow].waitingCost == 0, !flows.all[flow].hasRate,
+            flows.running + count <= window.size
+                || flows.all[flow].running + count <= flows.share(of: flow, in: window.size)
+        else { return nil }
+        return flows.start(count, in: flow)
+    }
+
     private func hasSpace(_ flow: Int, borrowing bound: Int) -> Bool {
         let running = flows.all[flow].running
         return flows.running < window.size && running < bound

@@ -11,6 +11,11 @@ struct AdmissionTicket {
     fileprivate(set) var cost: UInt8 = 0
 
     var isHeld: Bool { cost > 0 }
+
+    /// Returns a ticket for a part of the cost, which can end without the rest.
+    func part(cost: Int) -> AdmissionTicket {
+        AdmissionTicket(flow: flow, period: period, cost: min(self.cost, UInt8(cost)))
+    }
 }
 
 /// The state that the flows of one keyspace share.

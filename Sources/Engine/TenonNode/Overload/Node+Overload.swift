@@ -8,10 +8,15 @@ import TenonWire
 /// Carries out the decisions of ``RequestAdmission``.
 extension Node {
     /// Whether a request may run now. Otherwise, the request waits or has been refused.
-    func takeTurn(for request: Request, _ waiter: inout RequestWaiter, now: Instant) -> Bool {
-        if admission.start(request, for: &waiter, now: now) { return true }
-        let (client, excess) = (waiter.connection, admission.enqueue(request, waiter, now: now))
-        if let excess { refuse(waiter, excess) } else { reached(.requestQueued) }
+    func takeTurn(
+        for request: Request, on tablet: Tablet, _ waiter: inout RequestWaiter, now: Instant
+    ) -> Bool {
+        let tenant = waiter.kind == .scan ? tablet.tenant(of: request) : request.header.keyspace
+        if admission.start(request, of: tenant, for: &waiter, now: now) { return true }
+        let (client, excess) = (
+            waiter.connection, admission.enqueue(request, of: tenant, waiter, now: now)
+        )
+        if let excess { refuse(request, waiter, excess) } else { reached(.requestQueued) }
         client.streak.noteExcess(now: now)
         if let excess, let pause = client.streak.beginPause(wait: excess.wait, now: now) {
             effects.clientsToPause.append((client.id, pause))
@@ -19,7 +24,12 @@ extension Node {
         return false
     }
 
-    private func refuse(_ waiter: RequestWaiter, _ excess: RequestAdmission.Excess) {
+    private func refuse(
+        _ request: Request, _ waiter: RequestWaiter, _ excess: RequestAdmission.Excess
+    ) {
+        if case .write(let command) = request.body, Command.isPrepare(command) {
+            tablets.peek(request.header.tablet)?.noteRefusal(of: command)
+        }
         reached(.excessRefused)
         if excess.isOverRate { reached(.quotaRefused) }
         monitor.requests.countExcess(of: waiter, isOverRate: excess.isOverRate)
@@ -32,17 +42,57 @@ extension Node {
         guard admission.hasWaiting else { return }
         for (var queued, ticket) in admission.takeStartable(now: now) {
             guard queued.begin(with: ticket, now: now) else {
-                refuse(queued.waiter, .init(wait: .zero, isOverRate: false))
+                refuse(queued.request, queued.waiter, .init(wait: .zero, isOverRate: false))
                 continue
             }
             dispatch(queued.request, &queued.waiter, now: now)
         }
     }
 
-    /// Returns a refusal if a write adds data to a full keyspace; nil otherwise (Rule Q3).
-    func quotaRefusal(of command: Bytes, on tablet: Tablet) -> Refusal? {
+    /// Returns a refusal if a write adds data to a full keyspace (Rule Q3), or if its principal has
+    /// used its share of the sessions (Rule Q6).
+    func quotaRefusal(
+        of command: Bytes, _ session: Session?, on tablet: Tablet, for waiter: RequestWaiter,
+        now: Instant
+    ) -> Refusal? {
+        if tablet.machine.hasCrowdedSessions, tablet.raft.role == .leader, let session,
+            let refusal = tablet.sessionShares.refusal(
+                of: session, by: waiter.principal, tablet.machine, now: now)
+        {
+            return refusal
+        }
         guard admission.quotas.limitsBytes, tablet.raft.role == .leader else { return nil }
-        return admission.quotaRefusal(of: command, in: tablet.record.keyspace)
+        return admission.quotaRefusal(
+            of: command, in: tablet.record.keyspace, by: waiter.connection.caller)
+    }
+
+    /// Returns a refusal for a tablet that has over an equal part of the exceeded replica memory
+    /// (Rule Q7). A write per second passes, because only writes end sessions.
+    func memoryRefusal(on tablet: Tablet, now: Instant) -> Refusal? {
+        let bytes = monitor.census.figures(of: tablet.id)?.replicaMemoryBytes ?? 0
+        guard bytes > configuration.replicaMemoryBytes / tablets.count,
+            !tablet.record.keyspace.isSystem, !isPlanted(.memoryExcessIgnored)
+        else { return nil }
+        guard now < tablet.logShare.nextWriteOverBudget else {
+            tablet.logShare.nextWriteOverBudget = now + .seconds(1)
+            return nil
+        }
+        return Refusal(
+            .overloaded,
+            "\(configuration.name) has used its memory budget: delete data, raise --memory-bytes, "
+                + "or add nodes", retryAfterMilliseconds: 500)
+    }
+
+    /// Returns a refusal if a client may not get a status or a directory now.
+    func surveyRefusal(of body: RequestBody, for client: ClientConnection, now: Instant) -> Refusal?
+    {
+        guard client.takesAnswers else { return Node.answersUnread }
+        // The estimated work, in microseconds.
+        let work =
+            if case .describe = body { 10 + cluster.directory.tablets.count / 4 } else {
+                50 + tablets.count * 2
+            }
+        return admission.surveyRefusal(costing: .microseconds(work), by: client.caller, now: now)
     }
 
     // MARK: Upkeep
@@ -51,7 +101,7 @@ extension Node {
     func runOverloadRound(now: Instant) {
         let lag = heartbeats.roundTrips.lag(toMajorityOf: heartbeats.peers.count + 1)
         for (queued, excess) in admission.runUpkeep(now: now, lag: lag) {
-            refuse(queued.waiter, excess)
+            refuse(queued.request, queued.waiter, excess)
         }
         let use = admission.reportUse(now: now) {
             tablets.peek($0)?.sizeForQuota
@@ -65,11 +115,26 @@ extension Node {
             tablets.touch(tablet)
             wantTurn()
         }
-        snapshots.pace.note(admission.pressure, logBytes: UInt64(log.status.bytesWritten), now: now)
+        let work = SnapshotPace.Work(
+            events: Int(monitor.requests.operations) + log.status.syncs,
+            logBytes: log.status.bytesWritten)
+        snapshots.pace.note(admission.pressure, work, now: now)
     }
 }
 
 extension Tablet {
+    /// Returns the keyspace whose share and rate a read uses. A watch that must search the store
+    /// counts as a scan.
+    fileprivate func tenant(of request: Request) -> KeyspaceID {
+        switch request.body {
+        case .backup: RequestAdmission.streams
+        case .watch(let watch)
+        where watch.after ?? .zero >= reads.watches.recent?.start ?? machine.lastVersion:
+            RequestAdmission.streams
+        default: request.header.keyspace
+        }
+    }
+
     /// The live data of this tablet; nil unless this replica leads.
     fileprivate var sizeForQuota: QuotaUse.Size? {
         guard servesAsLeader, problem == nil, !isWitness else { return nil }

@@ -11,6 +11,10 @@ final class RequestAdmission {
     /// The cost of the running requests from which snapshots yield.
     private static let busyCost = 64
 
+    /// The tenant of backups, and of watches that are up to date. It has a share, but no rate.
+    static let streams = KeyspaceID.directory
+
+    private var surveys = SurveyBudgets()
     private var queues: Admission<QueuedRequest>
     private(set) var quotas = QuotaLedger()
 
@@ -33,21 +37,31 @@ final class RequestAdmission {
     // MARK: Requests
 
     /// Starts a request. Returns false if the caller must enqueue the request instead.
-    func start(_ request: Request, for waiter: inout RequestWaiter, now: Instant) -> Bool {
+    func start(
+        _ request: Request, of tenant: KeyspaceID, for waiter: inout RequestWaiter, now: Instant
+    ) -> Bool {
         let keyspace = request.header.keyspace
         guard !waiter.ticket.isHeld, !keyspace.isSystem, let cost = request.body.admissionCost,
             !isPlanted(.admissionOff)
         else { return true }
-        let flow = flow(of: waiter.connection, in: keyspace, isWrite: waiter.kind.isWrite)
+        let flow = flow(of: waiter.connection, in: tenant, isWrite: waiter.kind.isWrite)
         guard let ticket = queues.start(cost, in: flow, now: now) else { return false }
         waiter.ticket = ticket
         return true
     }
 
+    /// Starts all requests of a batch; nil if they must take their turns one by one.
+    func start(_ batch: RequestBatch, of client: ClientConnection) -> AdmissionTicket? {
+        let flow = flow(of: client, in: batch.header.keyspace, isWrite: batch.kind == .puts)
+        return queues.start(together: batch.members.count, in: flow)
+    }
+
     /// Lets a request wait for its turn. Returns the excess if the wait would be too long.
-    func enqueue(_ request: Request, _ waiter: RequestWaiter, now: Instant) -> Excess? {
+    func enqueue(_ request: Request, of tenant: KeyspaceID, _ waiter: RequestWaiter, now: Instant)
+        -> Excess?
+    {
         let header = request.header
-        let flow = flow(of: waiter.connection, in: header.keyspace, isWrite: waiter.kind.isWrite)
+        let flow = flow(of: waiter.connection, in: tenant, isWrite: waiter.kind.isWrite)
         return queues.enqueue(
             QueuedRequest(request: request, waiter: waiter), cost: request.body.admissionCost ?? 1,
             in: flow, timeout: .milliseconds(Int(header.timeoutMilliseconds)), now: now)
@@ -69,7 +83,18 @@ final class RequestAdmission {
 
     /// Removes and returns the requests that have waited too long.
     func runUpkeep(now: Instant, lag: TimeSpan) -> [(item: QueuedRequest, excess: Excess)] {
-        queues.runUpkeep(now: now, lag: lag)
+        surveys.forgetIdle(now: now)
+        return queues.runUpkeep(now: now, lag: lag)
+    }
+
+    /// Counts the work for a status or a directory. Returns a refusal if the budget is spent.
+    func surveyRefusal(costing work: TimeSpan, by caller: Caller, now: Instant) -> Refusal? {
+        guard !isPlanted(.sideRequestsUnbounded),
+            let wait = surveys.take(work, for: caller.principal.name, now: now)
+        else { return nil }
+        return Refusal(
+            .overloaded, "too many requests for the status or the directory: ask less often",
+            retryAfterMilliseconds: UInt32(clamping: wait.wholeMilliseconds + 20))
     }
 
     // MARK: Quotas
@@ -83,14 +108,22 @@ final class RequestAdmission {
         queues.adopt(keyspaces, now: now)
     }
 
+    /// Whether a keyspace has as much data as its quota allows.
+    func isFull(_ keyspace: KeyspaceID) -> Bool {
+        quotas.limitsBytes && quotas.refusal(in: keyspace) != nil
+    }
+
     /// Returns a refusal if a write adds data to a full keyspace; nil otherwise.
-    func quotaRefusal(of command: Bytes, in keyspace: KeyspaceID) -> Refusal? {
+    func quotaRefusal(of command: Bytes, in keyspace: KeyspaceID, by caller: Caller) -> Refusal? {
         guard let refusal = quotas.refusal(in: keyspace) else { return nil }
         var reader = ByteReader(command)
         guard let operation = (try? Command(from: &reader))?.operation else { return nil }
+        let isSteward = [Verb.write, .export].allSatisfy {
+            caller.rights.allows($0, from: Bytes(), to: nil, in: keyspace)
+        }
         return switch QuotaReserve.need(of: operation) {
         case .nothing: nil
-        case .reserve: quotas.hasReserve(in: keyspace) ? nil : refusal
+        case .reserve: isSteward && quotas.hasReserve(in: keyspace) ? nil : refusal
         case .quota: refusal
         }
     }
@@ -163,6 +196,8 @@ extension RequestBody {
         // Reads cost as much as in the turn of their tablet (``PendingRead/cost``).
         case .getMany(let keys, _, _): extra = max(0, keys.count - 1)
         case .scan(let scan): extra = max(0, scan.limit) / 16
+        case .watch: return isPlanted(.sideRequestsUnbounded) ? nil : 1
+        case .backup: return isPlanted(.sideRequestsUnbounded) ? nil : 32
         default: return nil
         }
         return min(AdmissionTicket.costMax, 1 + extra)

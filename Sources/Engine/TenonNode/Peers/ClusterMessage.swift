@@ -43,6 +43,7 @@ package enum ClusterMessage: Sendable {
     ///
     /// `newest` is the number of the newest configuration in the replica's log. If this
     /// configuration is not committed there, the question also goes to the other members.
+    /// A replica with lost entries names ``Generation/last``, and asks all nodes (Rule R5).
     case askMembership(TabletID, ReplicaID, newest: Generation)
 
     /// To the directory's leader: the sender's ``Locality``, which differs from the directory's
@@ -55,6 +56,11 @@ package enum ClusterMessage: Sendable {
     case quotaUse(QuotaUse)
     /// To the directory's leader: the load of the sender's tablets. Needs ``LogicVersion/aging``.
     case load(LoadReport)
+    /// To all nodes: the sender has little space. Needs ``LogicVersion/combining``.
+    case disk(DiskReport)
+    /// To the directory's leader: the sender leaves by this version of the directory, and has no
+    /// working replica. Needs ``LogicVersion/combining``.
+    case vacated(knowing: Timestamp)
 
     /// From the directory's leader to the nodes of a tablet's replicas: split the tablet.
     case splitTablet(TabletSplit)
@@ -63,6 +69,7 @@ package enum ClusterMessage: Sendable {
     case requestSplit(SplitRequest)
     indirect case merge(MergeMessage)
     case mergeBan(MergeBan)
+    case comparison(ComparisonMessage)
     case access(AccessMessage)
     case backupKeys(BackupKeyMessage)
     /// To the directory's leader: the sender's data folder names this logic version (Rule U1).
@@ -119,6 +126,8 @@ extension ClusterMessage {
         case .askMembership(let tablet, let replica, let newest):
             encode(10, tablet, replica, to: &writer)
             writer.identifier(newest)
+        case .disk(let report): encode(20, report.encode(to:), to: &writer)
+        case .vacated(let version): encode(21, { $0.identifier(version) }, to: &writer)
         case .load(let report): encode(70, report.encode(to:), to: &writer)
         case .quotaUse(let use): encode(90, use.encode(to:), to: &writer)
         case .otherAddresses(let list): encode(71, { $0.list(list) }, to: &writer)
@@ -127,6 +136,7 @@ extension ClusterMessage {
             writer.lengthPrefixed(text)
         case .merge(let message): encode(42, message.encode(to:), to: &writer)
         case .mergeBan(let ban): encode(43, ban.encode(to:), to: &writer)
+        case .comparison(let message): encode(110, message.encode(to:), to: &writer)
         case .splitTablet(let split): encode(40, split.encode(to:), to: &writer)
         case .requestSplit(let request):
             writer.uint8(41)
@@ -175,15 +185,7 @@ extension ClusterMessage {
             tablets.reserveCapacity(count)
             for _ in 0..<count { tablets.append(try TabletDescriptor(from: &reader)) }
             self = .report(tablets, knowing: version)
-        case 5:
-            let tablet = try reader.identifier(TabletID.self)
-            let target = try [Member](from: &reader)
-            let learners = try [Member](from: &reader)
-            let acknowledgement = try Acknowledgement(from: &reader)
-            guard acknowledgement.fits(voters: target.count) else {
-                throw .malformed("sites that are not those of the voters")
-            }
-            self = .setMembers(tablet, target: target, learners: learners, acknowledgement)
+        case 5: self = try Self.target(from: &reader)
         case 6:
             let tablet = try reader.identifier(TabletID.self)
             self = .setLeader(tablet, try reader.identifier(NodeID.self))
@@ -205,6 +207,8 @@ extension ClusterMessage {
                 kind == 8
                 ? .removeReplica(tablet, replica, provedBy: configuration)
                 : .askMembership(tablet, replica, newest: configuration)
+        case 20: self = .disk(try DiskReport(from: &reader))
+        case 21: self = .vacated(knowing: try reader.identifier(Timestamp.self))
         case 70: self = .load(try LoadReport(from: &reader))
         case 71: self = .otherAddresses(try reader.list("list", atMost: Limits.addressesMax - 1))
         case 90: self = .quotaUse(try QuotaUse(from: &reader))
@@ -213,6 +217,7 @@ extension ClusterMessage {
                 try reader.lengthPrefixedText("locality", atMost: Limits.localityBytesMax))
         case 42: self = .merge(try MergeMessage(from: &reader))
         case 43: self = .mergeBan(try MergeBan(from: &reader))
+        case 110: self = .comparison(try ComparisonMessage(from: &reader))
         case 40: self = .splitTablet(try TabletSplit(from: &reader))
         case 41:
             self = .requestSplit(
@@ -226,5 +231,16 @@ extension ClusterMessage {
         case 95: self = .backupKeys(try BackupKeyMessage(from: &reader))
         default: throw .unknownKind(field: "cluster message", value: UInt64(kind))
         }
+    }
+
+    private static func target(from reader: inout ByteReader) throws(DecodingError) -> Self {
+        let tablet = try reader.identifier(TabletID.self)
+        let target = try [Member](from: &reader)
+        let learners = try [Member](from: &reader)
+        let acknowledgement = try Acknowledgement(from: &reader)
+        guard acknowledgement.fits(voters: target.count) else {
+            throw .malformed("sites that are not those of the voters")
+        }
+        return .setMembers(tablet, target: target, learners: learners, acknowledgement)
     }
 }

@@ -192,11 +192,12 @@ struct PeerLinks {
         precondition(bytes >= 0, "\(bytes) unwritten bytes for node \(node)")
         guard let place = index(of: node) else { return false }
         links[place].unwrittenBytes = bytes
-        return hasRoomForWaiting(links[place])
+        return hasRoomForWaiting(at: place)
     }
 
-    private func hasRoomForWaiting(_ link: Link) -> Bool {
-        !link.waiting.isEmpty && (!link.isUp || link.freeBytes >= PeerLinks.linkBytesMax / 2)
+    private func hasRoomForWaiting(at place: Int) -> Bool {
+        !links[place].waiting.isEmpty
+            && (!links[place].isUp || links[place].freeBytes >= PeerLinks.linkBytesMax / 2)
     }
 
     mutating func wait(_ tablet: TabletID, for node: NodeID) {
@@ -211,7 +212,7 @@ struct PeerLinks {
     /// Removes and returns the tablets that have waited longest for links that now have space.
     mutating func takeResumed() -> [TabletID] {
         var resumed: [TabletID] = []
-        for place in links.indices where hasRoomForWaiting(links[place]) {
+        for place in links.indices where hasRoomForWaiting(at: place) {
             for _ in 0..<PeerLinks.resumedPerTurn {
                 guard let tablet = links[place].waiting.takeFirst() else { break }
                 resumed.append(tablet)
@@ -222,7 +223,7 @@ struct PeerLinks {
 
     /// Whether tablets can continue on links that now have space, so that another turn should
     /// follow at once.
-    var canResume: Bool { links.contains(where: hasRoomForWaiting) }
+    var canResume: Bool { links.indices.contains { hasRoomForWaiting(at: $0) } }
 
     /// Lets the time of all windows pass.
     func beat(now: Instant, wallTime: WallTime) {

@@ -205,6 +205,7 @@ extension Node {
 
     private func compareContent(of tablet: Tablet) {
         guard let round = digests.contentRound(of: tablet) else { return }
+        digests.run?.note(round.verdict, of: tablet.id)
         act(on: round, of: "content digest", tablet)
     }
 }

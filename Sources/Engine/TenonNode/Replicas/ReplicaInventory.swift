@@ -100,6 +100,7 @@ struct ReplicaInventory {
             && record.replica >= lowestAllowed[record.tablet] ?? .none
     }
 
+    var isOpeningAny: Bool { !opening.isEmpty }
     func isOpening(_ tablet: TabletID) -> Bool { opening[tablet] != nil }
     func isRemoving(_ tablet: TabletID) -> Bool { removing[tablet] != nil }
 

@@ -127,6 +127,7 @@ struct ReplicaOpening: @unchecked Sendable {
         settings.electionTimeoutMin = configuration.timers.electionMin
         settings.electionTimeoutMax = configuration.timers.electionMax
         settings.stallBound = configuration.timers.stallBound
+        if configuration.isThrifty { settings.spareDelay = Raft.Configuration.usualSpareDelay }
         settings.replayBytesMax = configuration.retainedLogBytes / 8
         var restored = try restored(record, recovered, opened.machine, note)
         restored.hasPromisedNothing = hasPromisedNothing

@@ -97,6 +97,7 @@ extension Node {
             }
             let isLate = now.since(transfer.lastProgress) > patience
             if isLate && !transfer.isWriting { abandon(key, "its sender went silent") }
+            writeNext(key)
         case .installing where transfer.manifest.files.isEmpty: installMetadata(key, now: now)
         case .installing: install(key, now: now)
         }
@@ -104,11 +105,13 @@ extension Node {
 
     private func writeNext(_ key: SnapshotKey) {
         guard let place = snapshots.incomingPlace(key), !snapshots.incoming[place].isWriting,
+            snapshots.pace.allowsWrite,
             !snapshots.incoming[place].waiting.isEmpty, let tablet = tablets.peek(key.tablet)
         else { return }
         let transfer = snapshots.incoming[place]
         let chunk = snapshots.incoming[place].waiting.removeFirst()
         snapshots.incoming[place].isWriting = true
+        snapshots.incoming[place].chunkBytes = chunk.bytes.count
         let fileSystem = opening.fileSystem
         let directory = tablet.store.directory
         let manifest = transfer.manifest
@@ -139,6 +142,7 @@ extension Node {
         }
         snapshots.incoming[place].receiver = receiver
         snapshots.incoming[place].written += 1
+        snapshots.pace.wrote(snapshots.incoming[place].chunkBytes, now: now)
         snapshots.incoming[place].lastProgress = now
         tell(key, .received, chunk: snapshots.incoming[place].written)
         if receiver.isComplete {

@@ -28,21 +28,23 @@ struct SnapshotTransfers {
 
     private var requests = Requests()
 
-    /// Time without new transfers to a node after a transfer has failed. A node with a full disk
-    /// refuses every transfer, and each attempt costs a checkpoint and a flush.
+    /// Time without a new attempt after a transfer has failed. Each attempt costs a checkpoint and
+    /// a flush.
     private static let pauseAfterFailure = TimeSpan.seconds(2)
-    /// The nodes that get no new transfer for now, each with the end of its pause.
-    private var pauses: [(peer: NodeID, end: Instant)] = []
+    /// The recent failures, each with the end of its pause.
+    private var pauses: [(key: SnapshotKey, end: Instant)] = []
 
-    /// Notes that a transfer to `peer` has failed.
-    mutating func failed(to peer: NodeID, now: Instant) {
-        pauses.removeAll { $0.peer == peer || $0.end <= now }
-        pauses.append((peer, now + SnapshotTransfers.pauseAfterFailure))
+    /// Notes that a transfer has failed.
+    mutating func failed(_ key: SnapshotKey, now: Instant) {
+        pauses.removeAll { $0.key.peer == key.peer && $0.key.tablet == key.tablet || $0.end <= now }
+        pauses.append((key, now + SnapshotTransfers.pauseAfterFailure))
     }
 
-    /// Whether a transfer to `peer` failed a short time ago, so that no other transfer may begin.
-    func isPaused(to peer: NodeID, now: Instant) -> Bool {
-        pauses.contains { $0.peer == peer && now < $0.end }
+    /// Whether a transfer must wait after a failure. If two tablets have failed, all tablets wait,
+    /// because the peer's disk may be full.
+    func isPaused(_ tablet: TabletID, to peer: NodeID, now: Instant) -> Bool {
+        let recent = pauses.filter { $0.key.peer == peer && now < $0.end }
+        return recent.count > 1 || recent.first?.key.tablet == tablet
     }
 
     mutating func take(_ output: TabletOutput, of tablet: TabletID) {
@@ -100,7 +102,8 @@ extension Node {
         let hasWay = peers[peer]?.isBulkUp ?? false
         if !hasWay { reached(.snapshotWaitsForLink) }
         if hasWay { yieldCutTransfer() }
-        guard hasWay, !snapshots.isPaused(to: peer, now: now), hasRoomForSnapshot(to: peer)
+        guard hasWay, !snapshots.isPaused(tablet.id, to: peer, now: now),
+            hasRoomForSnapshot(to: peer)
         else { return tablet.raft.snapshotFailed(to: follower) }
         // The number contains the boot number, so a late answer from an earlier boot matches no
         // transfer.
@@ -146,6 +149,7 @@ extension Node {
         else { return }
         for id in snapshots.reservedStores { tablets.schedule(id)?.storeWork.endReservation() }
         snapshots.reservedStores = []
+        snapshots.pace.endPauses(now: now)
         for key in snapshots.outgoing.map(\.key) { continueSending(key, now: now) }
         for key in snapshots.incoming.map(\.key) { continueReceiving(key, now: now) }
         holdTrims()
@@ -201,7 +205,7 @@ extension Node {
         }
         switch transfer.phase {
         case .checkpoint: startCheckpoint(transfer, of: tablet, now: now)
-        case .sending: loadNext(key, now: now)
+        case .sending: loadNext(key)
         case .over: break
         }
     }
@@ -244,17 +248,19 @@ extension Node {
         let first = SnapshotMessage.begin(manifest, keys: records ?? [])
         snapshots.outgoing[place].begin(reader, opening: first, now: now)
         if snapshots.outgoing[place].line == .open { sendBulk(first, key) }
-        loadNext(key, now: now)
+        loadNext(key)
     }
 
-    private func loadNext(_ key: SnapshotKey, now: Instant) {
-        guard snapshots.pace.allowsChunk(now: now), let place = snapshots.outgoingPlace(key),
+    private func loadNext(_ key: SnapshotKey) {
+        guard snapshots.pace.allowsSend, let place = snapshots.outgoingPlace(key),
             let reader = snapshots.outgoing[place].reader,
             let position = snapshots.outgoing[place].takeLoad()
         else { return }
+        let bytes = snapshots.outgoing[place].sizeOfLoad(
+            wanted: snapshots.pace.chunkBytes(roundTrip: heartbeats.roundTrips[key.peer]))
         start(.snapshotSend(key), lane: .bulk) {
             do throws(StoreError) {
-                let (chunk, next) = try reader.chunk(at: position)
+                let (chunk, next) = try reader.chunk(at: position, bytesMax: bytes)
                 return .snapshotChunk(chunk, next: next)
             } catch {
                 return .storeFailure(error)
@@ -273,10 +279,10 @@ extension Node {
         case .snapshotChunk(let chunk, let next):
             let number = snapshots.outgoing[place].didLoad(next: next)
             guard case .sending = snapshots.outgoing[place].phase else { return }
-            guard let number else { return loadNext(key, now: now) }
+            guard let number else { return loadNext(key) }
             sendBulk(.chunk(number: number, chunk), key)
-            snapshots.pace.sent(chunk, now: now)
-            loadNext(key, now: now)
+            snapshots.pace.sent(chunk.bytes.count, now: now)
+            loadNext(key)
         default:
             notice(
                 .warning, .snapshotSendFailed, tablet: key.tablet,
@@ -290,13 +296,14 @@ extension Node {
                 reached(.snapshotSourceDamaged)
                 with(tablet) { tablet.rebuild(because: "\(error)", into: &$0) }
             }
-            snapshots.failed(to: key.peer, now: now)
+            snapshots.failed(key, now: now)
             giveUp(key, tablet)
         }
     }
 
     private func sendBulk(_ message: SnapshotMessage, _ key: SnapshotKey) {
-        var writer = ByteWriter(capacity: SnapshotChunk.bytesMax + 256)
+        let bytes = if case .chunk(_, let chunk) = message { chunk.bytes.count } else { 0 }
+        var writer = ByteWriter(capacity: bytes + 256)
         if let flow = peers.flow(of: key.peer, .bulk), flow.isPaced {
             message.encode(tablet: key.tablet, transfer: key.transfer, to: &writer)
             return flow.enqueue(Bytes(writer.take()), from: .snapshots)
@@ -318,7 +325,7 @@ extension Node {
             guard snapshots.outgoing[place].acknowledge(progress.chunk, now: now) else {
                 return giveUp(key, tablet)
             }
-            loadNext(key, now: now)
+            loadNext(key)
         case .installed:
             let transfer = snapshots.outgoing[place]
             if let index = transfer.index {
@@ -328,7 +335,7 @@ extension Node {
             counters.snapshotsSent += 1
             snapshots.outgoing[place].end()
         case .failed:
-            snapshots.failed(to: node, now: now)
+            snapshots.failed(key, now: now)
             giveUp(key, tablet)
         }
         wantTurn()

@@ -49,6 +49,8 @@ struct OutgoingSnapshot {
     private var opening: SnapshotMessage?
     /// The positions of the chunks that are loaded and not yet acknowledged.
     private var unacknowledged: [SnapshotPosition] = []
+    /// The bounds for the bytes of the chunks after the acknowledged chunks.
+    private var sizes: [Int] = []
     /// Whether the running job loads a chunk for a link that has broken.
     private var isLoadVoid = false
     private var wasCutSinceProgress = false
@@ -107,6 +109,14 @@ struct OutgoingSnapshot {
         return position
     }
 
+    /// Returns the bound for the bytes of the chunk that is being loaded. A chunk that is repeated
+    /// after a cut keeps its bound, because the receiver may have the first copy (Rule C11).
+    mutating func sizeOfLoad(wanted: Int) -> Int {
+        let place = Int(loaded - acknowledged)
+        if place == sizes.count { sizes.append(wanted) }
+        return sizes[place]
+    }
+
     /// Notes that a chunk was loaded, and returns its number. `next` is the position of the
     /// following chunk. Returns nil if the chunk must not be sent.
     mutating func didLoad(next: SnapshotPosition?) -> UInt64? {
@@ -133,6 +143,7 @@ struct OutgoingSnapshot {
     mutating func acknowledge(_ chunks: UInt64, now: Instant) -> Bool {
         if chunks > acknowledged, chunks <= loaded {
             unacknowledged.removeFirst(Int(chunks - acknowledged))
+            sizes = Array(sizes.dropFirst(Int(chunks - acknowledged)))
             (acknowledged, lastProgress, wasCutSinceProgress) = (chunks, now, line != .open)
         }
         guard line == .awaitingAnswer else { return true }
@@ -177,6 +188,8 @@ struct IncomingSnapshot {
     var waiting = FIFO<SnapshotChunk>()
     var written: UInt64 = 0
     var isWriting = false
+    /// The size of the chunk that was last given to a job.
+    var chunkBytes = 0
     var isInstallStarted = false
     var lastProgress: Instant
     /// Whether a link to the sender has broken since the last chunk.

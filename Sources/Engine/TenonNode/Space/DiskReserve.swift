@@ -16,6 +16,10 @@ struct DiskReserve {
     let space = MergeSpace()
     /// The reserve at the last measurement, in bytes.
     private(set) var bytes = 0
+    /// The free space above the reserve at the last measurement, in bytes.
+    private(set) var spareBytes = Int.max
+    /// The size of the largest replica at the last measurement, in bytes.
+    private(set) var largestStore = 0
     private let marginBytes: Int
     private var isMeasuring = false
     private var measuredAt: Instant?
@@ -47,6 +51,7 @@ struct DiskReserve {
         // Writes continue until the next measurement. After a shortage, they return only with some
         // space to spare, so that the leaders do not move back and forth.
         bytes = flushBytes + needs.largestTable + (isShort ? marginBytes / 2 : logBytes.growth)
+        (spareBytes, largestStore) = (max(0, freeBytes - bytes), needs.largestStore)
         space.update(
             freeBytes: freeBytes - needs.promised, flushBytes: flushBytes,
             isShort: freeBytes < bytes - needs.borrowed && !isPlanted(.fullLogPassesForWritten))

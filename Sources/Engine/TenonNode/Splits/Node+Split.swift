@@ -131,12 +131,14 @@ extension Node {
         splits.watched.insert(tablet.id)
         tablet.load = nil
         (splits.nextRound, members.nextRound) = (.zero, .zero)
+        schedule.wantRounds()
         wantTurn()
     }
 
     /// Lets the replica that a split has made take part in its first election at once.
     func newTabletOpened(_ id: TabletID, now: Instant) {
         splits.nextRound = .zero
+        schedule.wantRounds()
         guard let request = splits.earlyPreVotes.take(for: id) else { return }
         reached(.earlyPreVoteAnswered)
         step(request.message, from: request.sender, now: now)

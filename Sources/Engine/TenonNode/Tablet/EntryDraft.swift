@@ -1,11 +1,12 @@
 import TenonCore
 import TenonKV
 import TenonRaft
+import TenonWire
 
 /// The writes that a leader combines into its next log entry (Rule S6), and the keys that these
 /// writes read.
 ///
-/// - Invariant: the draft has one waiter for each command.
+/// - Invariant: the waiters stand for one request for each command.
 struct EntryDraft {
     /// The content of an entry that is about to be proposed.
     struct Content {
@@ -60,11 +61,29 @@ struct EntryDraft {
     mutating func append(
         _ command: Bytes, for waiter: RequestWaiter, checkedFor generation: Generation
     ) {
+        add(waiter, checkedFor: generation)
+        commands.append(command)
+    }
+
+    /// Whether the draft has space for all puts of a batch.
+    func accepts(_ batch: RequestBatch) -> Bool {
+        commands.count + batch.members.count <= Limits.entryCommandsMax
+            && commands.byteCount + batch.body.count <= Limits.entryBytesMax
+    }
+
+    /// Adds the puts of a batch that were checked against the key range of `generation`.
+    mutating func append(
+        _ batch: RequestBatch, for waiter: RequestWaiter, checkedFor generation: Generation
+    ) {
+        add(waiter, checkedFor: generation)
+        for member in batch.members { commands.append(batch.body[member.payload]) }
+    }
+
+    private mutating func add(_ waiter: RequestWaiter, checkedFor generation: Generation) {
         if commands.isEmpty { rangeGeneration = generation }
         if commands.isEmpty || waiter.rulesVersion < rulesVersion {
             rulesVersion = waiter.rulesVersion
         }
-        commands.append(command)
         waiters.append(waiter)
     }
 
@@ -78,8 +97,8 @@ struct EntryDraft {
     mutating func take(term: Term) -> Content {
         precondition(!commands.isEmpty, "an entry of term \(term) without commands")
         precondition(
-            waiters.count == commands.count,
-            "\(waiters.count) waiters for \(commands.count) commands")
+            waiters.requestCount == commands.count,
+            "\(waiters.requestCount) requests for \(commands.count) commands")
         let reads = FetchedAhead.Element(term: term, reads: exchange(&reads, with: ReadSet()))
         defer {
             commands = CommandBatchBuilder()

@@ -89,7 +89,7 @@ extension Tablet {
     ///
     /// If the store cannot write its files, waiting does not help. Writes then continue while the
     /// log has space (Rule L6).
-    private var mayWrite: Bool {
+    var mayWrite: Bool {
         // Only a flush frees memory, so writes wait for memory only during a flush.
         let hasMemory = !logShare.isMemoryFull || store.canFreeze
         let hasStore = store.mayWrite(after: pending.acceptedBytes + raft.unappliedBytes)
@@ -104,6 +104,10 @@ extension Tablet {
             return answer(write.waiter, .refusal(notServing), into: &output)
         }
         if Command.isDelete(write.command) || pending.held.isEmpty && mayWrite {
+            return pass(write, into: &output)
+        }
+        // A transaction can be large, so it waits as long as waiting helps.
+        if raft.logSpace != .here, Command.isTransactionWithoutValues(write.command) {
             return pass(write, into: &output)
         }
         if let wait = pending.held.excessiveWait(now: write.waiter.arrivedAt) {

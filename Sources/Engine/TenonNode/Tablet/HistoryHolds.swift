@@ -59,6 +59,12 @@ struct HistoryHolds {
     /// The holds of this replica's clients. The key is the digest of the next page's token, or the
     /// version itself if a client has asked for the hold (``renew(_:for:now:)``).
     private var own: [UInt64: Hold] = [:]
+    /// No own hold ends before this time.
+    private var firstEnd = Instant.zero
+    /// The key of the own hold with the oldest version; nil if it must be searched again.
+    private var oldestKey: UInt64?
+    /// The number of holds that these searches have visited.
+    private(set) var visits = 0
     /// The oldest hold of each other replica, by its node.
     private var others: [NodeID: Hold] = [:]
     /// Holds that other nodes have passed on, because this replica was new, had restarted or was a
@@ -84,12 +90,16 @@ struct HistoryHolds {
         _ version: Timestamp, after token: Bytes?, next: Bytes?, to owner: ConnectionID? = nil,
         now: Instant
     ) {
+        let oldest = oldestKey.flatMap { own[$0]?.version }
         if let token { release(HistoryHolds.key(of: token)) }
-        own = own.filter { $0.value.until > now }
+        removeExpired(now: now)
         guard let next, !isPlanted(.historyNotHeld) else { return }
         let key = HistoryHolds.key(of: next)
         guard own[key] != nil || own.count < HistoryHolds.countMax else { return }
         reached(.historyHeldForScan)
+        noteHold(of: version, under: key)
+        // The oldest scan has a new key after each page.
+        if oldestKey == nil, version == oldest { oldestKey = key }
         own[key] = Hold(
             version: version, count: (own[key]?.count ?? 0) + 1,
             until: now + HistoryHolds.patience, owners: (own[key]?.owners ?? Owners()).adding(owner)
@@ -100,8 +110,9 @@ struct HistoryHolds {
     /// tablets.
     mutating func renew(_ version: Timestamp, for owner: ConnectionID? = nil, now: Instant) {
         guard !isPlanted(.historyNotHeld) else { return }
-        own = own.filter { $0.value.until > now }
+        removeExpired(now: now)
         guard own[version.rawValue] != nil || own.count < HistoryHolds.countMax else { return }
+        noteHold(of: version, under: version.rawValue)
         own[version.rawValue] = Hold(
             version: version, count: 1, until: now + HistoryHolds.patience,
             owners: (own[version.rawValue]?.owners ?? Owners()).adding(owner))
@@ -114,6 +125,19 @@ struct HistoryHolds {
             if hold.version == version { hold.owners = hold.owners.removing(owner) }
             return hold.owners.isEmpty ? nil : hold
         }
+    }
+
+    private mutating func removeExpired(now: Instant) {
+        guard firstEnd <= now else { return }
+        own = own.filter { $0.value.until > now }
+        // Tidy: a minimum does not depend on the order.
+        firstEnd = own.values.map(\.until).min() ?? now
+    }
+
+    /// Keeps ``oldestKey`` right, before a hold is stored.
+    private mutating func noteHold(of version: Timestamp, under key: UInt64) {
+        guard let oldest = oldestKey.flatMap({ own[$0] }) else { return oldestKey = nil }
+        if version < oldest.version { oldestKey = key }
     }
 
     private static func key(of token: Bytes) -> UInt64 {
@@ -197,7 +221,13 @@ struct HistoryHolds {
     /// Returns the oldest own hold if a message to the other replicas is due; nil otherwise. Zero
     /// means that this replica has no hold any more.
     mutating func takeWord(now: Instant) -> Timestamp? {
-        let oldest = oldestOwn(now: now)
+        removeExpired(now: now)
+        if oldestKey.flatMap({ own[$0] }) == nil {
+            visits += own.count
+            // Tidy: only the version of the hold has an effect.
+            oldestKey = own.min { $0.value.version < $1.value.version }?.key
+        }
+        let oldest = oldestKey.flatMap { own[$0]?.version } ?? .zero
         let isRenewed = oldest != .zero && now.since(toldAt) >= HistoryHolds.wordInterval
         guard oldest != told || isRenewed else { return nil }
         told = oldest
@@ -224,7 +254,7 @@ extension Node {
 
     /// Tells the holds to the members of a new configuration, which may include a new replica.
     func tellHistoryHoldsToNewMembers(of tablet: Tablet, now: Instant) {
-        let generation = tablet.raft.membership.number
+        let generation = tablet.raft.membershipNumber
         guard tablet.history.holds.knownToMembers != generation else { return }
         tablet.history.holds.knownToMembers = generation
         guard !tablet.history.holds.isEmpty else { return }

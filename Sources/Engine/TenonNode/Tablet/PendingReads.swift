@@ -8,6 +8,8 @@ struct PendingRead {
     enum Question {
         case get(Bytes, at: Timestamp?)
         case lifetime(Bytes)
+        /// The gets of ``RequestWaiter/members``, with the body of their batch.
+        case batch(Bytes)
         case getMany([Bytes], at: Timestamp?)
         /// Indirect, because a scan request is three times as large as the other cases.
         indirect case scan(ScanRequest)
@@ -26,6 +28,8 @@ struct PendingRead {
     var confirmation = TimeSpan.zero
     /// The blocks that were loaded for the read; nil if no block was missing.
     var blocks: PinnedBlocks?
+    /// The progress of a large `getMany`; nil for other reads.
+    var slices: SlicedRead?
     /// An entry that must be applied before the read is served, in addition to the confirmed read
     /// index; zero if there is none. For a read at a future version, this entry moves the tablet's
     /// clock past the version (Rule S8).
@@ -48,7 +52,7 @@ struct PendingRead {
     var version: Timestamp? {
         switch question {
         case .get(_, let at), .getMany(_, let at): at
-        case .lifetime: nil
+        case .lifetime, .batch: nil
         case .scan(let request): request.at
         case .watch(let request): request.reaching
         case .backup(let request): request.subject == .present ? nil : request.through
@@ -67,7 +71,7 @@ struct PendingRead {
     var needsLoop: Bool {
         switch question {
         case .watch, .backup: true
-        case .get, .getMany, .lifetime, .scan: false
+        case .get, .getMany, .lifetime, .scan, .batch: false
         }
     }
 
@@ -76,6 +80,7 @@ struct PendingRead {
         switch question {
         case .get, .watch: 1
         case .lifetime: 2
+        case .batch: waiter.count
         case .backup(let request): request.subject == .present ? 1 : 64
         case .getMany(let keys, _): keys.count
         // Each neighbouring key costs a fraction of a look-up.
@@ -258,7 +263,7 @@ struct PendingReads {
         awaitingConfirmation = []
         awaitingIndex = []
         awaitingBlocks = [:]
-        return all + takeLocked { _ in true } + watches.waiting.take { _ in true }
+        return all + takeLocked { _ in true } + watches.waiting.removeAll()
             + watches.removeLagging()
     }
 
@@ -277,6 +282,6 @@ struct PendingReads {
             if let read = awaitingBlocks.removeValue(forKey: number) { expired.append(read) }
         }
         return expired + takeLocked { $0.deadline < now }
-            + watches.waiting.take { $0.deadline < now }
+            + watches.waiting.take(dueAt: now) { $0.deadline < now }
     }
 }

@@ -9,7 +9,7 @@ struct ReplicaDigests {
     private var question: (index: LogIndex, from: NodeID)?
     /// The last entry at which this leader has asked the other replicas for their digests.
     private var lastAsked = LogIndex.zero
-    /// The digest of the tablet's content, which `tenon verify` requests.
+    /// The digest of the tablet's content, for `tenon verify` and the scheduled comparison.
     var content = ContentDigest()
 
     /// Notes the digest of the log up to an applied entry.
@@ -96,6 +96,28 @@ struct ContentDigest {
     /// Whether blocks for the scan are being read.
     private var isWaiting = false
     private var scannedVersion = Timestamp.zero
+    /// The start of the last scan, and whether the scan pauses between its pages.
+    private var start: (at: Instant, isSlow: Bool)?
+    /// The end of the present pause of a slow scan.
+    private(set) var pauseEnd: Instant?
+
+    /// The tagged field of a request for a slow scan: tag 0xC0, without a value.
+    static let slowMark: Bytes = [0xC0, 0, 0, 0, 0]
+    /// The pause after each page, which allows 10 MiB/s.
+    private static let pause = TimeSpan.milliseconds(25)
+    /// The time after which a scan no longer pauses, because it delays the removal of garbage.
+    private static let slowTimeMax = TimeSpan.seconds(600)
+    /// The time in which `tenon verify` collects the digests.
+    private static let collectionTime = TimeSpan.seconds(60)
+
+    var isScanning: Bool { scan != nil }
+    /// Whether the last scan has reached its end.
+    var isComplete: Bool { scan == nil && start != nil && version == scannedVersion }
+
+    /// Whether `tenon verify` may still need the last scan.
+    func servesOperator(now: Instant) -> Bool {
+        start.map { !$0.isSlow && (isScanning || now < $0.at + Self.collectionTime) } ?? false
+    }
 
     enum Step {
         /// These blocks must be read first; see ``add(_:)``.
@@ -107,7 +129,10 @@ struct ContentDigest {
     }
 
     /// Starts a scan at `version`, and drops the scan under way.
-    mutating func begin(at version: Timestamp, over machine: StateMachine) {
+    mutating func begin(
+        at version: Timestamp, over machine: StateMachine, isSlow: Bool, now: Instant
+    ) {
+        (start, pauseEnd) = ((now, isSlow), nil)
         scannedVersion = version
         scan = ContentDigestScan(of: machine, interval: machine.bounds, at: version)
         blocks = PinnedBlocks()
@@ -116,7 +141,7 @@ struct ContentDigest {
 
     /// Drops the scan under way. The next request for a digest begins a new scan.
     mutating func giveUp() {
-        scan = nil
+        (scan, pauseEnd) = (nil, nil)
         blocks = PinnedBlocks()
     }
 
@@ -129,8 +154,9 @@ struct ContentDigest {
     }
 
     /// Adds the next page to the digest.
-    mutating func step(_ machine: StateMachine) -> Step {
-        guard var scan, !isWaiting else { return .idle }
+    mutating func step(_ machine: StateMachine, now: Instant) -> Step {
+        guard var scan, !isWaiting, now >= pauseEnd ?? .zero else { return .idle }
+        pauseEnd = nil
         switch scan.step(machine, blocks: blocks) {
         case .needs(let read):
             isWaiting = true
@@ -139,7 +165,9 @@ struct ContentDigest {
         case .more:
             blocks = PinnedBlocks()
             self.scan = scan
-            return .more
+            guard let start, start.isSlow, now < start.at + Self.slowTimeMax else { return .more }
+            pauseEnd = now + Self.pause
+            return .idle
         case .done(let digest):
             self.digest = digest.value
             version = scannedVersion

@@ -150,8 +150,11 @@ extension Tablet {
             var commands = try CommandBatch(payload: entry.payload).commandReaders()
             guard let bytes = try commands.next() else { return }
             var reader = ByteReader(bytes)
-            guard try Command(from: &reader).operation == .contentDigest else { return }
-            digests.content.begin(at: machine.closedVersion(in: machine.bounds), over: machine)
+            let command = try Command(from: &reader)
+            guard command.operation == .contentDigest else { return }
+            digests.content.begin(
+                at: machine.closedVersion(in: machine.bounds), over: machine,
+                isSlow: command.taggedFields == ContentDigest.slowMark, now: times.lastTurn)
         } catch {
             preconditionFailure("an entry that was applied cannot be read: \(error)")
         }
@@ -163,13 +166,13 @@ extension Tablet {
     ) {
         precondition(
             proposal.index == entry.index && proposal.term == entry.term
-                && proposal.waiters.count == outcomes.count,
+                && proposal.waiters.requestCount == outcomes.count,
             "entry \(entry.index) of term \(entry.term) with \(outcomes.count) outcomes for "
                 + "proposal \(proposal.index) of term \(proposal.term) with "
-                + "\(proposal.waiters.count) waiters")
+                + "\(proposal.waiters.requestCount) requests")
         // Command i of the entry has the version base + i. The version of the last command is the
         // state machine's last version.
-        var version = machine.lastVersion.rawValue + 1 - UInt64(outcomes.count)
+        let base = machine.lastVersion.rawValue + 1 - UInt64(outcomes.count)
         let meter = proposal.waiters[0].meter
         if let deferred = output.deferred {
             deferred.add(proposal.times, first: proposal.waiters[0])
@@ -177,25 +180,41 @@ extension Tablet {
             meter.applied(proposal.times, first: proposal.waiters[0])
         }
         var commands: [Bytes] = []
+        if machine.hasCrowdedSessions {
+            commands = entry.commands
+            for (command, waiter) in zip(commands, proposal.waiters.flatMap(\.singles)) {
+                sessionShares.applied(command, of: waiter.principal, machine, now: times.lastTurn)
+            }
+        }
         // The meter does not count the slow requests of a worker until the worker has ended.
         var detailsLeft = RequestMeter.slowPerRoundMax
-        for place in outcomes.indices {
-            defer { version += 1 }
+        var place = 0
+        func answerNext(_ waiter: RequestWaiter) {
+            defer { place += 1 }
             if case .notRun(.locked) = outcomes[place] {
                 if commands.isEmpty { commands = entry.commands }
-                retry(commands[place], for: proposal.waiters[place], into: &output)
-                continue
+                return retry(commands[place], for: waiter, into: &output)
             }
-            let point = ReadPoint(tablet: id, version: Timestamp(version))
+            let point = ReadPoint(tablet: id, version: Timestamp(base + UInt64(place)))
             let result = Answer(outcomes[place], at: point)
-            guard detailsLeft > 0, meter.wantsDetails(of: proposal.waiters[place]) else {
-                answer(proposal.waiters[place], result, into: &output)
-                continue
+            guard detailsLeft > 0, meter.wantsDetails(of: waiter) else {
+                return answer(waiter, result, into: &output)
             }
             detailsLeft -= 1
-            var waiter = proposal.waiters[place]
+            var waiter = waiter
             waiter.explain(command: place, of: entry, proposal.times)
             answer(waiter, result, into: &output)
+        }
+        for waiter in proposal.waiters {
+            let first = Timestamp(base + UInt64(place))
+            if !waiter.isBatch {
+                answerNext(waiter)
+            } else if let common = commonAnswer(to: waiter, outcomes[place...], first: first) {
+                answer(waiter, common, into: &output)
+                place += waiter.count
+            } else {
+                for single in waiter.singles { answerNext(single) }
+            }
         }
     }
 }

@@ -27,16 +27,26 @@ struct ExpirySearch {
     var lastOlderEntry = LogPosition.zero
     /// Whether the keyspace is under a legal hold, by the access rules of ``rulesVersion``.
     private(set) var isHeld = false
-    private(set) var rulesVersion = Timestamp.zero
+    private(set) var rulesVersion: Timestamp?
 
     /// Takes the node's access rules (Rule H1).
-    mutating func follow(_ rules: AccessRules, in keyspace: KeyspaceID) {
-        isHeld = !rules.safeguards[keyspace].holds.isEmpty && !isPlanted(.heldValuesExpire)
-        rulesVersion = rules.version
+    mutating func follow(_ copy: RulesCopy, in keyspace: KeyspaceID) {
+        isHeld =
+            copy.safeguards(of: keyspace)?.holds.isEmpty == false && !isPlanted(.heldValuesExpire)
+        rulesVersion = copy.rules.version
     }
 }
 
 extension Tablet {
+    /// Whether the node's access rules are new enough to show each confirmed hold.
+    var knowsHolds: Bool {
+        expiry.rulesVersion.map { accepts(rulesVersion: $0) } ?? false
+            || isPlanted(.expiryIgnoresRulesFloor)
+    }
+
+    /// Whether a legal hold keeps the replaced values (Rule H1).
+    var keepsAllHistory: Bool { expiry.isHeld && !isPlanted(.heldHistoryEnds) }
+
     /// The time of the next search for expired values; nil if no search is needed, or if an event
     /// will start it.
     var expiryDeadline: Instant? {
@@ -105,10 +115,7 @@ extension Tablet {
     ///
     /// - Returns: nil if nothing was proposed, also if newer rules may have a hold.
     func proposeExpiry(of expiries: [Expiry]) -> LogIndex? {
-        guard
-            accepts(rulesVersion: expiry.rulesVersion)
-                || isPlanted(.expiryIgnoresRulesFloor)
-        else { return nil }
+        guard knowsHolds else { return nil }
         return proposeUpkeep(
             [.expire(expiries)], above: .zero, terms: LifeCycleTerms(isHeld: expiry.isHeld))
     }

@@ -115,7 +115,9 @@ extension Tablet {
             let learners = (coming + staying).inOrder
             if membership.learners != learners {
                 try raft.changeMembers(voters: membership.incoming, learners: learners, now: now)
-            } else {
+            } else if acknowledgement.rule == membership.acknowledgement.rule
+                || raft.canCommit(by: acknowledgement, among: voters)
+            {
                 try raft.changeMembers(
                     voters: voters, learners: staying, acknowledgement: acknowledgement, now: now)
             }

@@ -121,14 +121,14 @@ extension Tablet {
             return reads.awaitLocks(read)
         }
         guard let age = checkAge(of: read, into: &output),
-            let found = lookUp(read, age: age, into: &output)
+            let found = lookUp(&read, age: age, into: &output)
         else { return }
         if let deferred = output.deferred { return deferred.add(found, for: read) }
         finish(&read, with: found, framed: nil, into: &output)
     }
 
-    /// Returns the answer to a read, or its missing blocks; nil for a watch, which ends by itself.
-    private func lookUp(_ read: PendingRead, age: ReadAge, into output: inout TabletOutput)
+    /// Returns the answer to a read, or its missing blocks; nil if the read ends by itself.
+    private func lookUp(_ read: inout PendingRead, age: ReadAge, into output: inout TabletOutput)
         -> StoreRead<Answer>?
     {
         let (blocks, chosen) = (read.blocks ?? noBlocks, read.lockWait?.version)
@@ -137,12 +137,8 @@ extension Tablet {
             return Tablet.makeAnswer(machine.get(key, at: at ?? chosen, blocks: blocks)) {
                 .value($0.value, at: ReadPoint(tablet: self.id, version: $0.at, age: age))
             }
-        case .getMany(let keys, let at):
-            // The keys share a bound for the blocks that the loop decodes. `noBlocks` counts none.
-            let blocks = read.blocks ?? PinnedBlocks()
-            return Tablet.makeAnswer(machine.getMany(keys, at: at ?? chosen, blocks: blocks)) {
-                .values($0.values, at: ReadPoint(tablet: self.id, version: $0.at, age: age))
-            }
+        case .getMany(let keys, let at): return lookUp(keys, at: at ?? chosen, for: &read, age: age)
+        case .batch(let body): return lookUpBatch(&read, keysIn: body).map { .ready($0) }
         case .lifetime(let key): return lookUpLifetime(of: key, blocks, age: age)
         case .watch(let request):
             serve(request, of: read, into: &output)
@@ -175,6 +171,29 @@ extension Tablet {
         } catch {
             rebuild(because: "\(error)", into: &output)
             return .ready(.refusal(notServing))
+        }
+    }
+
+    private func lookUp(
+        _ keys: [Bytes], at version: Timestamp?, for read: inout PendingRead, age: ReadAge
+    ) -> StoreRead<Answer> {
+        // The keys share a bound for the blocks that the loop decodes. `noBlocks` counts none.
+        let blocks = read.blocks ?? PinnedBlocks()
+        func point(_ version: Timestamp) -> ReadPoint {
+            .init(tablet: id, version: version, age: age)
+        }
+        // A held read has lost its slices, and could lose them again and again.
+        // Stale data would age between the slices, beyond the age that the answer states.
+        if keys.count > SlicedRead.keysMax, !read.wasHeld, age == .newest || read.isConfirmed {
+            let slices =
+                read.slices ?? SlicedRead(pinnedBytesMax: store.configuration.scanPinnedBytesMax)
+            (read.slices, read.blocks) = (slices, blocks)
+            let found = slices.step(
+                keys, at: version, in: machine, blocks: blocks, makePoint: point)
+            if let found { return found }
+        }
+        return Tablet.makeAnswer(machine.getMany(keys, at: version, blocks: blocks)) {
+            .values($0.values, at: point($0.at))
         }
     }
 
@@ -223,7 +242,7 @@ extension Tablet {
             answer(read.waiter, result, framed: frame, into: &output)
         case .needs(let blockRead):
             // The pinned blocks count with their size after decompression.
-            let bytes = (read.blocks?.bytes ?? 0) + blockRead.bytes
+            let bytes = max(read.blocks?.bytes ?? 0, read.slices?.bytes ?? 0) + blockRead.bytes
             read.waiter.connection.countLoading(upTo: bytes, for: &read.waiter)
             read.waiter.beginFetch()
             let number = reads.awaitBlocks(read)

@@ -87,9 +87,14 @@ extension Tablet {
         output.tickets.append((id, .persisted(ticket)))
     }
 
+    private static let readQueueFull = Refusal(
+        .overloaded, "too many reads wait for the other replicas: try again later",
+        retryAfterMilliseconds: 20)
+
     private func reject(_ token: ReadToken, into output: inout TabletOutput) {
+        let refusal = raft.role == .leader && problem == nil ? Tablet.readQueueFull : notServing
         for read in reads.removeReads(for: token) {
-            answer(read.waiter, .refusal(notServing), into: &output)
+            answer(read.waiter, .refusal(refusal), into: &output)
         }
     }
 

@@ -30,13 +30,15 @@ extension Tablet {
         figures.status.space = space(stored.garbage)
         let sessions = machine.sessionCounts
         figures.replicaMemoryBytes =
-            stored.pinnedBytes + (reads.watches.recent?.bytes ?? 0) + sessions.bytes
-            + sessions.clients * Tablet.sessionClientBytes
+            stored.pinnedBytes + reads.watches.bytes + sessions.bytes
+            + sessions.clients * Tablet.sessionClientBytes + Tablet.restingBytes
         return figures
     }
 
     /// The estimated memory of a client in the table of sessions, without its outcomes.
     private static let sessionClientBytes = 128
+    /// The memory of a replica without data, in bytes.
+    private static let restingBytes = 24 << 10
 
     private func space(_ garbage: GarbageFigures) -> ReplicaSpace {
         var space = ReplicaSpace()
@@ -48,7 +50,10 @@ extension Tablet {
         if servesAsLeader, let time = times.agreed,
             history.isBehind(machine.historyFloor, last: machine.lastVersion)
         {
-            space.holder = history.holder(vote: machine.oldestVote, at: time, now: times.lastTurn)
+            space.holder =
+                keepsAllHistory
+                ? HistoryHolder(.hold, at: machine.historyFloor)
+                : history.holder(vote: machine.oldestVote, at: time, now: times.lastTurn)
         }
         return space
     }

@@ -86,7 +86,10 @@ extension Tablet {
     ) {
         store.noteProgress(of: job)
         switch progress {
-        case .more: run(job, into: &output)
+        case .more:
+            // A snapshot waits, and will replace the output of a compaction.
+            if storeWork.isReserved { store.cancel(job) }
+            run(job, into: &output)
         case .needsManifest:
             store.queueForManifest(job)
             startStoreWork(now: now, into: &output)

@@ -26,6 +26,7 @@ extension Tablet {
         let round = times.lastUpkeep + Tablet.upkeepInterval
         if check <= horizon, hasWaiting { due = min(due, check) }
         if let idle = reads.watches.idleDeadline { due = min(due, idle) }
+        if let idle = reads.watches.maps.deadline { due = min(due, idle) }
         if round <= horizon, hasLeaderUpkeep { due = min(due, round) }
         return due
     }
@@ -48,6 +49,7 @@ extension Tablet {
         guard problem == nil else { return true }
         return servesAsLeader
             && (history.isBehind(machine.historyFloor, last: machine.lastVersion)
+                && !keepsAllHistory
                 || digests.isComparisonDue(applied: machine.appliedIndex))
     }
 
@@ -62,6 +64,7 @@ extension Tablet {
         var due = upkeepDeadline(horizon: horizon)
         if needsTicks, !awaitsElection { due = min(due, raft.nextDeadline) }
         if let round = transactionDeadline { due = min(due, round) }
+        if let page = digests.content.pauseEnd, page > times.lastTurn { due = min(due, page) }
         if let search = expiryDeadline { due = min(due, search) }
         if let question = contacts.nextQuestion { due = min(due, question) }
         if let retry = storeWork.retryDeadline(after: times.lastTurn) { due = min(due, retry) }
@@ -74,6 +77,14 @@ extension Tablet {
             || (!pending.draft.isEmpty && servesAsLeader && times.agreed != nil
                 && split.proposed == nil)
             || (!applying.isPaused && reads.hasServable(applied: machine.appliedIndex))
+    }
+
+    /// Whether this is an awake leader for which a copy of an entry on one more disk has made no
+    /// work. Its next heartbeat brings a visit in any case.
+    var onlyAwaitsCopies: Bool {
+        raft.role == .leader && !raft.isResting && !hasWork && applying.isEmpty
+            && pending.gate.isEmpty && pending.held.isEmpty && !trimmer.isHeldForFollowers
+            && !isFlushDue
     }
 
     /// Refuses requests that have waited too long, and starts the next slice of the scrubber.
@@ -109,6 +120,7 @@ extension Tablet {
 
     private func raiseHistoryFloor(at time: WallTime) {
         guard machine.merge.plan == nil, times.lastTurn >= history.pausedUntil else { return }
+        guard knowsHolds, !keepsAllHistory else { return }
         let seamed = machine.merge.seams.floorMax(
             forMergesAfter: Timestamp(time).earlier(by: history.retention ?? .zero))
         let held = max(
@@ -133,7 +145,7 @@ extension Tablet {
     /// Digests the next page of the tablet's content, if a digest is under way.
     func continueContentDigest(into output: inout TabletOutput) {
         guard !applying.isPaused, problem == nil else { return }
-        switch digests.content.step(machine) {
+        switch digests.content.step(machine, now: times.lastTurn) {
         case .needs(let read):
             output.jobs.append((.digestBlocks, .read, BackgroundJob.loading(read)))
         case .more: output.wantsTurn = true

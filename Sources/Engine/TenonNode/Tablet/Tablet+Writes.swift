@@ -167,12 +167,18 @@ extension Tablet {
 
     /// Does the same for commands that are encoded already.
     func proposeUpkeep(encoded commands: [Bytes], above version: Timestamp) -> LogIndex? {
-        guard servesAsLeader, let agreed = times.agreed else { return nil }
-        let before = clock
         var batch = CommandBatchBuilder(logicVersion: proposalLogic)
         for command in commands { batch.append(command) }
+        return proposeUpkeep(batch: batch, above: version)
+    }
+
+    /// Does the same for a batch with the version ``proposalLogic``.
+    func proposeUpkeep(batch: consuming CommandBatchBuilder, above version: Timestamp) -> LogIndex?
+    {
+        guard servesAsLeader, let agreed = times.agreed else { return nil }
+        let before = clock
         clock.observe(version)
-        let base = clock.reserve(commands.count, at: agreed)
+        let base = clock.reserve(batch.count, at: agreed)
         do {
             return try raft.propose(.commands, batch.finish(base: base))
         } catch {

@@ -35,6 +35,7 @@ final class Tablet {
     var proposals = ProposalQueue()
     var reads = PendingReads()
     var transactions = TransactionWork()
+    var sessionShares = SessionShares()
     /// The output of this turn's requests, which the node takes when the turn ends.
     var requestOutput = TabletOutput()
     /// An empty set of blocks, for reads that have loaded none.
@@ -134,7 +135,7 @@ final class Tablet {
     /// Returns the node of a replica: from the members, or else from the replica's last message. A
     /// new replica does not know the members yet, but must answer its leader.
     func node(of replica: ReplicaID) -> NodeID? {
-        raft.membership.node(of: replica) ?? contacts.node(of: replica)
+        raft.node(of: replica) ?? contacts.node(of: replica)
     }
 
     // MARK: Health
@@ -202,6 +203,8 @@ struct LogShare {
     var memoryBytes = 0
     /// Whether the node's ``WriteMemory`` is full, and this tablet has a large part of it.
     var isMemoryFull = false
+    /// The time of the next write that may pass while the node exceeds its memory budget.
+    var nextWriteOverBudget = Instant.zero
 }
 
 /// Settings from the directory that this replica follows.

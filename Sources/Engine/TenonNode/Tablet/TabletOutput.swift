@@ -80,6 +80,8 @@ enum TabletJob: Sendable, Hashable {
 struct RequestWaiter {
     var connection: ClientConnection
     var request: RequestID
+    /// The requests of a batch that share this waiter; nil for a single request.
+    var members: [RequestBatch.Member]?
     /// Bytes of the request, which count towards the client's bound until the answer.
     var requestBytes: Int32 = 0
     /// Bytes of the blocks that are loaded to answer the request.

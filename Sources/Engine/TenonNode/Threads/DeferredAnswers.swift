@@ -55,7 +55,7 @@ final class DeferredAnswers {
 
     /// Returns the place of the answer's frame; nil if the loop may still replace the answer.
     private func encode(_ answer: Answer, to waiter: RequestWaiter) -> Range<Int>? {
-        guard waiter.followUp == nil else { return nil }
+        guard waiter.followUp == nil, !waiter.isBatch else { return nil }
         let start = frames.count
         let excess = frames.frameIfFits(.answer, id: waiter.request) { answer.encode(to: &$0) }
         return excess == nil ? start..<frames.count : nil

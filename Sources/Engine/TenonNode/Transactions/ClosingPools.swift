@@ -8,6 +8,8 @@ import TenonKV
 struct ClosingPools {
     private var pools: [Bytes: (since: Timestamp, closedAt: Instant)] = [:]
 
+    var isEmpty: Bool { pools.isEmpty }
+
     mutating func close(_ pool: SharedPool, of key: Bytes, now: Instant) {
         if pools[key]?.since != pool.since { pools[key.compacted()] = (pool.since, now) }
     }

@@ -11,6 +11,8 @@ struct DueValues {
 
     private var expiries: [Bytes: Expiry] = [:]
 
+    var isEmpty: Bool { expiries.isEmpty }
+
     mutating func add(_ met: [Expiry]) {
         // Tidy: a sum has no order.
         var bytes = expiries.keys.reduce(0) { $0 + $1.count }

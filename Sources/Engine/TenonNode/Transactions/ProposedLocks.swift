@@ -30,16 +30,25 @@ struct ProposedLocks {
     ///
     /// - Parameter hasDraft: false if the remaining prepares were refused, or wait for the disk.
     mutating func release(through applied: LogIndex, hasDraft: Bool) -> Bool {
-        var ended = hasDraft ? [] : exchange(&drafted, with: [])
-        while let index = entries.first?.index, index <= applied {
-            ended += entries.removeFirst().requests
+        var (hasEnded, hadRanges) = (false, false)
+        while let ended = takeEnded(through: applied, hasDraft: hasDraft) {
+            hasEnded = true
+            for request in ended {
+                claims.removeKeys(of: request)
+                if request.hasRanges { hadRanges = true }
+            }
         }
-        for request in ended { claims.removeKeys(of: request) }
-        if ended.contains(where: \.hasRanges) {
+        if hadRanges {
             claims.removeAllRanges()
             let left = (0..<entries.count).flatMap { entries[$0].requests } + drafted
             for request in left { claims.addRanges(of: request) }
         }
-        return !ended.isEmpty
+        return hasEnded
+    }
+
+    private mutating func takeEnded(through applied: LogIndex, hasDraft: Bool) -> [LockRequest]? {
+        if !hasDraft, !drafted.isEmpty { return exchange(&drafted, with: []) }
+        guard let index = entries.first?.index, index <= applied else { return nil }
+        return entries.removeFirst().requests
     }
 }

@@ -66,6 +66,8 @@ extension Tablet {
         switch question {
         case .get(let key, _), .lifetime(let key): machine.lowestVote(writing: [key])
         case .getMany(let keys, _): machine.lowestVote(writing: keys)
+        // Each get with a locked key leaves its batch at the look-up.
+        case .batch: nil
         case .scan(let scan):
             machine.lowestVote(writingIn: KeyInterval(lower: scan.from, upper: scan.to))
         // A watch reports only closed versions, so it waits only if it must reach a version.
@@ -84,7 +86,7 @@ extension PendingRead {
         return switch question {
         case .get(let key, _), .lifetime(let key): key
         case .getMany(let keys, _): keys.count == 1 ? keys[0] : nil
-        case .scan, .watch, .backup: nil
+        case .scan, .watch, .backup, .batch: nil
         }
     }
 }

@@ -11,14 +11,34 @@ extension Tablet {
     /// The longest wait for a lock. A transaction holds its locks for up to three round trips.
     private var lockWaitMax: TimeSpan { LockQueue.waitMax + raft.roundTrips.longestLag * 3 }
 
+    /// The time for which a principal waits for the transactions of others (Rule Q6).
+    private var turnTime: TimeSpan { LockQueue.turnTime + raft.roundTrips.longestLag * 2 }
+
+    /// Notes that the node has refused a write, so that the other parts of its transaction need not
+    /// keep their locks.
+    func noteRefusal(of command: Bytes) {
+        var reader = ByteReader(command)
+        guard Command.isPrepare(command), !isPlanted(.refusedPartAwaited),
+            let session = (try? CommandHeader(from: &reader))?.session
+        else { return }
+        transactions.lead?.votes.note(partOf: TransactionID(session), isRefused: true)
+    }
+
+    /// Whether a transaction or a waiting write can hold a key.
+    var mayMeetLocks: Bool {
+        machine.hasOpenTransactions || !transactions.queue.isEmpty
+            || transactions.splitPause.until != nil || !transactions.proposed.isEmpty
+    }
+
     /// Accepts a checked write of a client, or keeps the write until its keys are free.
     func admit(_ write: ArrivingWrite, into output: inout TabletOutput) {
-        let mayWait =
-            machine.hasOpenTransactions || !transactions.queue.isEmpty
-            || transactions.splitPause.until != nil || !transactions.proposed.isEmpty
-            || Command.isPrepare(write.command)
+        let mayWait = mayMeetLocks || Command.isPrepare(write.command)
         guard mayWait, servesAsLeader else { return accept(write, into: &output) }
         let locked = LockedWrite(write)
+        if locked.header != nil {
+            transactions.queue.noteLocker(write.waiter.principal, now: write.waiter.arrivedAt)
+            transactions.lead?.votes.note(partOf: locked.seniority.id, isRefused: false)
+        }
         if let silent = silentParticipant(of: locked) {
             let text = "tablet \(silent) does not answer, and the transaction needs its vote"
             let refusal = Refusal(.locked, text, retryAfterMilliseconds: 200)
@@ -54,7 +74,7 @@ extension Tablet {
 
     private func silentParticipant(of locked: LockedWrite) -> TabletID? {
         guard let header = locked.header, let silent = transactions.lead?.votes.silent,
-            !machine.isPastVoting(for: header)
+            !silent.isEmpty, !machine.isPastVoting(for: header)
         else { return nil }
         return header.participants.first { silent.contains($0.tablet) }?.tablet
     }
@@ -68,6 +88,11 @@ extension Tablet {
     /// Returns the locks for which a write must wait, and the open transactions that will still
     /// hold them at the end of the log. Returns nil if the write may be proposed.
     private func obstacle(to locked: LockedWrite) -> (LockRequest, holders: [TransactionID])? {
+        if transactions.closing.isEmpty, transactions.due.isEmpty, machine.admits(locked.request),
+            !transactions.proposed.conflicts(with: locked.request), !isPaused(locked)
+        {
+            return nil
+        }
         let request = machine.awaitedLocks(of: locked.request) {
             transactions.closing.excludes($0, arrivedAt: locked.write.waiter.arrivedAt)
         }
@@ -116,6 +141,10 @@ extension Tablet {
             for id in holders {
                 let seniority = machine.age(of: id).map { Seniority(time: $0, id: id) }
                 if let seniority, locked.seniority < seniority { younger.insert(id) }
+                guard locked.hasTurn, let start = transactions.lead?.votes.start(of: id) else {
+                    continue
+                }
+                if times.lastTurn >= start + turnTime { younger.insert(id) }
             }
             return request
         }
@@ -139,6 +168,7 @@ extension Tablet {
                 || now + TurnSchedule.upkeepInterval >= $0.write.deadline
         }
         for write in late { answer(write.waiter, .refusal(Tablet.locked), into: &output) }
+        transactions.queue.giveTurns(after: turnTime, now: now)
     }
 
     static let locked = Refusal(.locked, "an open transaction locks a key of the write")

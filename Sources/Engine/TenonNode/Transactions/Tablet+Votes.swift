@@ -22,7 +22,7 @@ extension Tablet {
     private func followLeadership(now: Instant) {
         let term = servesAsLeader ? raft.term : nil
         guard transactions.lead?.term != term else { return }
-        transactions.ending = []
+        transactions.ending = SlotTable()
         transactions.proposed = ProposedLocks()
         transactions.closing = ClosingPools()
         transactions.due = DueValues()
@@ -40,10 +40,9 @@ extension Tablet {
         guard !machine.events.isEmpty else { return }
         var declined: Set<TransactionID> = []
         var hasEnded = false
+        let (leads, now) = (transactions.lead?.term == machine.appliedTerm, times.lastTurn)
         for event in machine.events {
-            if transactions.lead?.term == machine.appliedTerm {
-                transactions.lead?.votes.note(event, now: times.lastTurn)
-            }
+            if leads { transactions.lead?.votes.note(event, now: now) }
             switch event {
             case .voted: break
             case .declined(let header): declined.insert(header.id)
@@ -83,15 +82,17 @@ extension Tablet {
         while let steps = transactions.lead?.votes.takeSteps(notAfter: latest, countMax: countMax),
             !steps.isEmpty
         {
-            let highest = steps.compactMap(\.version).max()
-            guard proposeUpkeep(steps.map(Operation.step), above: highest ?? .zero) != nil else {
+            let highest = steps.lazy.compactMap(\.version).max()
+            var batch = CommandBatchBuilder(logicVersion: proposalLogic)
+            batch.append(steps: steps)
+            guard proposeUpkeep(batch: batch, above: highest ?? .zero) != nil else {
                 transactions.lead?.votes.putBack(steps)
                 return
             }
             if highest != nil { history.noteWrite(clock.last) }
             for step in steps {
                 switch step {
-                case .commit(let id, _), .abort(let id): transactions.ending.insert(id)
+                case .commit(let id, _), .abort(let id): transactions.ending.findOrAdd(id, ())
                 case .prepare, .refuse, .forget: continue
                 }
                 transactions.queue.locksChanged()

@@ -11,7 +11,7 @@ struct TransactionWork {
     var due = DueValues()
     /// The open transactions whose commit or abort is in the log, but not applied yet. A write that
     /// is proposed now finds their keys free.
-    var ending: Set<TransactionID> = []
+    var ending = SlotTable<TransactionID, Void>()
     var splitPause = SplitPause()
 
     /// Whether this replica leads, and has votes, waiting writes or a pause to look after.

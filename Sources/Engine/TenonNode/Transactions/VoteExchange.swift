@@ -33,9 +33,9 @@ struct VoteExchange {
         /// All votes so far.
         var votes: Decision
         /// The participants whose vote is missing. After the commit: that may lack the commit.
-        var missing: [TabletID]
+        var missing: ParticipantSet
         /// The participants that are known to have the commit.
-        var confirmed: [TabletID] = []
+        var confirmed: ParticipantSet = []
         var since: Instant
         var sentAt: Instant
         var repetition: UInt8 = 0
@@ -49,20 +49,20 @@ struct VoteExchange {
         var standing: TransactionMessage.Standing { isCommitted ? .committed(own) : .yes(own) }
 
         /// Takes the statement of another participant. Returns the step that it decides.
-        mutating func take(_ standing: TransactionMessage.Standing, from sender: TabletID)
+        mutating func take(_ standing: TransactionMessage.Standing, from sender: ParticipantSet)
             -> CommitStep?
         {
             switch (standing, isCommitted) {
-            case (.committed, true), (.gone, true): missing.removeAll { $0 == sender }
+            case (.committed, true), (.gone, true): missing.subtract(sender)
             case (.committed(let decision), false):
-                if !confirmed.contains(sender) { confirmed.append(sender) }
+                confirmed.formUnion(sender)
                 return decide(.commit(header.id, decision.joined(with: own)))
             case (.yes(let vote), false):
                 votes = votes.joined(with: vote)
                 return count(sender)
             case (.deleted, false):
                 if isPlanted(.lostVoteCountsAsNo) { return decide(.abort(header.id)) }
-                hasLostVote = hasLostVote || missing.contains(sender)
+                hasLostVote = hasLostVote || !missing.isDisjoint(with: sender)
                 return count(sender)
             case (.no, false): return decide(.abort(header.id))
             case (.yes, true), (.no, true), (.gone, false), (.deleted, true): break
@@ -70,8 +70,8 @@ struct VoteExchange {
             return nil
         }
 
-        private mutating func count(_ voter: TabletID) -> CommitStep? {
-            missing.removeAll { $0 == voter }
+        private mutating func count(_ voter: ParticipantSet) -> CommitStep? {
+            missing.subtract(voter)
             guard missing.isEmpty else { return nil }
             return decide(hasLostVote ? .abort(header.id) : .commit(header.id, votes))
         }
@@ -82,11 +82,13 @@ struct VoteExchange {
     }
 
     private let tablet: TabletID
-    private var entries: [TransactionID: Entry] = [:]
+    private var entries = SlotTable<TransactionID, Entry>()
     private var messages: [TransactionMessage] = []
     private var steps: [CommitStep] = []
     /// Transactions whose `refuse` is on its way to the log.
     private var refusing: Set<TransactionID> = []
+    /// Transactions whose part the node has refused lately. They get no second of patience.
+    private var turnedAway: Set<TransactionID> = []
     private var lastRound = Instant.zero
     private var nextForgetting = Instant.zero
     /// Participants that do not answer. New transactions with them would only lock further keys.
@@ -111,19 +113,20 @@ struct VoteExchange {
         case .voted(let header, let vote):
             if !refusing.isEmpty { refusing.remove(header.id) }
             let entry = makeEntry(header, vote, now: now)
-            entries[header.id] = entry
+            entries.remove(header.id)
+            entries.findOrAdd(header.id, entry)
             send(entry.standing, header, to: entry.missing, demand: .answer)
         case .committed(let header, let decision):
             var entry = makeEntry(header, decision, now: now)
             entry.isCommitted = true
             send(entry.standing, header, to: entry.missing, demand: .none)
-            let confirmed = entries[header.id]?.confirmed ?? []
-            entry.missing.removeAll(where: confirmed.contains)
-            entries[header.id] = entry
+            let slot = entries.findOrAdd(header.id, entry)
+            entry.missing.subtract(entries[slot].confirmed)
+            entries[slot] = entry
             if isPlanted(.commitForgottenEarly) { forget(header.id) }
         case .declined(let header), .aborted(let header):
             refusing.remove(header.id)
-            entries[header.id] = nil
+            entries.remove(header.id)
             send(.no, header, to: others(in: header), demand: .none)
         }
         if entries.isEmpty { silent = [] }
@@ -135,8 +138,8 @@ struct VoteExchange {
             sentAt: now)
     }
 
-    private func others(in header: TransactionHeader) -> [TabletID] {
-        header.participants.compactMap { $0.tablet == tablet ? nil : $0.tablet }
+    private func others(in header: TransactionHeader) -> ParticipantSet {
+        ParticipantSet(of: header) { $0 != tablet }
     }
 
     // MARK: Other participants
@@ -151,12 +154,13 @@ struct VoteExchange {
     ) {
         precondition(message.to == tablet, "a message for tablet \(message.to) reaches \(tablet)")
         if !silent.isEmpty { silent.remove(message.from) }
-        let known = entries.index(forKey: message.header.id)
-        if let known, entries.values[known].header.participants == message.header.participants {
-            if let step = entries.values[known].take(message.standing, from: message.from) {
+        let known = entries.slot(of: message.header.id)
+        if let known, entries[known].header.participants == message.header.participants {
+            let sender = ParticipantSet(of: message.header) { $0 == message.from }
+            if let step = entries[known].take(message.standing, from: sender) {
                 steps.append(step)
             }
-            let own = entries.values[known].standing
+            let own = entries[known].standing
             // A sender that has the commit does not need this tablet's vote.
             if case .committed = message.standing, case .yes = own { return }
             return answer(message, own)
@@ -164,6 +168,8 @@ struct VoteExchange {
         switch message.standing {
         case .yes where known != nil || isPastVoting(): answer(message, .no)
         case .yes where message.demand == .vote: refuse(message)
+        case .yes where message.repetition > 0 && turnedAway.contains(message.header.id):
+            refuse(message)
         // The tablet's own vote is not above the commit's version. So the tablet has applied its
         // vote, and has ended the transaction.
         case .committed(let decision) where lastVersion >= decision.version:
@@ -173,6 +179,15 @@ struct VoteExchange {
         }
     }
 
+    /// Notes whether the node has refused or accepted the part of a transaction (Rule Q6).
+    mutating func note(partOf id: TransactionID, isRefused: Bool) {
+        if turnedAway.count >= VoteExchange.messagesPerRoundMax { turnedAway = [] }
+        if isRefused { turnedAway.insert(id) } else if !turnedAway.isEmpty { turnedAway.remove(id) }
+    }
+
+    /// Returns the time since which a transaction is open under this leader.
+    func start(of id: TransactionID) -> Instant? { entries.slot(of: id).map { entries[$0].since } }
+
     private mutating func refuse(_ message: TransactionMessage) {
         if isPlanted(.refusedInMemory) { return answer(message, .no) }
         if refusing.insert(message.header.id).inserted { steps.append(.refuse(message.header)) }
@@ -181,11 +196,12 @@ struct VoteExchange {
     /// Demands the missing votes of an open transaction at once, because an older transaction waits
     /// for its locks. If the two wait for each other, this transaction gets a no vote.
     mutating func demandVotes(for id: TransactionID) {
-        guard var entry = entries[id], !entry.isCommitted, !entry.isDecided, !entry.isDemanded
-        else { return }
+        guard let slot = entries.slot(of: id) else { return }
+        var entry = entries[slot]
+        guard !entry.isCommitted, !entry.isDecided, !entry.isDemanded else { return }
         reached(.voteDemanded)
         entry.isDemanded = true
-        entries[id] = entry
+        entries[slot] = entry
         send(entry.standing, entry.header, to: entry.missing, demand: .vote)
     }
 
@@ -193,15 +209,16 @@ struct VoteExchange {
     {
         guard question.demand != .none else { return }
         send(
-            own, question.header, to: [question.from], demand: .none,
+            own, question.header, to: ParticipantSet(of: question.header) { $0 == question.from },
+            demand: .none,
             repetition: question.repetition)
     }
 
     private mutating func send(
         _ standing: TransactionMessage.Standing, _ header: TransactionHeader,
-        to receivers: [TabletID], demand: TransactionMessage.Demand, repetition: UInt8 = 0
+        to receivers: ParticipantSet, demand: TransactionMessage.Demand, repetition: UInt8 = 0
     ) {
-        for receiver in receivers {
+        receivers.forEachTablet(of: header) { receiver in
             messages.append(
                 TransactionMessage(
                     header: header, from: tablet, to: receiver, standing: standing, demand: demand,
@@ -221,14 +238,16 @@ struct VoteExchange {
         lastRound = now
         silent = []
         var due: [(sentAt: Instant, id: TransactionID)] = []
-        // Tidy: `due` is sorted below, and `silent` is a set.
-        for (id, entry) in entries where !entry.isDecided && !entry.missing.isEmpty {
+        for slot in entries.slots where !entries[slot].missing.isEmpty && !entries[slot].isDecided {
+            let entry = entries[slot]
             let isFast = entry.repetition < VoteExchange.fastRepetitions
             let interval = isFast ? VoteExchange.roundInterval : VoteExchange.patience
             if now.since(entry.sentAt) >= interval, now.since(entry.since) >= lag * 3 {
-                due.append((entry.sentAt, id))
+                due.append((entry.sentAt, entry.header.id))
             }
-            if !isFast, !entry.isCommitted { silent.formUnion(entry.missing) }
+            if !isFast, !entry.isCommitted {
+                entry.missing.forEachTablet(of: entry.header) { silent.insert($0) }
+            }
         }
         for (_, id) in due.sorted(by: <) where messages.count < VoteExchange.messagesPerRoundMax {
             repeatMessage(of: id, now: now, patience: VoteExchange.patience + lag * 4)
@@ -242,26 +261,28 @@ struct VoteExchange {
 
     /// Forgets the commits that all other participants have.
     mutating func forgetConfirmed() {
-        // Tidy: the result is sorted.
-        let confirmed = entries.compactMap { $1.isCommitted && $1.missing.isEmpty ? $0 : nil }
+        let confirmed = entries.slots.compactMap {
+            entries[$0].isCommitted && entries[$0].missing.isEmpty ? entries.key(at: $0) : nil
+        }
         for id in confirmed.sorted() { forget(id) }
     }
 
     private mutating func repeatMessage(of id: TransactionID, now: Instant, patience: TimeSpan) {
-        guard var entry = entries[id] else { return }
+        guard let slot = entries.slot(of: id) else { return }
+        var entry = entries[slot]
         if now.since(entry.since) >= patience, !isPlanted(.deadClientAwaited) {
             entry.isDemanded = true
         }
         entry.sentAt = now
         entry.repetition = entry.repetition == .max ? Self.fastRepetitions : entry.repetition + 1
-        entries[id] = entry
+        entries[slot] = entry
         send(
             entry.standing, entry.header, to: entry.missing,
             demand: entry.isDemanded ? .vote : .answer, repetition: entry.repetition)
     }
 
     private mutating func forget(_ id: TransactionID) {
-        entries[id] = nil
+        entries.remove(id)
         steps.append(.forget(id))
     }
 
@@ -288,6 +309,28 @@ struct VoteExchange {
 
     /// Takes back steps that could not be proposed.
     mutating func putBack(_ unproposed: [CommitStep]) { steps = unproposed + steps }
+}
+
+/// Some participants of a transaction, with one bit for each place in its header.
+private struct ParticipantSet: OptionSet {
+    var rawValue: UInt64
+
+    init(rawValue: UInt64) { self.rawValue = rawValue }
+
+    init(of header: TransactionHeader, where isMember: (TabletID) -> Bool) {
+        let count = header.participants.count
+        precondition(count <= UInt64.bitWidth, "a set of \(count) participants")
+        rawValue = 0
+        for place in 0..<count where isMember(header.participants[place].tablet) {
+            rawValue |= 1 << place
+        }
+    }
+
+    func forEachTablet(of header: TransactionHeader, _ body: (TabletID) -> Void) {
+        for place in header.participants.indices where rawValue & (1 << place) != 0 {
+            body(header.participants[place].tablet)
+        }
+    }
 }
 
 extension CommitStep {

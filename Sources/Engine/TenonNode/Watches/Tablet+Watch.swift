@@ -36,7 +36,8 @@ extension Tablet {
         guard batch.changes.isEmpty, !batch.isCut, request.mayWait else {
             return answer(read.waiter, .changes(batch), into: &output)
         }
-        let waiting = read.advanced(to: batch.through)
+        var waiting = read.advanced(to: batch.through)
+        waiting.waiter.leaveWindow()
         if closed < machine.lastVersion { return reads.awaitLocks(waiting) }
         reads.watches.waiting.add(waiting, for: interval)
     }
@@ -72,15 +73,16 @@ extension Tablet {
         }
         func isDue(_ read: PendingRead) -> Bool {
             guard case .watch(let request) = read.question, request.mayWait else { return false }
-            return now >= read.waiter.arrivedAt + waitMax
-                || now + TurnSchedule.upkeepInterval * 2 >= read.deadline
+            return now >= read.endOfWait(atMost: waitMax)
         }
+        reads.watches.waiting.waitMax = waitMax
         if !applying.isPaused {
-            for read in reads.watches.waiting.take(where: isDue) {
+            for read in reads.watches.waiting.take(dueAt: now, where: isDue) {
                 wake(read.withoutWait, unchangedThrough: machine.lastVersion)
             }
         }
         for read in reads.takeLocked(where: isDue) { reads.enqueue(read.withoutWait.woken) }
+        reads.watches.maps.removeIdle(now: now)
         guard let idle = reads.watches.idleDeadline, now >= idle else { return }
         restartWatches()
     }
@@ -89,7 +91,8 @@ extension Tablet {
     /// replica has changes that it has never applied.
     func restartWatches() {
         reads.watches.recent = nil
-        let all = reads.watches.waiting.take { _ in true } + reads.watches.removeLagging()
+        reads.watches.maps = BacklogMaps()
+        let all = reads.watches.waiting.removeAll() + reads.watches.removeLagging()
         for read in all { reads.enqueue(read) }
     }
 
@@ -115,7 +118,9 @@ extension Tablet {
             case .more:
                 catchUp.blocks = PinnedBlocks()
                 reads.watches.catchUp = catchUp
-            case .done(let batch): finish(catchUp.read, with: batch, into: &output)
+            case .done(let batch):
+                reads.watches.maps.keep(catchUp.scan.map, now: times.lastTurn)
+                finish(catchUp.read, with: batch, into: &output)
             case .historyGone(let floor):
                 let refusal = Refusal(ReadError.historyGone(floor: floor))
                 answer(catchUp.read.waiter, .refusal(refusal), into: &output)
@@ -126,7 +131,7 @@ extension Tablet {
 
     private func beginCatchUp(into output: inout TabletOutput) {
         while reads.watches.catchUp == nil, !reads.watches.behind.isEmpty {
-            let read = reads.watches.behind.removeFirst()
+            let read = reads.watches.takeNextBehind()
             guard case .watch(let request) = read.question else { continue }
             guard read.deadline >= times.lastTurn, read.waiter.connection.isOpen else {
                 answer(read.waiter, .refusal(Tablet.readExpired), into: &output)
@@ -140,7 +145,8 @@ extension Tablet {
             }
             reached(.watchReadsStore)
             let scan = ChangeScan(
-                of: machine, interval: request.interval, after: after, through: closed)
+                of: machine, interval: request.interval, after: after, through: closed,
+                guide: reads.watches.maps.takeGuide(for: request.interval, after: after))
             reads.watches.catchUp = WatchWork.CatchUp(read: read, scan: scan)
         }
     }

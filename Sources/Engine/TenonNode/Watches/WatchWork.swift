@@ -33,8 +33,14 @@ struct WatchWork {
     var recentBytesMax = WatchWork.tabletBytesMax
     /// The scan under way. A tablet runs one scan at a time, because each scan takes megabytes.
     var catchUp: CatchUp?
+    var maps = BacklogMaps()
     /// Requests that wait for their scan.
     var behind = FIFO<PendingRead>()
+    /// The principals that have had their turn in this round over ``behind``.
+    private var served: [String] = []
+    /// The bounds of the search for the next principal, and of a round (Rule S9).
+    private static let searchMax = 2_048
+    private static let roundMax = 8
     /// The number of recent changes that requests have visited.
     var visits = 0
     private var lastRequest = Instant.zero
@@ -48,8 +54,27 @@ struct WatchWork {
     /// The time at which the recent changes are dropped; nil if there are none.
     var idleDeadline: Instant? { recent == nil ? nil : lastRequest + WatchWork.idleMax }
 
+    /// The memory of the recent changes and the maps.
+    var bytes: Int { (recent?.bytes ?? 0) + maps.bytes }
+
     /// Removes and returns the requests that read the store, or wait to do so.
     mutating func removeLagging() -> [PendingRead] {
         (exchange(&catchUp, with: nil).map { [$0.read] } ?? []) + behind.removeAll()
+    }
+}
+
+extension WatchWork {
+    /// Removes the next request of ``behind``, in which principals take turns (Rule Q6).
+    mutating func takeNextBehind() -> PendingRead {
+        let other = (0..<min(behind.count, Self.searchMax)).first {
+            !served.contains(behind[$0].waiter.principal)
+        }
+        if other == nil || served.count == Self.roundMax { served = [] }
+        let next = other ?? 0
+        let read = behind[next]
+        for place in (0..<next).reversed() { behind[place + 1] = behind[place] }
+        _ = behind.removeFirst()
+        served.append(read.waiter.principal)
+        return read
     }
 }

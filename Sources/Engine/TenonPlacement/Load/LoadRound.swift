@@ -74,7 +74,7 @@ struct LoadRound {
     /// Returns the nodes that the policy prefers as much as the best voter of a tablet.
     private mutating func possibleLeaders(of tablet: Placement.Tablet) -> [Int] {
         let view = planner.view(of: tablet)
-        let able = planner.ableToTake.filter { planner.nodes[$0].mayLead }
+        let able = planner.ableToTake.filter { planner.nodes[$0].mayLead && view.admits($0) }
         if isPlanted(.loadIgnoresPolicy) { return able }
         let best = planner.places(tablet.voters).filter(able.contains).map(view.rank).min()
         return able.filter { view.rank(of: $0) == best }
@@ -127,7 +127,10 @@ struct LoadRound {
         func appeal(_ node: Int) -> Int {
             (rates[from] - rates[node]) * (voters.contains(node) ? 4 : 3)
         }
-        let idle = peers.filter { isUneven(from, $0) && history.takesLoad(planner.nodes[$0].id) }
+        let idle = peers.filter {
+            isUneven(from, $0) && history.takesLoad(planner.nodes[$0].id)
+                && planner.nodes[$0].health.takesLoad
+        }
         for to in idle.sorted(by: { appeal($0) > appeal($1) }) {
             let leaving = voters.contains(to) ? nil : voterToReplace(in: tablet, by: to)
             guard voters.contains(to) || leaving != nil else { continue }

@@ -17,7 +17,8 @@ extension Raft {
     /// Changes the members of the group to `voters` and `learners`.
     ///
     /// A new voter must be a learner that has caught up. A new voter with an empty log could leave
-    /// the group without a majority until the log is complete.
+    /// the group without a majority until the log is complete. For the same reason, a voter
+    /// leaves only if enough of the others have caught up.
     ///
     /// - Parameters:
     ///   - voters: the new voters, in rising order of replica, not empty.
@@ -57,7 +58,19 @@ extension Raft {
         } catch {
             throw .malformed(error)
         }
+        if voters != current.incoming, let lagging = awaitedVoter(of: next) {
+            throw .notCaughtUp(lagging)
+        }
         do { return try proposeMembership(next) } catch { throw .proposal(error) }
+    }
+
+    /// Returns a lagging voter for which all writes would wait under `next`; nil if there is none.
+    private func awaitedVoter(of next: Membership) -> ReplicaID? {
+        guard hasCommittedInTerm else { return nil }
+        let lagging = leadership.progress.filter {
+            next.incoming.contains($0.member) && $0.match < commit && !isKeepingUp($0)
+        }.map(\.replica)
+        return next.canCommit { !lagging.contains($0) } ? nil : lagging.first
     }
 
     /// Proposes the current members again, as a configuration with the next number.
@@ -72,6 +85,31 @@ extension Raft {
         guard role == .leader else { throw .proposal(.notLeader(hint: leader)) }
         guard !membership.isJoint else { throw .proposal(.configurationUnderWay) }
         do { _ = try proposeMembership(restated) } catch { throw .proposal(error) }
+    }
+
+    /// Drops the acknowledgement rules, by a configuration that a plain majority commits (Rule C13).
+    /// Does nothing if the group has reached `number`, so a late call cannot lift a restored rule.
+    ///
+    /// All voters stay, so this entry changes no majority, and need not wait for earlier changes.
+    package mutating func liftAcknowledgement(as number: Generation, now: Instant) {
+        advanceClock(to: now)
+        guard role == .leader, leadership.transfer == nil, !leadership.isMuted,
+            membership.number < number || isPlanted(.liftRepeated) && membership.number > number,
+            let lifted = try? Membership(
+                incoming: membership.incoming, outgoing: membership.outgoing,
+                learners: membership.learners, number: number)
+        else { return }
+        if membership.acknowledgement != .majority { reached(.acknowledgementLifted) }
+        _ = appendAsLeader(.configuration, lifted.encoded(), lifted)
+        checkInvariants()
+    }
+
+    /// Whether the voters that have caught up can commit by `acknowledgement`. A stricter rule
+    /// would otherwise stop all writes until a second site has caught up.
+    package func canCommit(by acknowledgement: Acknowledgement, among voters: [Member]) -> Bool {
+        let next = try? Membership(incoming: voters, acknowledgement: acknowledgement)
+        let current = voters.filter { $0.replica == configuration.replica || isCaughtUp($0) }
+        return next?.canCommit(current.map(\.replica).contains) ?? false
     }
 
     /// Whether `member` has every entry on disk or in flight, and has the configuration in force on
@@ -116,10 +154,12 @@ extension Raft {
         }
     }
 
+    /// Under steady writes, a relayed voter never has the last entry. The transfer stops the
+    /// proposals, so the committed entries are enough to begin it.
     private mutating func handOverToIncomingVoter() {
         let candidates = leadership.progress.filter { progress in
-            membership.incoming.contains(progress.member) && canTakeOver(progress)
-                && !progress.isLogFull
+            membership.incoming.contains(progress.member) && !progress.isLogFull
+                && canTakeOver(progress, ifRelayedThrough: commit)
         }
         guard let best = bestSuccessor(among: candidates) else { return }
         reached(.leaderThatGoesHandsOver)

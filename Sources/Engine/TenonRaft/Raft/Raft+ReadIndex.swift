@@ -59,7 +59,9 @@ extension Raft {
             guard let position = leadership.position(of: voter) else { return 0 }
             return leadership.progress[position].answeredRound
         }
-        for (read, index) in leadership.reads.takeConfirmed(through: round) {
+        let confirmed = leadership.reads.takeConfirmed(through: round)
+        if !confirmed.isEmpty { noteSpareFollowers(ofRound: round) }
+        for (read, index) in confirmed {
             switch read {
             case .local(let token):
                 output.confirmedReads.append(ConfirmedRead(token: token, index: index))
@@ -73,6 +75,7 @@ extension Raft {
         guard role == .leader, leadership.position(of: follower) != nil else {
             return send(.readAnswer(batch: batch, index: nil), to: follower)
         }
+        supplySpareFollowers()
         if let index = leaseIndex {
             return send(.readAnswer(batch: batch, index: index), to: follower)
         }
@@ -182,9 +185,12 @@ struct ReadQueue: Sendable {
 
     /// Removes the reads of all rounds through `number`, and returns each read with its read index.
     mutating func takeConfirmed(through number: UInt64) -> [(Read, LogIndex)] {
-        let done = rounds.prefix { $0.number <= number }
-        let confirmed = done.flatMap { round in round.reads.map { ($0, round.index) } }
-        rounds.removeFirst(done.count)
+        let done = rounds.firstIndex { $0.number > number } ?? rounds.count
+        var confirmed: [(Read, LogIndex)] = []
+        for place in 0..<done {
+            for read in rounds[place].reads { confirmed.append((read, rounds[place].index)) }
+        }
+        rounds.removeFirst(done)
         count -= confirmed.count
         return confirmed
     }

@@ -15,8 +15,8 @@ extension Raft {
     package mutating func takeReady() -> Ready {
         if role == .leader {
             leaveJointConfiguration()
-            if isReadRoundDue { broadcastHeartbeat() }
-            replicate()
+            if isReadRoundDue { startReadRound() }
+            replicate(omittingSpare: pauseSpareFollowers())
         } else {
             requestGatheredReads()
             answerAppends()
@@ -101,6 +101,7 @@ extension Raft {
 
     /// Sends the messages whose ticket is complete. Drops messages of earlier terms.
     mutating func releaseHeldMessages() {
+        guard !output.held.isEmpty else { return }
         let free = output.held.prefix { $0.ticket <= writes.lastPersisted }
         output.messages += free.lazy.map(\.message).filter { $0.term == term }
         output.held.removeFirst(free.count)

@@ -7,6 +7,12 @@ extension Raft {
         isPlanted(.configurationActiveOnApply) ? history.membership(at: applied) : history.active
     }
 
+    /// The number of ``membership``, without a copy of its lists.
+    package var membershipNumber: Generation { membership.number }
+
+    /// Returns the node of a member, without a copy of ``membership``; nil for other replicas.
+    package func node(of replica: ReplicaID) -> NodeID? { membership.node(of: replica) }
+
     /// The newest configuration in the log, for the simulator's checks. Planted faults do not
     /// change this value.
     package var membershipInLog: Membership { history.active }
@@ -49,6 +55,7 @@ extension Raft {
         _ kind: EntryKind, _ payload: [UInt8], _ membership: Membership? = nil
     ) -> LogIndex {
         if kind != .noop { becomeBusy() }
+        countForThrift(kind, bytes: payload.count)
         let index = log.lastIndex.next
         log.append(Entry(index: index, term: term, kind: kind, payload: payload))
         leadership.uncommittedBytes += payload.count
@@ -76,10 +83,16 @@ extension Raft {
 
     /// Sends each follower the entries that it lacks, as far as the windows allow. A leader that
     /// has stopped its heartbeats sends nothing, because an append counts as a heartbeat.
-    mutating func replicate() {
+    mutating func replicate(omittingSpare: Bool = false) {
         output.isReplicationDue = false
+        if !omittingSpare { leadership.entryThrift.endPause() }
         guard !leadership.isMuted else { return }
-        for position in leadership.progress.indices { replicate(to: position) }
+        for position in leadership.progress.indices {
+            if omittingSpare, leadership.progress[position].canWait { continue }
+            replicate(to: position)
+            leadership.progress[position].wasCurrent =
+                leadership.progress[position].next > log.lastIndex
+        }
     }
 
     private mutating func replicate(to position: Int) {
@@ -105,7 +118,7 @@ extension Raft {
     }
 
     /// Starts a heartbeat round, which also confirms the waiting reads.
-    mutating func broadcastHeartbeat() {
+    mutating func broadcastHeartbeat(omittingSpare: Bool = false) {
         leadership.heartbeatDeadline = clock + configuration.heartbeatInterval
         guard !leadership.isMuted else { return }
         leadership.lastRound += 1
@@ -114,7 +127,7 @@ extension Raft {
         }
         let closed = closeRound()
         noteHeldInTwoSites()
-        for progress in leadership.progress {
+        for progress in leadership.progress where !(omittingSpare && progress.isSpareForReads) {
             let heartbeat = RaftMessage.Heartbeat(
                 round: leadership.lastRound, sentAt: clock, wallTime: wallTime,
                 commit: min(progress.match, commit), sentThrough: progress.sentThrough,
@@ -202,6 +215,10 @@ extension Raft {
             let position = leadership.position(of: follower)
         else { return }
         accept(match, at: position)
+        // Most acknowledgements that commit nothing leave the leader without work.
+        if !isSupplied(leadership.progress[position]) || !history.isPlain {
+            output.isReplicationDue = true
+        }
     }
 
     mutating func receiveRejected(
@@ -226,12 +243,12 @@ extension Raft {
         accept(answer.durable, at: position)
         leadership.progress[position].agreed(through: answer.received)
         leadership.progress[position].noticeLoss(answer, round: leadership.lastRound)
+        output.isReplicationDue = true
         confirmReads()
     }
 
     private mutating func accept(_ match: LogIndex, at position: Int) {
         leadership.progress[position].accepted(match, now: clock)
-        output.isReplicationDue = true
         advanceCommitAsLeader()
         handOverFromWitness()
         sendTimeoutNowIfDue()
@@ -260,6 +277,7 @@ extension Raft {
             leadership.uncommittedBytes -= log[LogIndex(index)].payload.count
         }
         advanceCommit(to: reached)
+        noteSpareFollowers()
     }
 
     /// Raises the commit index, which never falls.

@@ -70,6 +70,8 @@ extension Raft {
         /// The number of the last heartbeat round, unique within the term.
         var lastRound: UInt64 = 0
         var reads = ReadQueue()
+        var entryThrift = Thrift()
+        var readThrift = Thrift()
         var transfer: Transfer?
         /// The end of the log at each tick during the last election timeout, and at a single
         /// earlier tick. Oldest first.

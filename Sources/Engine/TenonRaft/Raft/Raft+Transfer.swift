@@ -50,8 +50,7 @@ extension Raft {
     /// Whether the follower has every entry on disk or in flight, and has answered within an
     /// election timeout.
     func isKeepingUp(_ progress: Progress) -> Bool {
-        progress.state == .replicate && progress.next == log.lastIndex.next
-            && hasAnsweredLately(progress)
+        isSupplied(progress) && hasAnsweredLately(progress)
     }
 
     /// Whether the follower has answered within an election timeout.
@@ -62,10 +61,10 @@ extension Raft {
     /// Whether the follower can take over from a leader that must not stay.
     ///
     /// A relayed follower never gets a stream of appends (Rule C8), so ``isKeepingUp(_:)`` is false
-    /// for it. It can take over if it has every entry on disk.
-    func canTakeOver(_ progress: Progress) -> Bool {
+    /// for it. It can take over if it has the entries through `index` on disk.
+    func canTakeOver(_ progress: Progress, ifRelayedThrough index: LogIndex) -> Bool {
         let hasRelayedLog =
-            progress.isRelayed && progress.match == log.lastIndex && hasAnsweredLately(progress)
+            progress.isRelayed && progress.match >= index && hasAnsweredLately(progress)
         return (isKeepingUp(progress) || hasRelayedLog) && !progress.member.isWitness
     }
 
@@ -129,6 +128,10 @@ extension Raft {
     // MARK: Time
 
     mutating func tickAsLeader() {
+        if let end = leadership.entryThrift.pauseEnd, clock >= end {
+            replicate()
+            if clock < nextDeadline { return }
+        }
         leadership.tickDeadline = clock + configuration.heartbeatInterval
         if isResting {
             if clock >= leadership.heartbeatDeadline, leadership.reads.count > 0 {

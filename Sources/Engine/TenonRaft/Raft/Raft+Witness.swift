@@ -148,7 +148,8 @@ extension Raft {
         }
         replicate()
         let able = leadership.progress.filter { progress in
-            membership.isVoter(progress.replica) && canTakeOver(progress)
+            membership.isVoter(progress.replica)
+                && canTakeOver(progress, ifRelayedThrough: log.lastIndex)
         }
         // A voter without space still serves reads and deletes (Rule L6), but a witness does not.
         let withSpace = able.filter { !$0.isLogFull }

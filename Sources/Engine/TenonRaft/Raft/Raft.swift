@@ -245,6 +245,7 @@ extension Raft {
             ? min(leadership.heartbeatDeadline, leadership.tickDeadline) : electionDeadline
         // An idle leader sends heartbeats only while reads wait for their round.
         if isResting, leadership.reads.count == 0 { own = .distantFuture }
+        if let end = leadership.entryThrift.pauseEnd { own = min(own, end) }
         return min(own, following.batches.first?.deadline ?? .distantFuture)
     }
 

@@ -20,6 +20,7 @@ final class MergeJob: StoreJob, @unchecked Sendable {
         case awaitManifest
         case switchManifest
         case removeReplaced
+        case cancelled
         case over
     }
 
@@ -94,10 +95,19 @@ final class MergeJob: StoreJob, @unchecked Sendable {
             result.filesLeft = context.folder.removeUnreferenced(names)
             phase = .over
             return .finished(result)
+        case .cancelled:
+            output.removeFiles()
+            (result.hadManifest, phase) = (false, .over)
+            return .finished(result)
         case .over:
             preconditionFailure("a slice of a \(kind) that is over")
         }
         return .more
+    }
+
+    /// Lets the next slice end the job without a result, if the job is a compaction that still merges.
+    func cancel() {
+        if case .compaction = kind, phase == .merge { phase = .cancelled }
     }
 
     /// Continues the job with the store's current manifest and tables. No other job changes them

@@ -1,22 +1,24 @@
 internal import TenonCore
 
-/// The entries of a memtable, in the order in which they were written. Entries are never moved,
-/// changed or removed.
+/// The entries of a memtable, in the order in which they were written. Entries are never moved
+/// or removed, and only their links change (``VersionChains``).
 ///
 /// Layout of an entry at its offset in the arena, in host byte order because entries never leave
 /// the process:
 ///
 ///      0  8  version
-///      8  4  length of the key
+///      8  4  length of the key (bits 0-23); in an anchor, the entries linked to it (bits 24-31)
 ///     12  4  length of the value (bits 0-30), tombstone (bit 31)
-///     16  …  prefixed key
+///     16  4  link: the offset of an entry of the same chain
+///     20  …  prefixed key
 ///         …  value
 ///
 /// No entry has offset 0.
 struct EntryArena: ~Copyable {
     private static let keyCountOffset = 8
     private static let valueOffset = 12
-    private static let keyOffset = 16
+    private static let linkOffset = 16
+    private static let keyOffset = 20
 
     private var arena: Arena
 
@@ -37,15 +39,48 @@ struct EntryArena: ~Copyable {
         arena.write(uint64: version.rawValue, at: entry)
         arena.write(uint32: UInt32(keyCount), at: entry + EntryArena.keyCountOffset)
         arena.write(
-            uint32: UInt32(valueCount) | (value == nil ? 1 << 31 : 0),
+            uint32: UInt32(valueCount) | (value?.count == nil ? 1 << 31 : 0),
             at: entry + EntryArena.valueOffset)
+        setLink(of: entry, to: entry)
         arena.write(byte: key.space.rawValue, at: entry + EntryArena.keyOffset)
         arena.write(key.bytes, at: entry + EntryArena.keyOffset + 1)
         if let value { arena.write(value, at: entry + EntryArena.keyOffset + keyCount) }
         return entry
     }
 
+    // MARK: Chains
+
+    /// The entry to which `entry` links. A new entry links to itself.
+    func link(of entry: Int) -> Int { Int(arena.uint32(at: entry + EntryArena.linkOffset)) }
+
+    mutating func setLink(of entry: Int, to other: Int) {
+        arena.write(uint32: UInt32(other), at: entry + EntryArena.linkOffset)
+    }
+
+    /// Counts another entry in the chain of `anchor`. Returns false if the chain is closed, or has
+    /// `lengthMax` entries already.
+    mutating func countLink(to anchor: Int, below lengthMax: Int) -> Bool {
+        let word = arena.uint32(at: anchor + EntryArena.keyCountOffset)
+        guard Int(word >> 24) + 1 < lengthMax else { return false }
+        arena.write(uint32: word + 1 << 24, at: anchor + EntryArena.keyCountOffset)
+        return true
+    }
+
+    /// Lets the chain of `anchor` take no further entry.
+    mutating func closeChain(of anchor: Int) {
+        let word = arena.uint32(at: anchor + EntryArena.keyCountOffset)
+        arena.write(uint32: word | 0xFF00_0000, at: anchor + EntryArena.keyCountOffset)
+    }
+
     // MARK: Reading
+
+    func hasKey(_ entry: Int, _ wanted: StoreKey) -> Bool {
+        let own = unsafe key(of: entry)
+        guard unsafe own[0] == wanted.space.rawValue else { return false }
+        return unsafe wanted.bytes.withUnsafeBytes {
+            unsafe compareKeyBytes(UnsafeRawBufferPointer(rebasing: own[1...]), $0) == 0
+        }
+    }
 
     func version(of entry: Int) -> Timestamp { Timestamp(arena.uint64(at: entry)) }
 
@@ -70,7 +105,7 @@ struct EntryArena: ~Copyable {
 
     private func keyRange(of entry: Int) -> Range<Int> {
         let start = entry + EntryArena.keyOffset
-        return start..<start + Int(arena.uint32(at: entry + EntryArena.keyCountOffset))
+        return start..<start + Int(arena.uint32(at: entry + EntryArena.keyCountOffset) & 0xFF_FFFF)
     }
 
     // MARK: Order

@@ -1,13 +1,10 @@
 internal import TenonCore
 
 extension EntryTree {
-    /// Inserts a value, or a tombstone if `value` is nil. The new entry comes before existing
-    /// entries with the same key and version.
+    /// Inserts an entry behind all entries that come before `probe`, which has the same key.
     ///
     /// - Complexity: O(log n), and O(slots of a node) to move bytes.
-    mutating func insert(_ key: StoreKey, _ value: Bytes?, at version: Timestamp) {
-        let entry = entries.append(key, value, at: version)
-        let probe = entries.probe(entry)
+    mutating func insert(_ entry: Int, at probe: EntryProbe) {
         var place = lowerBound(of: probe)
         if count(of: place.leaf) == EntryTree.slotsMax {
             makeRoom(for: probe)

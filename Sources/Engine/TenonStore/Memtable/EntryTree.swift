@@ -1,6 +1,6 @@
 internal import TenonCore
 
-/// The entries of a memtable in order: a B+tree whose nodes lie in an arena.
+/// The anchors of ``VersionChains`` in order: a B+tree whose nodes lie in an arena.
 ///
 /// A leaf has up to 64 entries. An inner node has n separators and n + 1 children, where n is at
 /// most 64. Every separator is an entry. Child `i` has the entries after separator `i - 1`, up to

@@ -1,19 +1,22 @@
 internal import TenonCore
 
-/// The newest writes of a tablet in memory: a B+tree of entries, and range tombstones.
+/// The newest writes of a tablet in memory: sorted entries, and range tombstones.
 ///
 /// Entries are ordered by key, then by version, newest first. If two writes have the same key and
-/// version, the later write comes first and wins. A *node number* stands for the place of an entry
-/// in the tree, and is valid until the next write (``EntryTree/Place``).
+/// version, the later write comes first and wins.
 ///
 /// Unchecked: only the event loop writes, and only until ``freeze()``. Afterwards the memtable
 /// never changes, so the event loop and the flush job can read it at the same time.
 final class Memtable: @unchecked Sendable {
-    private var tree = EntryTree()
+    typealias Node = VersionChains.Node
+
+    private var chains = VersionChains()
     /// Range tombstones. They hide entries of this memtable and of older sources.
     private(set) var tombstones = RangeTombstones()
     /// Number of entries, including old versions.
-    private(set) var entryCount = 0
+    var entryCount: Int { chains.counts.entries }
+    /// Number of entries that were inserted into the tree.
+    var anchorCount: Int { chains.counts.anchors }
     /// The highest version of all writes. Only late writes may have a lower version.
     private(set) var lastVersion: Timestamp
     private(set) var isFrozen = false
@@ -34,7 +37,7 @@ final class Memtable: @unchecked Sendable {
 
     var isEmpty: Bool { entryCount == 0 && tombstones.isEmpty }
     /// Memory in use, in bytes, including the range tombstones.
-    var bytes: Int { tree.bytes + tombstones.bytes }
+    var bytes: Int { chains.bytes + tombstones.bytes }
 
     /// Ends all writing, so that other threads can read the memtable.
     func freeze() { isFrozen = true }
@@ -45,7 +48,7 @@ final class Memtable: @unchecked Sendable {
     ///
     /// - Complexity: O(log n).
     func insert(_ key: StoreKey, _ value: Bytes?, at version: Timestamp) {
-        beginWrite(at: version)
+        precondition(version >= lastVersion, "a write at \(version) after one at \(lastVersion)")
         insertLate(key, value, at: version)
     }
 
@@ -53,11 +56,11 @@ final class Memtable: @unchecked Sendable {
     /// newer version, and no newer range tombstone covers the key.
     func insertLate(_ key: StoreKey, _ value: Bytes?, at version: Timestamp) {
         precondition(!isFrozen, "a write at \(version) to a frozen memtable")
-        lastVersion = max(lastVersion, version)
+        let isLate = version < lastVersion
+        if !isLate { lastVersion = version }
         precondition(key.bytes.count <= Limits.keyBytesMax, "a key of \(key.bytes.count) B")
         precondition((value?.count ?? 0) < 1 << 31, "a value of \(value?.count ?? 0) B")
-        tree.insert(key, value, at: version)
-        entryCount += 1
+        chains.insert(key, value, at: version, isLate: isLate)
         let isTombstone = value?.count == nil
         if isTombstone { tombstoneCount += 1 }
         if sampler.isDue(after: Memtable.entryBytes + key.bytes.count + (value?.count ?? 0)) {
@@ -97,62 +100,64 @@ final class Memtable: @unchecked Sendable {
 
     /// The first node at or after (`key`, `version`); nil when there is none.
     /// - Complexity: O(log n).
-    func firstNode(atOrAfter key: [UInt8], _ version: Timestamp) -> Int? {
+    func firstNode(atOrAfter key: [UInt8], _ version: Timestamp) -> Node? {
         unsafe key.withUnsafeBytes { bytes in
-            unsafe tree.first(atOrAfter: EntryProbe(bytes, version)).map(Memtable.number)
+            unsafe chains.first(atOrAfter: EntryProbe(bytes, version))
         }
     }
 
     /// The last node whose key is below `key`; nil when there is none.
     ///
     /// - Complexity: O(log n).
-    func lastNode(below key: [UInt8]) -> Int? {
+    func lastNode(below key: [UInt8]) -> Node? {
         unsafe key.withUnsafeBytes { bytes in
-            unsafe tree.last(before: EntryProbe(bytes, .newest)).map(Memtable.number)
+            unsafe chains.last(before: EntryProbe(bytes, .newest))
         }
     }
 
     /// The node after `node`; nil at the end.
     ///
     /// - Complexity: O(1).
-    func node(after node: Int) -> Int? {
-        tree.place(after: Memtable.place(node)).map(Memtable.number)
+    func node(after node: Node) -> Node? {
+        chains.node(after: node)
     }
 
     /// The node before `node`; nil at the beginning.
     ///
     /// - Complexity: O(1).
-    func node(before node: Int) -> Int? {
-        tree.place(before: Memtable.place(node)).map(Memtable.number)
+    func node(before node: Node) -> Node? {
+        chains.node(before: node)
     }
 
-    func version(of node: Int) -> Timestamp { tree.entries.version(of: entry(node)) }
-    func isTombstone(_ node: Int) -> Bool { tree.entries.isTombstone(entry(node)) }
-    func valueCount(of node: Int) -> Int { tree.entries.valueCount(of: entry(node)) }
+    func version(of node: Node) -> Timestamp { chains.tree.entries.version(of: node.entry) }
+    func isTombstone(_ node: Node) -> Bool { chains.tree.entries.isTombstone(node.entry) }
+    func valueCount(of node: Node) -> Int { chains.tree.entries.valueCount(of: node.entry) }
 
     /// A copy of the node's value.
-    func value(of node: Int) -> Bytes { Bytes(unsafe [UInt8](tree.entries.value(of: entry(node)))) }
+    func value(of node: Node) -> Bytes {
+        Bytes(unsafe [UInt8](chains.tree.entries.value(of: node.entry)))
+    }
 
     /// Appends a copy of the node's value to `buffer`.
-    func appendValue(of node: Int, to buffer: inout [UInt8]) {
-        unsafe buffer.append(contentsOf: tree.entries.value(of: entry(node)))
+    func appendValue(of node: Node, to buffer: inout [UInt8]) {
+        unsafe buffer.append(contentsOf: chains.tree.entries.value(of: node.entry))
     }
 
     /// Copies the node's prefixed key into `key`, and reuses the buffer of `key`.
-    func copyKey(of node: Int, to key: inout [UInt8]) {
-        unsafe key.replaceTail(after: 0, with: tree.entries.key(of: entry(node)))
+    func copyKey(of node: Node, to key: inout [UInt8]) {
+        unsafe key.replaceTail(after: 0, with: chains.tree.entries.key(of: node.entry))
     }
 
     /// Whether the node's key is `key`.
-    func hasKey(_ node: Int, _ key: [UInt8]) -> Bool {
-        let own = unsafe tree.entries.key(of: entry(node))
+    func hasKey(_ node: Node, _ key: [UInt8]) -> Bool {
+        let own = unsafe chains.tree.entries.key(of: node.entry)
         return unsafe key.withUnsafeBytes { unsafe compareKeyBytes(own, $0) == 0 }
     }
 
     /// The first version above `version` that replaces or deletes `key`; nil if there is none.
     func firstChange(of key: [UInt8], after version: Timestamp) -> Timestamp? {
         let newer = unsafe key.withUnsafeBytes { bytes in
-            unsafe tree.last(before: EntryProbe(bytes, version)).map(Memtable.number)
+            unsafe chains.last(before: EntryProbe(bytes, version))
         }
         return earlier(
             newer.flatMap { hasKey($0, key) ? self.version(of: $0) : nil },
@@ -160,9 +165,22 @@ final class Memtable: @unchecked Sendable {
     }
 
     /// The node with the newest entry of `key` at or below `version`; nil if there is none.
-    func newestNode(of key: [UInt8], at version: Timestamp) -> Int? {
+    func newestNode(of key: [UInt8], at version: Timestamp) -> Node? {
         guard entryCount > 0, let node = firstNode(atOrAfter: key, version) else { return nil }
         return hasKey(node, key) ? node : nil
+    }
+
+    /// The newest entry of `key`, whose ``StoreKey/quickHash`` is `hash`; nil if there is none.
+    ///
+    /// - Complexity: O(1).
+    func newest(_ key: StoreKey, _ hash: UInt32) -> UnflushedEntry? {
+        guard let entry = chains.newestEntry(of: key, hash) else { return nil }
+        return UnflushedEntry(entry, in: chains.tree.entries, of: self)
+    }
+
+    /// Calls `body` with the value of the entry at an offset. `body` does not write.
+    func withValue<Result>(at entry: Int, _ body: (UnsafeRawBufferPointer) -> Result) -> Result {
+        unsafe body(chains.tree.entries.value(of: entry))
     }
 
     // MARK: Cursors
@@ -174,37 +192,21 @@ final class Memtable: @unchecked Sendable {
 
     /// Replaces `entry` by the next entry.
     func advance(_ entry: inout CursorEntry) -> CursorState {
-        read(node(after: entry.place), into: &entry)
+        read(node(after: entry.node), into: &entry)
     }
 
-    private func read(_ node: Int?, into found: inout CursorEntry) -> CursorState {
+    private func read(_ node: Node?, into found: inout CursorEntry) -> CursorState {
         guard let node else { return .end }
-        let entry = entry(node)
-        found.place = node
-        found.version = tree.entries.version(of: entry)
-        found.valueCount = tree.entries.valueCount(of: entry)
-        found.isTombstone = tree.entries.isTombstone(entry)
-        unsafe found.key.replaceTail(after: 0, with: tree.entries.key(of: entry))
+        let entry = node.entry
+        found.node = node
+        found.version = chains.tree.entries.version(of: entry)
+        found.valueCount = chains.tree.entries.valueCount(of: entry)
+        found.isTombstone = chains.tree.entries.isTombstone(entry)
+        unsafe found.key.replaceTail(after: 0, with: chains.tree.entries.key(of: entry))
         return .entry
     }
 
-    // MARK: Node numbers
-
-    private static func number(_ place: EntryTree.Place) -> Int {
-        place.leaf * EntryTree.slotsMax + place.slot
-    }
-
-    private static func place(_ node: Int) -> EntryTree.Place {
-        EntryTree.Place(leaf: node / EntryTree.slotsMax, slot: node % EntryTree.slotsMax)
-    }
-
-    private func entry(_ node: Int) -> Int { tree.entry(at: Memtable.place(node)) }
-
-    /// Checks the tree's order, links and heads.
+    /// Checks the order, the links and the index of the entries.
     /// - Complexity: O(n log n).
-    func checkInvariants() {
-        #if INVARIANT_CHECKS || DEBUG
-            tree.checkInvariants(entryCount: entryCount)
-        #endif
-    }
+    func checkInvariants() { chains.checkInvariants() }
 }

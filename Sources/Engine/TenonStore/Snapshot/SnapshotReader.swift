@@ -21,14 +21,14 @@ package struct SnapshotReader: Sendable {
     /// - Throws: `damaged` if the file is missing, cannot be read, or has a wrong checksum. `file`
     ///   if the file cannot be opened.
     package func chunk(
-        at position: SnapshotPosition
+        at position: SnapshotPosition, bytesMax: Int = SnapshotChunk.bytesMax
     ) throws(StoreError) -> (chunk: SnapshotChunk, next: SnapshotPosition?) {
         precondition(
             manifest.files.indices.contains(position.file) && position.offset >= 0
                 && position.offset < manifest.files[position.file].bytes,
             "a chunk at \(position) of \(manifest.files.count) files")
         let described = manifest.files[position.file]
-        let bytes = try read(described, at: position.offset)
+        let bytes = try read(described, at: position.offset, bytesMax: bytesMax)
         let end = position.offset + bytes.count
         let checksum = CRC32C(bytes, continuing: position.checksum)
         let chunk = SnapshotChunk(
@@ -48,8 +48,10 @@ package struct SnapshotReader: Sendable {
     }
 
     /// Reads as many bytes as fit into a chunk.
-    private func read(_ described: SnapshotFile, at offset: Int) throws(StoreError) -> [UInt8] {
-        let count = min(SnapshotChunk.bytesMax, described.bytes - offset)
+    private func read(_ described: SnapshotFile, at offset: Int, bytesMax: Int) throws(StoreError)
+        -> [UInt8]
+    {
+        let count = min(bytesMax, described.bytes - offset)
         let file = try folder.openForReading(described.name)
         let bytes: [UInt8]
         do throws(FileError) {

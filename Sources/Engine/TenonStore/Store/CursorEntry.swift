@@ -18,8 +18,10 @@ struct CursorEntry {
     /// The prefixed key.
     var key: [UInt8] = []
     var version = Timestamp.zero
-    /// The node in a memtable, or the offset of the value in a block.
+    /// The offset of the value in a block.
     var place = 0
+    /// The position of the entry in a memtable.
+    var node = Memtable.Node.unset
     var valueCount = 0
     var isTombstone = false
 

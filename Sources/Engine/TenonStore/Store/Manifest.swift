@@ -51,7 +51,7 @@ struct Manifest: Sendable, Equatable {
     static let magic = Array("TENONMAN".utf8)
     static let formatVersion: UInt16 = 1
     private static let stampedVersion: UInt16 = 2
-    private static let purpose = "store manifest"
+    static let purpose = "store manifest"
     private static let headerBytes = 32
     private static let entryBytes = 24
     /// Maximum size of a manifest that is read, in bytes. This is enough for over two million

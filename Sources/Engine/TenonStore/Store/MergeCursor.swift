@@ -31,7 +31,7 @@ struct MergeCursor<Supply: BlockSupply> {
     /// The current entry's value, empty for a tombstone. A value of a table shares its block.
     @inline(__always)
     var value: Bytes {
-        guard run >= 0 else { return memtables[entry.source].value(of: entry.place) }
+        guard run >= 0 else { return memtables[entry.source].value(of: entry.node) }
         return Bytes(sharing: runs[run].block.bytes, in: valueRange)
     }
 
@@ -41,7 +41,7 @@ struct MergeCursor<Supply: BlockSupply> {
     @inline(__always)
     func appendValue(to buffer: inout [UInt8]) {
         if run < 0 {
-            memtables[entry.source].appendValue(of: entry.place, to: &buffer)
+            memtables[entry.source].appendValue(of: entry.node, to: &buffer)
         } else {
             buffer.append(valueRange, of: runs[run].block.bytes)
         }

@@ -35,6 +35,8 @@ package struct SpaceNeeds: Sendable {
     package var unflushed = 0
     /// The largest table, or the largest memtable. No purge needs more.
     package var largestTable = 0
+    /// The tables and memtables of the largest store. A node that takes the store needs as much.
+    package var largestStore = 0
     /// The output that running compactions and purges have written. As much is free again at their
     /// end.
     package var borrowed = 0
@@ -50,6 +52,7 @@ package struct SpaceNeeds: Sendable {
         unflushed += max(0, store.frozenBytes - jobs.flushBytesWritten)
         largestTable = max(
             largestTable, store.levels.largestTableBytes, store.memtable.bytes, store.frozenBytes)
+        largestStore = max(largestStore, store.levels.bytes + store.memtableBytes)
         borrowed += jobs.compactionBytes.written
         promised += max(0, jobs.compactionBytes.needed - jobs.compactionBytes.written)
     }

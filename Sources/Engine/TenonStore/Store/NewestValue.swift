@@ -18,6 +18,33 @@ package struct NewestValue {
     }
 }
 
+/// The newest entry of a key in the memtables. Its value is copied only on demand.
+package struct UnflushedEntry {
+    package let version: Timestamp
+    /// The size of the value, in bytes.
+    package let count: Int
+    /// Whether the entry is a tombstone, or a range deletion hides it.
+    package fileprivate(set) var isDeleted: Bool
+    private let memtable: Memtable
+    private let entry: Int
+
+    init(_ entry: Int, in entries: borrowing EntryArena, of memtable: Memtable) {
+        version = entries.version(of: entry)
+        count = entries.valueCount(of: entry)
+        isDeleted = entries.isTombstone(entry)
+        self.memtable = memtable
+        self.entry = entry
+    }
+
+    /// A copy of the value.
+    var bytes: Bytes { unsafe memtable.withValue(at: entry) { Bytes(unsafe [UInt8]($0)) } }
+
+    /// The value as a number; nil if the value is no decimal text.
+    package var number: Int64? {
+        unsafe memtable.withValue(at: entry) { unsafe Addition.decimal($0) }
+    }
+}
+
 /// The progress of a look-up in the tables. With it, no block must stay pinned between two loads.
 package struct TableSearch {
     /// The tables whose filter has wrongly claimed the key.
@@ -28,6 +55,39 @@ package struct TableSearch {
 
 /// A get in two parts, for readers that keep results instead of blocks.
 extension Store {
+    /// Returns the newest entry of `key` in the memtables; nil if they have none.
+    ///
+    /// - Parameter time: the version up to which range deletions count.
+    /// - Complexity: O(1) without range deletions.
+    package func newestUnflushed(_ key: StoreKey, hiddenAt time: Timestamp = .newest)
+        -> UnflushedEntry?
+    {
+        let hash = key.quickHash
+        guard var found = memtable.newest(key, hash) ?? frozen?.memtable.newest(key, hash) else {
+            return nil
+        }
+        if !found.isDeleted, found.version <= time, hasRangeDeletions {
+            let version = found.version
+            found.isDeleted = withPrefixed(key) {
+                rangeDeletion(hiding: $0, version, at: time) != nil
+            }
+        }
+        return found
+    }
+
+    /// Whether the filter of any table claims `key`. If not, no table has the key.
+    package func tablesMayContain(_ key: StoreKey) -> Bool {
+        withPrefixed(key) { prefixed in
+            let hash = BloomFilter.hash(of: prefixed)
+            var isClaimed = false
+            levels.forEachTable(covering: prefixed) { table in
+                isClaimed = table.filter.mayContain(hash)
+                return !isClaimed
+            }
+            return isClaimed
+        }
+    }
+
     /// Returns the newest value of `key`. Reads no block.
     ///
     /// - Parameters:
@@ -37,11 +97,10 @@ extension Store {
     package func newest(
         _ key: StoreKey, wantsBytes: (Int) -> Bool, inTables: () -> NewestValue?
     ) -> NewestValue? {
-        if let (memtable, node) = withPrefixed(key, { newestNode(of: $0, at: .newest) }) {
-            let (version, count) = (memtable.version(of: node), memtable.valueCount(of: node))
-            guard !memtable.isTombstone(node), !isHidden(key, version) else { return nil }
-            let bytes = wantsBytes(count) ? memtable.value(of: node) : nil
-            return NewestValue(version: version, count: count, bytes: bytes)
+        if let found = newestUnflushed(key) {
+            guard !found.isDeleted else { return nil }
+            let bytes = wantsBytes(found.count) ? found.bytes : nil
+            return NewestValue(version: found.version, count: found.count, bytes: bytes)
         }
         return inTables().flatMap { isHidden(key, $0.version) ? nil : $0 }
     }

@@ -6,6 +6,8 @@ package struct VersionWalk: Sendable {
     fileprivate var key: [UInt8]
     fileprivate var version = Timestamp.newest
     fileprivate let upper: [UInt8]
+    /// The prefixed key and the version of the last entry; nil if only ``upper`` ends the walk.
+    fileprivate var last: (key: [UInt8], version: Timestamp)?
     package fileprivate(set) var isFinished = false
 
     /// Starts a walk from `lower` up to `upper`, which is not included. Nil means the end.
@@ -17,6 +19,15 @@ package struct VersionWalk: Sendable {
     package init(_ range: StoreRange, at version: Timestamp) {
         (key, upper) = range.prefixedBounds
         self.version = version
+    }
+
+    /// Starts a walk from one version of a key through another.
+    package init(
+        from first: (key: Bytes, version: Timestamp), through last: (key: Bytes, version: Timestamp)
+    ) {
+        self.init(
+            StoreRange(from: .user(first.key), to: .user(last.key.successor)), at: first.version)
+        self.last = (Array(upper.dropLast()), last.version)
     }
 
     /// The key and the version at which another walk can continue.
@@ -47,6 +58,7 @@ extension Store {
             }
             steps += 1 + Store.extraSteps(for: merge.entry.key)
             let (isSameKey, version) = (merge.isOn(walk.key), merge.entry.version)
+            if let last = walk.last, version < last.version, merge.isOn(last.key) { break }
             // Of several entries with the same key and version, only the first counts.
             if versions.contains(version), !isSameKey || version <= walk.version {
                 found.append(merge.change)

@@ -12,8 +12,13 @@ extension Store {
         _ key: StoreKey, at time: Timestamp, blocks: PinnedBlocks
     ) -> StoreRead<StoredValue?> {
         checkReadTime(time)
+        let newest = newestUnflushed(key, hiddenAt: time)
+        if let newest, newest.version <= time {
+            guard !newest.isDeleted else { return .ready(nil) }
+            return .ready(StoredValue(bytes: newest.bytes, version: newest.version))
+        }
         var supply = MemorySupply(pinned: blocks, cache: cache)
-        return withPrefixed(key) { lookUp($0, at: time, &supply) }
+        return withPrefixed(key) { lookUp($0, at: time, &supply, inMemtables: newest != nil) }
     }
 
     /// Calls `body` with the prefixed form of `key`, in memory that the next call reuses.
@@ -29,10 +34,12 @@ extension Store {
     }
 
     /// Does the same as ``get(_:at:blocks:)`` for a prefixed key.
+    ///
+    /// - Parameter inMemtables: whether a memtable may have the key.
     func lookUp(
-        _ key: [UInt8], at time: Timestamp, _ supply: inout MemorySupply
+        _ key: [UInt8], at time: Timestamp, _ supply: inout MemorySupply, inMemtables: Bool = true
     ) -> StoreRead<StoredValue?> {
-        switch newestEntry(of: key, at: time, &supply) {
+        switch newestEntry(of: key, at: time, &supply, inMemtables) {
         case .needs(let read): return .needs(read)
         case .ready(let found):
             guard let found, let value = found.value else { return .ready(nil) }
@@ -47,9 +54,9 @@ extension Store {
     /// Returns the newest entry of `key` at or below `time`. Searches the newest source first, and
     /// ends at the first entry.
     private func newestEntry(
-        of key: [UInt8], at time: Timestamp, _ supply: inout MemorySupply
+        of key: [UInt8], at time: Timestamp, _ supply: inout MemorySupply, _ inMemtables: Bool
     ) -> StoreRead<FoundEntry?> {
-        if let (memtable, node) = newestNode(of: key, at: time) {
+        if inMemtables, let (memtable, node) = newestNode(of: key, at: time) {
             let value = memtable.isTombstone(node) ? nil : memtable.value(of: node)
             return .ready((memtable.version(of: node), value))
         }
@@ -77,7 +84,9 @@ extension Store {
 
     /// The newest entry of `key` at or below `time` in the memtables; nil if there is none.
     @inline(__always)
-    func newestNode(of key: [UInt8], at time: Timestamp) -> (memtable: Memtable, node: Int)? {
+    func newestNode(of key: [UInt8], at time: Timestamp) -> (
+        memtable: Memtable, node: Memtable.Node
+    )? {
         let active = memtable
         if let node = active.newestNode(of: key, at: time) { return (active, node) }
         guard let older = frozen?.memtable else { return nil }

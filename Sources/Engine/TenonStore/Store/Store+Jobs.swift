@@ -65,6 +65,10 @@ extension Store {
         jobsOut.queueForManifest(merge)
     }
 
+    /// Ends a compaction early, between two of its slices. The caller still runs the job until it
+    /// finishes. Other jobs are short, and continue.
+    package func cancel(_ job: any StoreJob) { (job as? MergeJob)?.cancel() }
+
     /// Begins a merge, which takes its part of the disk's free space.
     func start(_ plan: any MergePlan) -> MergeJob {
         space.take(plan.bytesNeeded)

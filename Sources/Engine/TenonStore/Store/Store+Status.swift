@@ -49,7 +49,7 @@ package struct StoreCounters: Hashable, Sendable {
     mutating func add(_ result: StoreJobResult) {
         switch result.kind {
         case .flush: flushes += 1
-        case .compaction: compactions += 1
+        case .compaction: compactions += result.hadManifest ? 1 : 0
         case .purge: purges += result.replaced.isEmpty ? 0 : 1
         case .survey, .checkpoint, .split, .snapshotInstall: break
         }

@@ -27,10 +27,13 @@ extension Store {
     /// a flush or compaction.
     ///
     /// - Parameter underWay: bytes of the accepted writes that are not applied yet. The store asks
-    ///   for them only while its memtable waits for a flush.
+    ///   for them only during a flush.
     package func mayWrite(after underWay: @autoclosure () -> Int = 0) -> Bool {
         // Earlier writes can use up the memtable, so an allowance alone is not enough.
-        let hasMemory = memtableSpace.map { memtablePace.hasAllowance && $0 > underWay() } ?? true
+        let hasMemory =
+            frozen == nil
+            || (memtableSpace == nil || memtablePace.hasAllowance)
+                && memtable.bytes + underWay() < 2 * configuration.memtableBytesMax
         return hasMemory && (levelZeroSpace == nil || levelZeroPace.hasAllowance)
     }
 

@@ -82,13 +82,16 @@ extension AccessRules: WireValue {
     private static let itemsMax = 64 << 10
     /// The bit of the encoded version that announces safeguards.
     private static let safeguardsBit: UInt64 = 1 << 63
+    /// The same for their later part.
+    private static let laterPartBit: UInt64 = 1 << 62
 
     /// Layout:
     ///
     ///     version 8 · floor 8 · last keyspace 4 · roles · grants · tokens · revocations ·
     ///     invitations · audited keyspaces · audit start 8 · audit secret · safeguards, if any
     package func encode(to writer: inout ByteWriter) {
-        writer.uint64(version.rawValue | (safeguards.isEmpty ? 0 : Self.safeguardsBit))
+        let laterBit = safeguards.hasLaterPart ? Self.laterPartBit : 0
+        writer.uint64(version.rawValue | laterBit | (safeguards.isEmpty ? 0 : Self.safeguardsBit))
         writer.identifier(floor)
         writer.identifier(lastKeyspace)
         writer.list(roles)
@@ -100,11 +103,13 @@ extension AccessRules: WireValue {
         writer.uint64(auditStart)
         writer.lengthPrefixed(auditSecret.revealed)
         if !safeguards.isEmpty { safeguards.encode(to: &writer) }
+        if laterBit != 0 { safeguards.encodeLaterPart(to: &writer) }
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
         let first = try reader.uint64()
-        version = Timestamp(first & ~Self.safeguardsBit)
+        let bits = first & Self.safeguardsBit == 0 ? 0 : Self.safeguardsBit | Self.laterPartBit
+        version = Timestamp(first & ~bits)
         floor = try reader.identifier(Timestamp.self)
         lastKeyspace = try reader.identifier(KeyspaceID.self)
         guard floor <= version, version.rawValue < Limits.numberBound, !lastKeyspace.isSystem else {
@@ -122,6 +127,7 @@ extension AccessRules: WireValue {
         guard first & Self.safeguardsBit != 0 else { return }
         safeguards = try Safeguards(from: &reader)
         guard !safeguards.isEmpty else { throw .malformed("empty safeguards") }
+        if first & Self.laterPartBit != 0 { try safeguards.readLaterPart(from: &reader) }
     }
 }
 

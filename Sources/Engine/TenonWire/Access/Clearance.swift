@@ -50,9 +50,14 @@ package struct Clearance: Hashable, Sendable, WireValue {
     package init(for request: ClearanceRequest, by all: AccessRules, at time: WallTime) {
         let found = Principal(request.credential, by: all, at: time)
         principal = found.problem == nil ? found.name : ""
+        let mayExport =
+            !all.safeguards[request.keyspace].guardsExports
+            || all.safeguards.permits(
+                .export, in: request.keyspace, by: request.credential, at: time)
         rules = found.rights.rules.filter { $0.rule.concerns(request.keyspace) }.map {
             AccessRule(
-                keyspaceName: AccessRule.everyKeyspace, prefix: $0.rule.prefix, verbs: $0.rule.verbs
+                keyspaceName: AccessRule.everyKeyspace, prefix: $0.rule.prefix,
+                verbs: $0.rule.verbs.filter { mayExport || $0 == .read || $0 == .write }
             )
         }
     }

@@ -6,6 +6,8 @@ extension Directory {
     /// The nodes, keyspaces and replicas without any key. Every duty sees them, as in the console.
     package var layout: Directory {
         var copy = Directory(version: version, nodes: nodes, keyspaces: keyspaces, tablets: tablets)
+        copy.repair = repair
+        copy.logic = logic
         for place in keyspaces.indices { copy.keyspaces[place].policy.homes = [] }
         for place in tablets.indices {
             (copy.tablets[place].lower, copy.tablets[place].upper) = (Bytes(), nil)
@@ -18,15 +20,21 @@ extension Directory {
         var copy = self
         copy.isClipped = true
         copy.keyspaces = []
-        if rights.duties.isEmpty { (copy.drills, copy.verification) = ([], nil) }
+        if rights.duties.isEmpty { copy.repair = RepairRecord() }
+        if rights.duties.isEmpty {
+            (copy.drills, copy.verification, copy.comparison) = ([], nil, nil)
+        }
         if rights.duties.isEmpty, !rights.allowsEverywhere(.export) {
             (copy.backups, copy.drops) = ([], [])
-            copy.encryption = nil
+            (copy.encryption, copy.custody) = (nil, KeyCustody())
         }
         copy.tablets = tablets.filter { $0.id == .directory }
         let byKeyspace = Dictionary(grouping: tablets, by: \.keyspace)
         for var keyspace in keyspaces {
-            let prefixes = rights.visiblePrefixes(in: keyspace.id)
+            var prefixes = rights.visiblePrefixes(in: keyspace.id)
+            if rights.maySeekGateway(in: keyspace) {
+                prefixes = (prefixes + [GatewayMark.ownerKey]).sorted()
+            }
             guard !prefixes.isEmpty else { continue }
             keyspace.policy.homes.removeAll { home in
                 !prefixes.contains { home.prefix.starts(with: $0) }
@@ -66,6 +74,11 @@ extension Directory {
 extension Rights {
     /// Whether the principal may read the audit log.
     package var readsAudit: Bool { duties.contains(.auditor) }
+
+    /// Whether the principal may read ``GatewayMark/ownerKey``, before it sets a safeguard.
+    package func maySeekGateway(in keyspace: Directory.Keyspace) -> Bool {
+        keyspace.suitsGateway && duties.contains(.security)
+    }
 
     /// Returns the prefixes of a keyspace for which the principal has any right, sorted.
     fileprivate func visiblePrefixes(in keyspace: KeyspaceID) -> [Bytes] {

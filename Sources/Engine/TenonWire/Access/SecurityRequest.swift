@@ -9,6 +9,9 @@ package enum SecurityRequest: Hashable, Sendable {
     indirect case authorize(ClearanceRequest)
     /// Returns the node's signed ``DestructionReceipt``; empty while the node has not finished.
     case receipt(ofDestroyed: KeyspaceID)
+    /// Begins a check of the master key, and returns the ``MasterKeyHealth/checks`` after its end
+    /// in 8 bytes. Only a node that reports ``NodeStatus/masterKey`` knows this request.
+    case checkMasterKey
     /// Creates the node's next private key, and returns the public key in PEM.
     case createKey
     /// Installs a chain of certificates in PEM for the next private key.
@@ -32,6 +35,7 @@ extension SecurityRequest: WireValue {
             case .showCertificate: (1, nil)
             case .authorize(let request): (20, request.encoded())
             case .receipt: (25, nil)
+            case .checkMasterKey: (26, nil)
             case .createKey: (2, nil)
             case .installCertificate(let pem): (3, pem)
             case .installAuthorities(let pem): (4, pem)
@@ -56,6 +60,7 @@ extension SecurityRequest: WireValue {
             self = kind == 3 ? .installCertificate(pem) : .installAuthorities(pem)
         case 5: self = .auditHead
         case 6: self = .digest(key: try reader.key())
+        case 26: self = .checkMasterKey
         case 25: self = .receipt(ofDestroyed: try reader.identifier(KeyspaceID.self))
         default: throw .unknownKind(field: "security request", value: UInt64(kind))
         }

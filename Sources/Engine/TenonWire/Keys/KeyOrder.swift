@@ -16,6 +16,8 @@ package enum KeyOrder: Hashable, Sendable {
     /// Allows the sender each later ``KeyRequest/forBackup``, and records this once. The order needs
     /// the rights of that request instead of a duty.
     case enrolAgent
+    /// Changes the ``KeyCustody``.
+    case custody(CustodyOrder)
 }
 
 extension KeyOrder: WireValue {
@@ -35,6 +37,9 @@ extension KeyOrder: WireValue {
             writer.lengthPrefixed(name)
             writer.identifier(keyspace)
         case .enrolAgent: writer.uint8(6)
+        case .custody(let order):
+            writer.uint8(10)
+            order.encode(to: &writer)
         }
     }
 
@@ -48,6 +53,7 @@ extension KeyOrder: WireValue {
         case 5:
             self = .destroy(keyspace: try reader.name(), try reader.identifier(KeyspaceID.self))
         case 6: self = .enrolAgent
+        case 10: self = .custody(try CustodyOrder(from: &reader))
         default: throw .unknownKind(field: "key order", value: UInt64(kind))
         }
     }
@@ -61,4 +67,8 @@ package enum KeyRequest: UInt8, Hashable, Sendable {
     case export = 2
     /// The keys for the agent of a backup, after its ``KeyOrder/enrolAgent``.
     case forBackup = 3
+    /// As ``export``, but the keys do not count as exported yet.
+    case beginExport = 10
+    /// Marks the keys of the sender's ``beginExport`` as exported, because their file is durable.
+    case confirmExport = 11
 }

@@ -32,11 +32,11 @@ package struct ReplicaSpace: Hashable, Sendable {
     }
 }
 
-/// A scan, a backup or an open transaction that holds the history floor back (Rule S4).
+/// A scan, a backup, a transaction or a legal hold that holds the history floor back (Rule S4).
 package struct HistoryHolder: Hashable, Sendable {
     package enum Kind: UInt8, CaseIterable, Sendable {
         case scan = 1
-        case backup, transaction
+        case backup, transaction, hold
     }
 
     package var kind: Kind

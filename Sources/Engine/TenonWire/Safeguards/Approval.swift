@@ -11,6 +11,15 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
         case switchOff = 6
         /// Lets a principal fetch the keys of backups. An agent is no person, so two persons approve.
         case backup = 7
+        /// Lifts the acknowledgement rule of a keyspace (Rule C13).
+        case lift = 20
+        case deleteRange = 10
+        /// Any read of a range: a scan, a watch or a backup.
+        case export = 11
+        /// Lets a program delete and read ranges of a keyspace.
+        case exempt = 12
+        /// Lets agents remove the rounds of backups that are older than a time.
+        case prune = 13
 
         /// The name on the command line.
         package var name: String {
@@ -22,27 +31,51 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
             case .exportKey: "export-key"
             case .switchOff: "off"
             case .backup: "backup"
+            case .lift: "lift"
+            case .deleteRange: "delete-range"
+            case .export: "export"
+            case .exempt: "exempt"
+            case .prune: "prune"
             }
         }
 
         /// The meanings of the action's arguments.
         package var parameters: [String] {
             switch self {
-            case .drop, .destroy: ["KEYSPACE"]
+            case .drop, .destroy, .lift: ["KEYSPACE"]
             case .release: ["KEYSPACE", "HOLD"]
             case .trim: ["RECORD"]
             case .backup: ["PRINCIPAL"]
+            case .deleteRange, .export: ["KEYSPACE"]
+            case .exempt: ["KEYSPACE", "PRINCIPAL"]
+            case .prune: ["KEEP"]
             case .exportKey, .switchOff: []
             }
         }
 
         package var endsKeyspace: Bool { self == .drop || self == .destroy }
+
+        /// Whether the nodes check the approval at each request for data.
+        package var concernsData: Bool {
+            self == .deleteRange || self == .export || self == .exempt
+        }
+
+        /// Whether the action has a ``GuardedAction/number``.
+        package var isNumbered: Bool { endsKeyspace || concernsData }
+
+        /// Whether a program takes the action, so that two persons approve it until a withdrawal.
+        package var isStanding: Bool { self == .backup || self == .exempt || self == .prune }
+
+        /// The first logic version whose programs can read the action.
+        package var logicVersion: LogicVersion {
+            rawValue <= Kind.backup.rawValue ? .aging : .combining
+        }
     }
 
     package let kind: Kind
     /// One name or number for each of the kind's parameters.
     package let arguments: [String]
-    /// The keyspace that the action ends, because a name can pass to a later keyspace. In an order,
+    /// The keyspace of the action, because a name can pass to a later keyspace. In an order,
     /// nil stands for the keyspace that has the name now.
     package private(set) var number: KeyspaceID?
 
@@ -55,12 +88,12 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
     }
 
     /// The name of the keyspace that the action concerns; nil if there is none.
-    package var keyspace: String? { kind.endsKeyspace || kind == .release ? arguments.first : nil }
+    package var keyspace: String? { kind.parameters.first == "KEYSPACE" ? arguments.first : nil }
 
-    /// Returns the action with this ``number``, if it ends a keyspace and has no number yet.
+    /// Returns the action with this ``number``, if it needs one and has none yet.
     package func bound(to id: KeyspaceID?) -> GuardedAction {
         var copy = self
-        if kind.endsKeyspace, !isPlanted(.approvalFitsNamesake) { copy.number = number ?? id }
+        if kind.isNumbered, !isPlanted(.approvalFitsNamesake) { copy.number = number ?? id }
         return copy
     }
 
@@ -73,11 +106,11 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
         return number.map { "\(words) --number \($0)" } ?? words
     }
 
-    /// Layout: kind 1 · arguments · (flag 1, number 4) if the action ends a keyspace.
+    /// Layout: kind 1 · arguments · (flag 1, number 4) if the kind is numbered.
     package func encode(to writer: inout ByteWriter) {
         writer.uint8(kind.rawValue)
         for argument in arguments { writer.lengthPrefixed(argument) }
-        guard kind.endsKeyspace else { return }
+        guard kind.isNumbered else { return }
         writer.flag(number != nil)
         if let number { writer.identifier(number) }
     }
@@ -87,7 +120,7 @@ package struct GuardedAction: Hashable, Sendable, WireValue, CustomStringConvert
         var arguments: [String] = []
         for _ in kind.parameters { arguments.append(try reader.name()) }
         self.init(kind, arguments: arguments)
-        if kind.endsKeyspace, try reader.flag("number") {
+        if kind.isNumbered, try reader.flag("number") {
             number = try reader.identifier(KeyspaceID.self)
         }
     }
@@ -131,8 +164,7 @@ extension Safeguards {
     ///
     /// Only a certificate counts: the role `security` can create a token for any name.
     package func person(of credential: Credential) throws(Refusal) -> String {
-        guard case .client(let name) = credential.holder, credential.token == nil,
-            !credential.isInsecure, persons.contains(name)
+        guard let name = credential.certifiedName, persons.contains(name)
         else {
             throw Refusal(
                 .denied,
@@ -146,8 +178,7 @@ extension Safeguards {
     /// only a certificate counts.
     package func admitsAgent(_ credential: Credential) -> Bool {
         guard !persons.isEmpty else { return true }
-        guard case .client(let name) = credential.holder, credential.token == nil,
-            !credential.isInsecure
+        guard let name = credential.certifiedName
         else { return false }
         return approvals.contains {
             $0.action == GuardedAction(.backup, name)
@@ -171,7 +202,8 @@ extension Safeguards {
             throw Refusal(
                 .denied,
                 "the two-person rule is on: a person other than \(name) must first run "
-                    + "`tenon approval give \(action)`")
+                    + "`tenon approval give \(action)`; if nobody is left, see `tenon approval "
+                    + "break-glass`")
         }
         return found
     }

@@ -1,6 +1,6 @@
 package import TenonCore
 
-/// A change of the ``Safeguards``. It needs ``LogicVersion/aging``, and may be repeated.
+/// A change of the ``Safeguards``. It may be repeated.
 package enum SafeguardOrder: Hashable, Sendable {
     /// Sets the lifetime of later values whose writes name none; nil removes it.
     case setDefaultLifetime(keyspace: String, TimeSpan?)
@@ -13,6 +13,19 @@ package enum SafeguardOrder: Hashable, Sendable {
     case approve(GuardedAction, TimeSpan)
     /// Deletes all approvals of an action.
     case withdraw(GuardedAction)
+    /// Extends the two-person rule to `deleteRange` or `export` in a keyspace, or to `prune`.
+    case cover(GuardedAction.Kind, keyspace: String)
+    /// Switches the two-person rule off in the name of ``BreakGlass/principal``.
+    case breakGlass(reason: String)
+
+    /// The logic version that the order needs.
+    package var logicVersion: LogicVersion {
+        switch self {
+        case .cover, .breakGlass: .combining
+        case .approve(let action, _), .withdraw(let action): action.kind.logicVersion
+        default: .aging
+        }
+    }
 }
 
 extension SafeguardOrder: WireValue {
@@ -45,6 +58,13 @@ extension SafeguardOrder: WireValue {
         case .withdraw(let action):
             writer.uint8(7)
             action.encode(to: &writer)
+        case .cover(let kind, let keyspace):
+            writer.uint8(8)
+            writer.uint8(kind.rawValue)
+            keyspace.encode(to: &writer)
+        case .breakGlass(let reason):
+            writer.uint8(9)
+            reason.encode(to: &writer)
         }
     }
 
@@ -61,6 +81,8 @@ extension SafeguardOrder: WireValue {
         case 5: self = .setPersons(try reader.list("persons", atMost: Safeguards.personsMax))
         case 6: self = .approve(try GuardedAction(from: &reader), try reader.lifetime())
         case 7: self = .withdraw(try GuardedAction(from: &reader))
+        case 8: self = .cover(try reader.choice("action"), keyspace: try reader.name())
+        case 9: self = .breakGlass(reason: try String(from: &reader))
         default: throw .unknownKind(field: "safeguard order", value: UInt64(kind))
         }
     }

@@ -9,6 +9,11 @@ package struct Safeguards: Hashable, Sendable, WireValue {
     package var persons: [String] = []
     /// The approvals that no action has used yet, and those of agents.
     package var approvals: [Approval] = []
+    /// Whether the two-person rule covers the pruning of backups (Rule H4).
+    package var guardsPruning = false
+    /// The persons who have neither approved nor got a role since the revocation of their
+    /// certificates. The cluster does not see the issue of a new certificate.
+    package var revokedPersons: [String] = []
 
     /// The largest numbers of persons and of unused approvals.
     package static let personsMax = 32
@@ -38,17 +43,56 @@ package struct Safeguards: Hashable, Sendable, WireValue {
         return copy
     }
 
-    /// Layout: keyspaces · persons · approvals.
+    /// Layout: keyspaces · persons · approvals, as far as logic version 4 knows them.
     package func encode(to writer: inout ByteWriter) {
         writer.list(keyspaces)
         writer.list(persons)
-        writer.list(approvals)
+        writer.list(approvals.filter { $0.action.kind.logicVersion == .aging })
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
         keyspaces = try reader.list("safeguards", atMost: Directory.keyspacesMax)
         persons = try reader.list("persons", atMost: Safeguards.personsMax)
         approvals = try reader.list("approvals", atMost: Safeguards.approvalsMax)
+    }
+}
+
+/// The settings of logic version 5. They stand apart, at a place that older clients skip.
+extension Safeguards {
+    private var laterApprovals: [Approval] {
+        approvals.filter { $0.action.kind.logicVersion > .aging }
+    }
+
+    var hasLaterPart: Bool {
+        guardsPruning || !revokedPersons.isEmpty || !laterApprovals.isEmpty
+            || keyspaces.contains {
+                $0.guardsRangeDeletions || $0.guardsExports || $0.heldSince != .zero
+            }
+    }
+
+    /// Layout: pruning 1 · revoked persons · approvals · for each keyspace: range deletions 1,
+    /// exports 1, held since 8.
+    package func encodeLaterPart(to writer: inout ByteWriter) {
+        writer.flag(guardsPruning)
+        writer.list(revokedPersons)
+        writer.list(laterApprovals)
+        for own in keyspaces {
+            writer.flag(own.guardsRangeDeletions)
+            writer.flag(own.guardsExports)
+            writer.identifier(own.heldSince)
+        }
+    }
+
+    package mutating func readLaterPart(from reader: inout ByteReader) throws(DecodingError) {
+        guardsPruning = try reader.flag("pruning")
+        revokedPersons = try reader.list("persons", atMost: Safeguards.personsMax)
+        let later: [Approval] = try reader.list("approvals", atMost: Safeguards.approvalsMax)
+        approvals += later
+        for place in keyspaces.indices {
+            keyspaces[place].guardsRangeDeletions = try reader.flag("range deletions")
+            keyspaces[place].guardsExports = try reader.flag("exports")
+            keyspaces[place].heldSince = try reader.identifier(Timestamp.self)
+        }
     }
 }
 
@@ -61,6 +105,11 @@ package struct KeyspaceSafeguards: Hashable, Sendable, WireValue {
     package var holds: [String] = []
     /// Whether each write needs the signature of its client (Rule H3).
     package var requiresSignatures = false
+    /// The version since which the keyspace has always had a hold; zero if unknown.
+    package var heldSince = Timestamp.zero
+    /// Whether the two-person rule covers deletions of ranges, and reads of ranges (Rule H4).
+    package var guardsRangeDeletions = false
+    package var guardsExports = false
 
     /// The largest number of holds on a keyspace.
     package static let holdsMax = 64

@@ -48,17 +48,40 @@ package struct WriteEvidence: Hashable, Sendable, WireValue {
         }
     }
 
-    /// Marks the puts that had no effect. After a vote, this tablet cannot know them.
+    /// Marks the puts that did not run, or whose value a later step has replaced or deleted.
+    /// A vote has no results, so only steps without a condition then count as replacements.
     package mutating func note(_ outcome: Outcome, of operation: Operation) {
-        guard case .transaction(_, let succeeded, let results) = outcome,
-            let first = succeeded ? 0 : operation.steps?.then.count
-        else { return }
-        let places = operation.allSteps.enumerated().filter { $1.pair != nil }.map {
-            $0.offset - first
+        guard let steps = operation.steps else { return }
+        var results: (then: [OperationResult]?, else: [OperationResult]?) = (nil, nil)
+        if case .transaction(_, let succeeded, let known) = outcome {
+            results = succeeded ? (known, []) : ([], known)
         }
-        for (index, place) in zip(puts.indices, places) {
-            puts[index].isSkipped = !results.indices.contains(place) || results[place] != .written
+        let marks = Self.skips(steps.then, results.then) + Self.skips(steps.else, results.else)
+        for (index, isSkipped) in zip(puts.indices, marks) { puts[index].isSkipped = isSkipped }
+    }
+
+    /// Returns for each put of a branch whether it is known to leave no value.
+    private static func skips(_ steps: [Operation], _ results: [OperationResult]?) -> [Bool] {
+        var (changed, cleared, marks) = (Set<Bytes>(), [KeyInterval](), [Bool]())
+        for (place, step) in steps.enumerated().reversed() {
+            let hasRun: Bool? = results.map {
+                guard place < $0.count else { return false }
+                if case .conditionFailed = $0[place] { return false }
+                return true
+            }
+            if let key = step.pair?.key {
+                let isReplaced = changed.contains(key) || cleared.contains { $0.contains(key) }
+                marks.append(hasRun == false || isReplaced)
+            }
+            switch step {
+            case .put(let key, _, let condition), .delete(let key, let condition):
+                if hasRun ?? (condition == Condition.none) { changed.insert(key) }
+            case .putExpiring(let key, _, _): if hasRun != false { changed.insert(key) }
+            case .add(let addition): if hasRun == true { changed.insert(addition.key) }
+            default: if let range = step.deletedRange, hasRun != false { cleared.append(range) }
+            }
         }
+        return marks.reversed()
     }
 
     /// Layout: statement · signature · certificate count 4 · certificates · puts.

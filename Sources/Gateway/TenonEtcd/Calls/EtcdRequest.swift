@@ -37,6 +37,8 @@ package protocol EtcdCaller: AnyObject, Sendable {
 struct KeyUse {
     /// The rows of single keys, and whether the answer may need their values.
     private(set) var records: [(row: Bytes, needsValue: Bool)] = []
+    /// The spans that are no single keys.
+    private(set) var ranges: [KeySpan] = []
     /// The number of comparisons and operations.
     private(set) var spanCount = 0
     private(set) var writeKind = WriteKind.nothing
@@ -48,14 +50,16 @@ struct KeyUse {
     var writes: Bool { writeKind != .nothing }
 
     /// Checks all that needs no data, in the order of etcd.
-    init(checking request: EtcdRequest, byteCount: Int, _ permit: Permit) throws(EtcdError) {
+    init(checking request: EtcdRequest, byteCount: Int, _ permit: Permit, _ limits: RequestLimits)
+        throws(EtcdError)
+    {
         self.permit = permit
         switch request {
         case .range(let range): try add(range)
         case .put(let put): try add(put)
         case .delete(let delete): try add(delete)
         case .transaction(let transaction):
-            try add(transaction, operationsMax: EtcdLimits.operationsMax)
+            try add(transaction, operationsMax: limits.operationsMax)
             _ = try WrittenKeys(transaction.success)
             _ = try WrittenKeys(transaction.failure)
         case .compact: (isPermitted, writeKind) = (permit.mayCompact, .compaction)
@@ -64,7 +68,7 @@ struct KeyUse {
         case .renew, .leases: isPermitted = permit.mayLease
         case .watch, .timeToLive, .status, .members, .alarms, .defragment: break
         }
-        guard !writes || byteCount <= EtcdLimits.writeBytesMax else { throw .tooLarge }
+        guard !writes || byteCount <= limits.writeBytesMax else { throw .tooLarge }
         guard isPermitted else { throw .denied }
     }
 
@@ -83,6 +87,7 @@ struct KeyUse {
         if put.ignoreValue, !put.value.isEmpty { throw .valueProvided }
         if put.ignoreLease, put.lease != 0 { throw .leaseProvided }
         if put.key.count > EtcdLimits.keyBytesMax { throw .tooLarge }
+        if put.value.count > Tenure.partBytesMax { throw .valueTooLarge }
     }
 
     private mutating func add(_ delete: EtcdDeleteRangeRequest) throws(EtcdError) {
@@ -122,7 +127,10 @@ struct KeyUse {
             isPermitted = false
         }
         spanCount += 1
-        guard span.isSingle else { return isLong = true }
+        guard span.isSingle else {
+            isLong = true
+            return ranges.append(span)
+        }
         records.append((RowKey.record.key(name: span.lower), needsValue))
     }
 }

@@ -70,7 +70,7 @@ struct KeyCall {
         var response = EtcdDeleteRangeResponse()
         try await store.visit(KeySpan(request.key, request.rangeEnd)) { states in
             if request.prevKv { response.prevKvs += try await messages(of: states) }
-            for state in states { try store.delete(state.compacted, at: revision) }
+            try await store.delete(states, at: revision)
             response.deleted += Int64(states.count)
             return true
         }

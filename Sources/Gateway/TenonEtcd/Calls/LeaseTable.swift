@@ -11,18 +11,18 @@ final class LeaseTable {
     private static let revocationBytesMax = EtcdLimits.changeBytesMax / 2
 
     private let store: RevisionStore
-    private var leases: [Int64: (seconds: Int64, end: Duration)]
-    /// No lease outside `expired` ends before this time.
-    private var firstEnd = Duration.zero
+    let clock = LeaseClock()
     private var expired: [Int64] = []
-    /// What the grants and revocations since the last commit have replaced, the newest last.
-    private var undo: [(id: Int64, lease: (seconds: Int64, end: Duration)?)] = []
+    /// The grants and revocations since the last commit.
+    private var staged: [Int64: LeaseClock.Lease?] = [:]
     /// The time for which the tenure has served.
-    var now = Duration.zero
+    var now = Duration.zero { didSet { clock.advance(to: now) } }
 
     init(_ store: RevisionStore) async throws {
         self.store = store
-        leases = try await Self.read(store.view).mapValues { ($0, .seconds($0)) }
+        for (id, seconds) in try await Self.read(store.view) {
+            clock.set(id, (seconds, .seconds(seconds)))
+        }
     }
 
     /// Returns the granted seconds of all stored leases.
@@ -46,10 +46,12 @@ final class LeaseTable {
         view.stage(RowKey.lease.key(id), Bytes(writer.take()))
     }
 
-    var count: Int { leases.count }
+    var count: Int { clock.count }
     var hasExpired: Bool { !expired.isEmpty }
 
-    func contains(_ id: Int64) -> Bool { leases[id] != nil }
+    func contains(_ id: Int64) -> Bool { lease(id) != nil }
+
+    private func lease(_ id: Int64) -> LeaseClock.Lease? { staged[id] ?? clock[id] }
 
     func grant(_ request: EtcdLeaseGrantRequest) throws(EtcdError) -> EtcdLeaseGrantResponse {
         guard request.ttl <= Self.lifetimes.upperBound else { throw .leaseTooLong }
@@ -58,19 +60,8 @@ final class LeaseTable {
         var response = EtcdLeaseGrantResponse()
         (response.id, response.ttl) = (request.id, max(request.ttl, Self.lifetimes.lowerBound))
         while response.id == 0 || contains(response.id) { response.id = .random(in: 1 ... .max) }
-        let end = now + .seconds(response.ttl)
-        undo.append((response.id, leases.updateValue((response.ttl, end), forKey: response.id)))
-        firstEnd = min(firstEnd, end)
+        staged[response.id] = (response.ttl, now + .seconds(response.ttl))
         Self.stage(response.id, seconds: response.ttl, in: store.view)
-        return response
-    }
-
-    func renew(_ id: Int64) -> EtcdLeaseKeepAliveResponse {
-        var response = EtcdLeaseKeepAliveResponse()
-        response.id = id
-        guard let lease = leases[id], lease.end > now else { return response }
-        leases[id]?.end = now + .seconds(lease.seconds)
-        response.ttl = lease.seconds
         return response
     }
 
@@ -79,7 +70,7 @@ final class LeaseTable {
     {
         var response = EtcdLeaseTimeToLiveResponse()
         (response.id, response.ttl) = (request.id, -1)
-        guard let lease = leases[request.id] else { return response }
+        guard let lease = lease(request.id) else { return response }
         response.grantedTtl = lease.seconds
         response.ttl = max(0, (lease.end - now).components.seconds)
         guard request.keys else { return response }
@@ -95,6 +86,8 @@ final class LeaseTable {
     func list(_ meter: AnswerMeter) throws -> EtcdLeaseLeasesResponse {
         try meter.add(count * MemoryLayout<EtcdLeaseStatus>.stride)
         var response = EtcdLeaseLeasesResponse()
+        var leases = clock.all
+        for (id, lease) in staged { leases[id] = lease }
         response.leases = leases.sorted { $0.value.end < $1.value.end }.map { id, _ in
             var status = EtcdLeaseStatus()
             status.id = id
@@ -109,43 +102,31 @@ final class LeaseTable {
         let revision = store.head.revision + 1
         var isComplete = true
         try await visitKeys(of: id, needing: .write, permit) { keys in
-            let rows = try await store.view.rows(keys.map { RowKey.record.key(name: $0) })
-            for (key, row) in zip(keys, rows) {
-                try store.delete(KeyState(key: key, record: KeyRecord(decoding: row)), at: revision)
-            }
+            try await store.delete(store.states(of: keys), at: revision)
             isComplete = store.pendingBytes < Self.revocationBytesMax
             return isComplete
         }
         guard isComplete else { return false }
         Self.stage(id, seconds: nil, in: store.view)
-        undo.append((id, leases.removeValue(forKey: id)))
+        staged.updateValue(nil, forKey: id)
         return true
     }
 
     /// Notes that the cluster has all grants and revocations.
-    func committed() { undo = [] }
+    func committed() {
+        for (id, lease) in exchange(&staged, with: [:]) { clock.set(id, lease) }
+    }
 
     /// Takes back the grants and revocations since the last commit.
-    func revert() {
-        while let (id, lease) = undo.popLast() { leases[id] = lease }
-        (expired, firstEnd) = ([], .zero)
-    }
+    func revert() { (staged, expired) = ([:], []) }
 
     /// Looks for leases that have ended.
-    ///
-    /// - Complexity: O(leases), if one may have ended.
-    func findExpired() {
-        guard expired.isEmpty, firstEnd <= now else { return }
-        firstEnd = now + .seconds(Self.lifetimes.upperBound)
-        for (id, lease) in leases {
-            if lease.end <= now { expired.append(id) } else { firstEnd = min(firstEnd, lease.end) }
-        }
-    }
+    func findExpired() { if expired.isEmpty { expired = clock.findExpired() } }
 
     /// Revokes one lease that has ended.
     func revokeNextExpired() async throws {
         // A client may have revoked the lease, and granted its number again.
-        guard let id = expired.popLast(), let lease = leases[id], lease.end <= now else { return }
+        guard let id = expired.popLast(), let lease = lease(id), lease.end <= now else { return }
         if try await !revoke(id, .everything) { expired.append(id) }
     }
 

@@ -6,9 +6,16 @@ package final class Permit: Sendable {
     /// The permit of a client of a gateway without access rules.
     package static let everything = Permit(Clearance(rules: AccessRole.allData.rules))
 
+    /// The client's name; empty without access rules.
+    package let principal: String
     private let rights: Rights
 
-    package init(_ clearance: Clearance) { rights = clearance.rights }
+    package init(_ clearance: Clearance) {
+        (principal, rights) = (clearance.principal, clearance.rights)
+    }
+
+    /// Whether the client may take a snapshot.
+    package var mayExportAll: Bool { mayRead(.all()) }
 
     /// Ranges need the verb `export`, because the gateway counts no scanned keys.
     func mayRead(_ span: KeySpan) -> Bool {

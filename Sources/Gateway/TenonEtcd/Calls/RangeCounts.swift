@@ -1,6 +1,6 @@
 import TenonCore
 
-/// The numbers of keys in recently read ranges. Without them, each page would scan its whole range.
+/// The recent creations and deletions, with which the ``KeyIndex`` also serves reads of the past.
 final class RangeCounts: Sendable {
     private struct Rest: Hashable {
         var span: KeySpan
@@ -19,8 +19,6 @@ final class RangeCounts: Sendable {
     private struct State {
         /// The ranges that the next pages of lists will ask for.
         var rests: [Rest: Int64] = [:]
-        /// The largest ranges that were scanned.
-        var totals: [KeySpan: (count: Int64, revision: Int64)] = [:]
         /// All shifts after the revision `floor`, the newest last.
         var shifts: [Shift] = []
         var shiftBytes: Int = 0
@@ -28,8 +26,6 @@ final class RangeCounts: Sendable {
     }
 
     private static let countsMax: Int = 256
-    /// The number of shifts that cost as much as the scan of one key.
-    private static let shiftsPerKey: Int = 64
 
     private let shiftBytesMax: Int
     private let state: Locked<State>
@@ -44,7 +40,7 @@ final class RangeCounts: Sendable {
     func note(_ changes: [KeyChange]) {
         guard !changes.isEmpty else { return }
         state.withLock { state in
-            for change in changes where change.record.isLive != (change.previous?.isLive ?? false) {
+            for change in changes where change.isShift {
                 let shift = Shift(
                     key: change.key, revision: change.revision,
                     difference: change.record.isLive ? 1 : -1)
@@ -59,43 +55,27 @@ final class RangeCounts: Sendable {
                 dropped += 1
             }
             state.shifts.removeFirst(dropped)
-            state.totals = state.totals.filter { [floor = state.floor] in $1.revision >= floor }
         }
     }
 
-    /// Returns the number of keys at a revision; nil if the caller has to scan.
-    func count(in span: KeySpan, at revision: Int64) -> Int64? {
-        state.withLock { state in
-            let rest = Rest(span: span, revision: revision)
-            if let count = state.rests.removeValue(forKey: rest) { return count }
-            guard let known = state.totals[span] else { return nil }
-            let (first, last) = (min(known.revision, revision), max(known.revision, revision))
+    /// Returns how a range has grown between two revisions, and its deleted keys in their order.
+    /// Returns nil if some of these changes are forgotten.
+    func shifts(in span: KeySpan, after first: Int64, upTo last: Int64)
+        -> (growth: Int64, deleted: [Bytes])?
+    {
+        let found: [Shift]? = state.withLock { state in
             guard first >= state.floor else { return nil }
-            let start = (state.shifts.lastIndex { $0.revision <= first } ?? -1) + 1
-            guard (state.shifts.count - start) / Self.shiftsPerKey <= known.count else {
-                return nil
-            }
-            var difference: Int64 = 0
-            for shift in state.shifts[start...]
-            where shift.revision <= last && span.contains(shift.key) {
-                difference += shift.difference
-            }
-            guard revision == last else { return known.count - difference }
-            state.totals[span] = (known.count + difference, revision)
-            return known.count + difference
+            return state.shifts[state.shifts.firstPlace { $0.revision > first }...]
+                .filter { $0.revision <= last && span.contains($0.key) }
         }
+        guard let found else { return nil }
+        let deleted = Set(found.lazy.filter { $0.difference < 0 }.map(\.key))
+        return (found.reduce(0) { $0 + $1.difference }, deleted.sorted())
     }
 
-    /// Remembers the result of a scan, for reads at any revision.
-    func remember(total count: Int64, in span: KeySpan, at revision: Int64) {
-        state.withLock { state in
-            guard revision >= state.floor else { return }
-            state.totals[span] = (count, revision)
-            guard state.totals.count > Self.countsMax,
-                let smallest = state.totals.min(by: { $0.value.count < $1.value.count })
-            else { return }
-            state.totals[smallest.key] = nil
-        }
+    /// Removes the count that the previous page of a list has left.
+    func takeRest(in span: KeySpan, at revision: Int64) -> Int64? {
+        state.withLock { $0.rests.removeValue(forKey: Rest(span: span, revision: revision)) }
     }
 
     /// Remembers the number of keys behind a page, for one read at the same revision.

@@ -76,10 +76,11 @@ struct RangeRead {
         // Without an order and a filter, etcd sorts only the first keys.
         let takesFirst = isInKeyOrder || request.sortOrder == .none && !isFiltered
         let wanted = request.countOnly ? 0 : takesFirst ? limit + 1 : .max
-        let knownCount = counts?.count(in: span, at: revision)
-        let pageRows = knownCount == nil ? 2_000 : min(max(wanted, 100), 2_000)
+        let (knownCount, deleted) = span.isSingle ? (nil, nil) : recall(span, at: revision)
+        if let knownCount, wanted == 0 { return ([], knownCount) }
+        let pageRows = knownCount == nil || isFiltered ? 2_000 : min(max(wanted, 8), 2_000)
         var (kept, count): ([KeyState], Int64) = ([], 0)
-        try await store.visit(span, at: revision, pageRows: pageRows) { states in
+        try await store.visit(span, at: revision, deleted: deleted, pageRows: pageRows) { states in
             count += Int64(states.count)
             var new = isFiltered ? states.filter { passes($0.record) } : states
             if new.count > wanted - kept.count { new = Array(new[..<(wanted - kept.count)]) }
@@ -92,14 +93,23 @@ struct RangeRead {
             }
             return knownCount == nil || kept.count < wanted
         }
-        if knownCount == nil, !span.isSingle {
-            counts?.remember(total: count, in: span, at: revision)
-        }
         if needsValues {
             try meter.add(
                 AnswerMeter.size(of: kept) - AnswerMeter.size(of: kept, withValues: false))
         }
         return (kept, knownCount ?? count)
+    }
+
+    /// Returns the count of a range and its later deletions, as far as the memory has them.
+    private func recall(_ span: KeySpan, at revision: Int64) -> (count: Int64?, deleted: [Bytes]?) {
+        let (rest, newest) = (counts?.takeRest(in: span, at: revision), store.head.revision)
+        let shifts =
+            revision == newest
+            ? (growth: 0, deleted: []) : counts?.shifts(in: span, after: revision, upTo: newest)
+        guard let shifts else { return (rest, nil) }
+        return (
+            rest ?? store.index.count(in: span).map { Int64($0) - shifts.growth }, shifts.deleted
+        )
     }
 
     private func passes(_ record: KeyRecord) -> Bool {

@@ -5,22 +5,31 @@ import TenonWire
 struct HistorySweeper {
     /// The rows of the log in one step. They contain up to 1,400 changes.
     private static let stepRows = 16
+    /// The longest pause of a gRPC client between two attempts to connect.
+    private static let reconnectMax = Duration.seconds(120)
 
     /// The time for which revisions stay; nil if only clients compact.
     private let history: Duration?
+    /// The time of the tenure before which age compacts nothing.
+    private let start: Duration
     /// Past revisions, ten for each length of the history.
     private var samples: [(time: Duration, revision: Int64)] = []
     private var position = RowKey.log.prefix
     /// The first watchable revision for which no work is left.
     private var swept: Int64 = 0
 
-    init(history: Duration?) { self.history = history }
+    /// A compaction drops the bookmarks of absent watches, so it waits for inherited ones to return.
+    init(history: Duration?, inheritsBookmarks: Bool) {
+        self.history = history
+        start = inheritsBookmarks ? Self.reconnectMax : .zero
+    }
 
-    func hasWork(_ head: HeadRow) -> Bool { swept < head.firstWatchable }
+    /// A step reads the stored log, and so waits for a journal.
+    func hasWork(_ head: HeadRow) -> Bool { swept < head.firstWatchable && head.journalParts == 0 }
 
     /// Compacts the revisions that were replaced longer ago than the history.
     mutating func compactOld(_ head: inout HeadRow, now: Duration) {
-        guard let history else { return }
+        guard let history, now + history >= start else { return }
         if samples.last.map({ now - $0.time >= history / 10 }) ?? true {
             samples.append((now, head.revision))
         }

@@ -110,6 +110,8 @@ struct KeyChange: Hashable {
     var previous: KeyRecord?
 
     var revision: Int64 { record.modified }
+    /// Whether the change creates or deletes its key.
+    var isShift: Bool { record.isLive != (previous?.isLive ?? false) }
     /// An estimate of the memory of the change.
     var footprint: Int { key.count + record.footprint + (previous?.footprint ?? 96) }
 

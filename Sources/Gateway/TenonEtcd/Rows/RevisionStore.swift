@@ -6,9 +6,15 @@ import TenonWire
 final class RevisionStore {
     /// The memory of changes at which a row of the log ends. A read of the past decodes whole rows.
     private static let logRowBytes = 16 << 10
+    /// The size of values after which a read ends, because it occupies the node's thread.
+    private static let readBytesMax = 1 << 20
+    /// The rows that the index learns in one turn of the executor.
+    private static let learnedRowsMax = 1_000
 
     let view: RowView
     var head: HeadRow
+    /// The live keys, including the changes since the last commit.
+    var index = KeyIndex()
     /// The changes since the last commit.
     private var changes: [KeyChange] = []
     private var changeBytes = 0
@@ -33,9 +39,12 @@ final class RevisionStore {
 
     /// Passes the keys that existed at `revision` to `body`, in order, while it returns true.
     /// Not inlined, for the reason at ``AnswerMeter/add(_:)``.
+    ///
+    /// - Parameter deleted: the sorted keys of `span` that were deleted after a past `revision`.
+    ///   Without them, a read of the past scans all records.
     @inline(never)
     func visit(
-        _ span: KeySpan, at revision: Int64 = .max, pageRows: Int = 2_000,
+        _ span: KeySpan, at revision: Int64 = .max, deleted: [Bytes]? = nil, pageRows: Int = 2_000,
         _ body: ([KeyState]) async throws -> Bool
     ) async throws {
         if span.isSingle {
@@ -43,16 +52,57 @@ final class RevisionStore {
             _ = try await body(rewind([KeyState(key: span.lower, record: record)], to: revision))
             return
         }
-        let end = span.upper.map { RowKey.record.key(name: $0) } ?? RowKey.record.end
-        try await view.scan(from: RowKey.record.key(name: span.lower), to: end, pageRows: pageRows)
-        { rows in
-            let states = try rows.map {
-                KeyState(
-                    key: $0.key.dropping(RowKey.prefixBytes),
-                    record: try KeyRecord(decoding: $0.value))
+        let usesIndex = revision >= head.revision || deleted != nil
+        var (rest, revived, goesOn) = (span, (deleted ?? [])[...], true)
+        while goesOn {
+            var (keys, next) = usesIndex ? index.start(of: rest, limit: pageRows) : (nil, nil)
+            if let bound = revived.dropFirst(pageRows).first, next.map({ bound < $0 }) ?? true {
+                (keys, next) = (keys?.filter { $0 < bound }, bound)
             }
-            return try await body(rewind(states, to: revision))
+            let more = revived.prefix { key in next.map { key < $0 } ?? true }
+            revived = revived.dropFirst(more.count)
+            if let keys {
+                let states = try await states(of: more.isEmpty ? keys : Set(keys + more).sorted())
+                goesOn = try await body(rewind(states, to: revision))
+            } else {
+                let (from, to) = Self.recordRows(from: rest.lower, to: next ?? span.upper)
+                try await view.scan(from: from, to: to, pageRows: max(pageRows, 100)) { rows in
+                    goesOn = try await body(rewind(rows.map(Self.state), to: revision))
+                    return goesOn
+                }
+            }
+            guard let next else { return }
+            rest.lower = next
         }
+    }
+
+    /// Returns the newest records of keys that have one.
+    func states(of keys: [Bytes]) async throws -> [KeyState] {
+        let rows = try await view.rows(keys.map { RowKey.record.key(name: $0) })
+        return try zip(keys, rows).map { key, row in
+            guard !row.isEmpty else { throw KeyspaceProblem.missingRow }
+            return KeyState(key: key, record: try KeyRecord(decoding: row))
+        }
+    }
+
+    /// Lets the index learn one page, and returns its end. No write may wait for its commit.
+    func learn(from: Bytes, to: Bytes?, for span: KeySpan) async throws -> Bytes? {
+        let rows = Self.recordRows(from: from, to: to)
+        let page = try await view.committedPage(
+            from: rows.from, to: rows.to, limit: Self.learnedRowsMax)
+        let end = page.next?.dropping(RowKey.prefixBytes) ?? to
+        let live = try page.rows.map(Self.state).filter(\.record.isLive)
+        index.learn(live.map { $0.key.compacted() }, from: from, to: end, for: span)
+        return end
+    }
+
+    private static func recordRows(from: Bytes, to: Bytes?) -> (from: Bytes, to: Bytes) {
+        (RowKey.record.key(name: from), to.map { RowKey.record.key(name: $0) } ?? RowKey.record.end)
+    }
+
+    private static func state(of row: (key: Bytes, value: Bytes)) throws -> KeyState {
+        KeyState(
+            key: row.key.dropping(RowKey.prefixBytes), record: try KeyRecord(decoding: row.value))
     }
 
     /// Undoes all changes after `revision`, and returns the keys that existed then.
@@ -84,8 +134,17 @@ final class RevisionStore {
 
     /// Returns the values of records. The caller bounds their size.
     func values(of states: [KeyState]) async throws -> [Bytes] {
-        let keys = states.compactMap(\.record.valueRow)
-        var rows = (keys.isEmpty ? [] : try await view.rows(keys)).makeIterator()
+        var (found, keys, bytes): ([Bytes], [Bytes], Int) = ([], [], 0)
+        for state in states {
+            guard let key = state.record.valueRow else { continue }
+            keys.append(key)
+            bytes += state.record.valueBytes
+            guard bytes >= Self.readBytesMax else { continue }
+            found += try await view.rows(keys)
+            (keys, bytes) = ([], 0)
+        }
+        if !keys.isEmpty { found += try await view.rows(keys) }
+        var rows = found.makeIterator()
         return try states.map { state in
             if case .inline(let value) = state.record.content { return value }
             guard let row = rows.next(), !row.isEmpty else { throw KeyspaceProblem.missingRow }
@@ -134,13 +193,28 @@ final class RevisionStore {
         head.revision = next.modified
         changeBytes += change.footprint
         changes.append(change)
+        if change.isShift { index.note(key, isLive: next.isLive) }
     }
 
-    /// Deletes a key, and logs the deletion.
-    func delete(_ state: KeyState, at revision: Int64) throws(EtcdError) {
+    /// Deletes keys, and logs the deletions.
+    func delete(_ states: [KeyState], at revision: Int64) async throws {
         var deletion = KeyRecord()
         deletion.modified = revision
-        try change(state.key, from: state.record, to: deletion)
+        try await compute(rows: states.count) {
+            for state in states.lazy.map(\.compacted) {
+                try change(state.key, from: state.record, to: deletion)
+            }
+        }
+    }
+
+    /// Moves long work to another thread. The executor's own also serves connections and renewals.
+    private func compute(rows: Int, _ work: () throws -> Void) async throws {
+        guard rows >= 1_000 else { return try work() }
+        try await withTaskExecutorPreference(globalConcurrentExecutor) {
+            await Task.yield()
+            try work()
+        }
+        await Task.yield()
     }
 
     /// Sets the record of a key without an entry in the log.
@@ -168,7 +242,7 @@ final class RevisionStore {
             return try await body()
         } catch {
             (head, changeBytes, logRowStart) = counters
-            changes.removeLast(changes.count - changeCount)
+            keepChanges(changeCount)
             view.keepWrites(writeCount)
             throw error
         }
@@ -176,15 +250,59 @@ final class RevisionStore {
 
     /// Takes back all writes since the commit of `committed`.
     func revert(to committed: HeadRow) {
-        (head, changes, changeBytes) = (committed, [], 0)
+        (head, changeBytes) = (committed, 0)
+        keepChanges(0)
         view.keepWrites(0)
     }
 
+    private func keepChanges(_ count: Int) {
+        while changes.count > count, let change = changes.popLast() {
+            if change.isShift { index.note(change.key, isLive: !change.record.isLive) }
+        }
+    }
+
     /// Commits all writes, and returns their changes.
+    ///
+    /// With `defersJournal`, the rows of a large commit wait for ``applyJournalPart(through:)``.
     @discardableResult
-    func commit(through tenure: inout Tenure, usingReserve: Bool = false) async throws
-        -> [KeyChange]
+    func commit(
+        through tenure: inout Tenure, usingReserve: Bool = false, defersJournal: Bool = false
+    )
+        async throws -> [KeyChange]
     {
+        let isDeferred = defersJournal && view.staged.count > Tenure.partStepsMax
+        var writes: [(key: Bytes, value: Bytes)] = []
+        try await compute(rows: isDeferred ? view.staged.count : 0) {
+            stageLog()
+            writes = isDeferred ? view.staged.sorted { $0.key < $1.key } : Array(view.staged)
+        }
+        // The journal would later overwrite the newer row.
+        if writes.contains(where: { view.journaled($0.key) != nil }) {
+            try await tenure.applyJournal()
+        }
+        try await tenure.commit(writes, head, usingReserve: usingReserve, defersJournal: isDeferred)
+        try await compute(rows: isDeferred ? writes.count : 0) {
+            view.committed(at: tenure.version)
+        }
+        if isDeferred { view.journal = writes }
+        follow(tenure)
+        defer { (changes, changeBytes) = ([], 0) }
+        return changes
+    }
+
+    /// Applies the next part of a deferred journal. No write may wait for its commit.
+    func applyJournalPart(through tenure: inout Tenure) async throws {
+        guard !view.journal.isEmpty else { return }
+        try await tenure.applyJournal(partsMax: 1)
+        follow(tenure)
+    }
+
+    private func follow(_ tenure: Tenure) {
+        (head, view.version) = (tenure.head, tenure.version)
+        if head.journalParts == 0 { view.journal = [] }
+    }
+
+    private func stageLog() {
         var rest = changes[...]
         while let place = rest.first?.place {
             var writer = ByteWriter(capacity: min(changeBytes, Self.logRowBytes))
@@ -193,10 +311,6 @@ final class RevisionStore {
             }
             view.stage(place.row, Bytes(writer.take()))
         }
-        try await tenure.commit(view.staged, head, usingReserve: usingReserve)
-        view.committed(at: tenure.version)
-        defer { (changes, changeBytes) = ([], 0) }
-        return changes
     }
 }
 

@@ -12,10 +12,14 @@ enum RowKey: Unicode.Scalar {
     case head = "H"
     /// A row that the owner rewrites to show that it is alive.
     case pulse = "P"
+    /// The watches whose last event is compacted: ``QuietWatches``.
+    case quiet = "Q"
     /// The progress of a migration.
     case checkpoint = "C"
     /// With a URL: a running gateway.
     case member = "M"
+    /// With a URL: the relayed connections of a standby that stops.
+    case notice = "N"
     /// With a number: a part of a commit that is too large for one transaction.
     case journal = "J"
     /// With a lease: its granted lifetime.

@@ -12,6 +12,8 @@ struct RowPage {
 /// A full disk or quota has refused a transaction, which has changed nothing.
 struct SpaceRefusal: Error, CustomStringConvertible {
     let description: String
+    /// Whether the transaction was to apply a journal, which nothing can take back.
+    var isOfJournal = false
 }
 
 /// The keyspace below a gateway. Tests keep it in memory.
@@ -44,7 +46,16 @@ package struct ClusterRows: RowStore {
                 "the keyspace \(name) may be split, but a gateway needs one tablet: "
                     + "run `tenon keyspace alter \(name) --split-above never`")
         }
+        if let obstacle = try await client.describe().safeguards[found.id].gatewayObstacle {
+            throw KeyspaceProblem(
+                "no gateway can serve the keyspace \(name), which has \(obstacle)")
+        }
         (self.client, keyspace) = (client, client.keyspace(name))
+    }
+
+    /// The same keyspace, through another client.
+    package init(_ other: ClusterRows, through client: TenonClient) {
+        (self.client, keyspace) = (client, client.keyspace(other.keyspace.name))
     }
 
     private static func findOrCreate(_ name: String, _ client: TenonClient) async throws

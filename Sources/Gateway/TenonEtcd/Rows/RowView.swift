@@ -7,6 +7,8 @@ final class RowView {
     let store: any RowStore
     /// The version at which missing rows are read.
     var version: Timestamp
+    /// The sorted rows of a committed journal, which the cluster may lack at ``version``.
+    var journal: [(key: Bytes, value: Bytes)] = []
     private(set) var staged: [Bytes: Bytes] = [:]
     private(set) var stagedBytes = 0
     /// The staged values that later writes have replaced, the newest last.
@@ -25,12 +27,26 @@ final class RowView {
     func extendFilter() async throws {
         filter.clearIfCrowded()
         guard let from = filter.unknownFrom else { return }
-        let page = try await store.scan(from: from, to: RowKey.record.end, limit: 500, at: version)
+        let page = try await committedPage(from: from, to: RowKey.record.end, limit: 500)
         filter.learn(page)
     }
 
+    /// Returns a row of ``journal``.
+    func journaled(_ key: Bytes) -> Bytes? {
+        let place = journal.firstPlace { $0.key >= key }
+        return place < journal.count && journal[place].key == key ? journal[place].value : nil
+    }
+
     private func remembered(_ key: Bytes) -> Bytes? {
-        staged[key] ?? (filter.excludes(key) ? Bytes() : cache.use(key))
+        staged[key] ?? journaled(key) ?? (filter.excludes(key) ? Bytes() : cache.use(key))
+    }
+
+    /// Reads the first rows of a range, without the staged ones. The page can be empty.
+    func committedPage(from: Bytes, to: Bytes, limit: Int) async throws -> RowPage {
+        var page = try await store.scan(from: from, to: to, limit: limit, at: version)
+        let end = page.next ?? to
+        page.overlay(journal[journal.firstPlace { $0.key >= from }...].prefix { $0.key < end })
+        return page
     }
 
     /// Returns one row.
@@ -67,16 +83,11 @@ final class RowView {
         var own = staged.filter { $0.key >= from && $0.key < to }.sorted { $0.key < $1.key }[...]
         var position = from
         while position < to {
-            var page = try await store.scan(from: position, to: to, limit: pageRows, at: version)
+            var page = try await committedPage(from: position, to: to, limit: pageRows)
             position = page.next ?? to
             let newer = own.prefix { $0.key < position }
-            if !newer.isEmpty {
-                own = own.dropFirst(newer.count)
-                let replaced = Set(newer.map(\.key))
-                page.rows.removeAll { replaced.contains($0.key) }
-                page.rows += newer.filter { !$0.value.isEmpty }
-                page.rows.sort { $0.key < $1.key }
-            }
+            own = own.dropFirst(newer.count)
+            page.overlay(newer)
             guard try await body(page.rows) else { return }
         }
     }
@@ -107,6 +118,16 @@ final class RowView {
         }
         // The next batch is likely to be as large, and each growth hashes all keys again.
         (staged, undo, stagedBytes) = (.init(minimumCapacity: min(staged.count, 4_096)), [], 0)
+    }
+}
+
+extension RowPage {
+    fileprivate mutating func overlay(_ newer: ArraySlice<(key: Bytes, value: Bytes)>) {
+        guard !newer.isEmpty else { return }
+        let replaced = Set(newer.map(\.key))
+        rows.removeAll { replaced.contains($0.key) }
+        rows += newer.filter { !$0.value.isEmpty }
+        rows.sort { $0.key < $1.key }
     }
 }
 

@@ -5,14 +5,16 @@ import TenonWire
 ///
 /// Every commit and every confirmation checks the versions of the rows `owner` and `head`. So one
 /// check proves all that the process remembers, including ranges and absent keys. Any error ends
-/// the tenure, except a ``SpaceRefusal`` that leaves no committed journal.
+/// the tenure, except a ``SpaceRefusal`` of a new commit.
 /// The next claim changes `owner`, which stops a commit that is still under way.
 struct Tenure: Sendable {
     /// The bounds of one transaction. A part of the journal must also fit into one value.
-    private static let partStepsMax = 4_000
+    static let partStepsMax = 4_000
     static let partBytesMax = Limits.valueBytesMax - (256 << 10)
     private static let journalRemoval = Operation.deleteRange(
         from: RowKey.journal.prefix, to: RowKey.journal.end)
+    /// Older gateways, which answer no probes, write another value.
+    static let pulseValue: Bytes = [2]
 
     let rows: any RowStore
     private(set) var head = HeadRow()
@@ -28,6 +30,11 @@ struct Tenure: Sendable {
         guard let claimed = try await rows.write([Self.step(key, owner.encoded())], if: conditions)
         else { throw KeyspaceProblem.replaced }
         (self.rows, ownerVersion, version) = (rows, claimed, claimed)
+        try await beginTerm()
+    }
+
+    /// Reads the head, completes its journal, and stops a commit that may still be under way.
+    mutating func beginTerm() async throws {
         if let stored = try await rows.read([RowKey.head.prefix], at: nil).values[0] {
             (head, headVersion) = (try HeadRow(decoding: stored.bytes), stored.version)
         }
@@ -48,15 +55,29 @@ struct Tenure: Sendable {
         return newest
     }
 
+    /// Proves that no other process has claimed the keyspace. It can run beside a commit.
+    func confirmOwner() async throws {
+        let owner = try await rows.read([RowKey.owner.prefix], at: nil).values[0]
+        guard owner?.version == ownerVersion || isPlanted(.gatewayHeadUnchecked) else {
+            throw KeyspaceProblem.replaced
+        }
+    }
+
     /// Writes rows atomically. An empty value deletes its row.
-    mutating func commit(_ writes: [Bytes: Bytes], _ next: HeadRow, usingReserve: Bool = false)
-        async throws
-    {
+    ///
+    /// With `defersJournal`, the caller applies a journal later, and writes none of its rows before.
+    mutating func commit(
+        _ writes: some Sequence<(key: Bytes, value: Bytes)>, _ counters: HeadRow,
+        usingReserve: Bool = false, defersJournal: Bool = false
+    ) async throws {
         let parts = Self.parts(of: writes)
+        var next = counters
+        next.journalParts = head.journalParts
         let request = usingReserve ? [QuotaReserve.request] : []
         guard parts.count > 1 else {
             return try await write(parts[0].map(Self.step) + request, next)
         }
+        try await applyJournal()
         for (number, part) in parts.enumerated() {
             var writer = ByteWriter()
             for (key, value) in part {
@@ -71,10 +92,9 @@ struct Tenure: Sendable {
                 throw refusal
             }
         }
-        var committed = next
-        committed.journalParts = Int64(parts.count)
-        try await write([], committed)
-        try await applyJournal()
+        next.journalParts = Int64(parts.count)
+        try await write([], next)
+        if !defersJournal { try await applyJournal() }
     }
 
     /// Runs one transaction, which also writes the head.
@@ -88,7 +108,7 @@ struct Tenure: Sendable {
 
     /// Shows the other gateways that the owner is alive.
     func pulse() async throws {
-        _ = try await writeAsOwner([Self.step(RowKey.pulse.prefix, RowKey.present)])
+        _ = try await writeAsOwner([Self.step(RowKey.pulse.prefix, Self.pulseValue)])
     }
 
     /// Lets another gateway take the keyspace at once.
@@ -128,18 +148,24 @@ struct Tenure: Sendable {
         return written
     }
 
-    /// The parts have different rows, so their order is free.
-    private mutating func applyJournal() async throws {
-        while head.journalParts > 0 {
+    /// Applies up to `partsMax` parts. They have different rows, so their order is free.
+    mutating func applyJournal(partsMax: Int64 = .max) async throws {
+        for _ in 0..<max(0, min(head.journalParts, partsMax)) {
             var next = head
             next.journalParts -= 1
             let part = try await Self.journalPart(next.journalParts, in: rows, at: version)
             let removal = Self.step(RowKey.journal.key(next.journalParts), Bytes())
-            try await write(part.map(Self.step) + [removal, QuotaReserve.request], next)
+            do {
+                try await write(part.map(Self.step) + [removal, QuotaReserve.request], next)
+            } catch let refusal as SpaceRefusal {
+                throw SpaceRefusal(description: refusal.description, isOfJournal: true)
+            }
         }
     }
 
-    private static func parts(of writes: [Bytes: Bytes]) -> [[(Bytes, Bytes)]] {
+    private static func parts(of writes: some Sequence<(key: Bytes, value: Bytes)>) -> [[(
+        Bytes, Bytes
+    )]] {
         var parts: [[(Bytes, Bytes)]] = [[]]
         var bytes = 0
         for (key, value) in writes {

@@ -11,6 +11,9 @@ package struct ExecutorSettings: Sendable {
     package var progressInterval = Duration.seconds(600)
 
     package init() {}
+
+    /// The memory of the ``KeyIndex``.
+    var indexBytesMax: Int { max(cacheBytesMax / 4, 32 << 10) }
 }
 
 /// Runs the requests of one tenure in order. Each turn has these steps:
@@ -38,6 +41,8 @@ final class BatchExecutor {
     private let leases: LeaseTable
     private let sideReads: SideReads
     private let watches: WatchHub
+    let renewals: Renewals
+    private var room = WaitingRoom()
     private var sweeper: HistorySweeper
     /// The requests without an answer, the oldest first.
     private var backlog: [Submission] = []
@@ -46,45 +51,63 @@ final class BatchExecutor {
     private var lastChangeCount: Int = 0
     private var figures = EtcdService.Figures()
 
-    init(_ tenure: Tenure, _ service: EtcdService, url: String, _ settings: ExecutorSettings)
+    /// - Parameter sideRows: the keyspace through a second client, for long reads.
+    init(
+        _ tenure: Tenure, _ service: EtcdService, url: String, _ settings: ExecutorSettings,
+        sideRows: (any RowStore)? = nil
+    )
         async throws
     {
         (self.tenure, self.service, self.settings) = (tenure, service, settings)
         let view = RowView(tenure.rows, at: tenure.version, cacheBytesMax: settings.cacheBytesMax)
         store = RevisionStore(view, tenure.head)
+        store.index = KeyIndex(
+            bytesMax: settings.indexBytesMax, isEmpty: tenure.head.liveBytes == 0)
         leases = try await LeaseTable(store)
         sideReads = SideReads(
-            service, memberID: EtcdMember(url: url).id, revision: tenure.head.revision)
-        watches = WatchHub(store, sideReads)
-        sweeper = HistorySweeper(history: settings.history)
+            service, sideRows ?? tenure.rows, memberID: EtcdMember(url: url).id,
+            revision: tenure.head.revision)
+        watches = try await WatchHub(store, sideReads)
+        renewals = Renewals(service, leases.clock, tenure, memberID: sideReads.memberID)
+        sweeper = HistorySweeper(history: settings.history, inheritsBookmarks: watches.hasBookmarks)
         publishFigures()
     }
 
     /// Serves until the service stops or the tenure ends.
     func run() async throws {
+        let renewals = renewals
+        async let renewing: Void = renewals.run()
         var failure = EtcdError.leaderChanged
         defer {
             service.stop()
             sideReads.stop()
-            for submission in backlog + service.take() { submission.caller.fail(failure) }
+            for submission in backlog + room.removeAll() + service.take() {
+                submission.caller.fail(failure)
+            }
         }
         var last = ContinuousClock.now
-        for await _ in service.signals {
-            let now = ContinuousClock.now
-            do {
+        do {
+            for await _ in service.signals {
+                let now = ContinuousClock.now
                 try await turn(after: now - last)
-            } catch {
-                failure = EtcdError(reporting: error)
-                throw error
+                last = now
             }
-            last = now
+            backlog += room.removeAll() + service.take()
+            repeat { try await turn(after: .zero) } while !backlog.isEmpty
+            sideReads.detach(from: store)
+            watches.reportLastProgress()
+            await renewing
+        } catch {
+            failure = EtcdError(reporting: error)
+            throw error
         }
     }
 
     /// Runs one batch. `elapsed` is the time since the start of the previous turn.
     func turn(after elapsed: Duration) async throws {
         leases.now += min(elapsed, Self.agingMax)
-        backlog += service.take()
+        try await store.applyJournalPart(through: &tenure)
+        backlog += try await room.admit(service.take(), to: store)
         var keyCount = 0
         let batch = Array(
             backlog.prefix { submission in
@@ -105,8 +128,8 @@ final class BatchExecutor {
         if store.view.writeCount > 0 || store.head != tenure.head {
             do {
                 changes = try await store.commit(
-                    through: &tenure, usingReserve: allowed == .deletion)
-            } catch is SpaceRefusal where tenure.head.journalParts == 0 {
+                    through: &tenure, usingReserve: allowed == .deletion, defersJournal: true)
+            } catch let refusal as SpaceRefusal where !refusal.isOfJournal {
                 // The reads have seen the refused writes, so the whole batch runs again.
                 store.revert(to: tenure.head)
                 leases.revert()
@@ -114,6 +137,7 @@ final class BatchExecutor {
                 space.noteRefusal(at: leases.now)
                 return service.wake()
             }
+            renewals.note(revision: store.head.revision)
             leases.committed()
             figures.commits += 1
         } else if needsProof, !provesEarly {
@@ -132,7 +156,9 @@ final class BatchExecutor {
         guard allowed >= .compaction else { return }
         if isTick {
             leases.findExpired()
+            let first = store.head.firstWatchable
             sweeper.compactOld(&store.head, now: leases.now)
+            if store.head.firstWatchable > first, allowed == .addition { watches.stageQuiet() }
         }
         // The events of the compacted revision keep all that it has deleted, and no put can follow.
         if allowed < .addition { store.head.loaded = max(store.head.loaded, store.head.compacted) }
@@ -214,7 +240,7 @@ final class BatchExecutor {
         case .revoke(let request):
             guard try await leases.revoke(request.id, submission.permit) else { return nil }
             response = EtcdLeaseRevokeResponse()
-        case .renew(let request): response = leases.renew(request.id)
+        case .renew: preconditionFailure("renewals have a queue of their own")
         case .timeToLive(let request):
             response = try await leases.timeToLive(request, submission.permit, meter)
         case .leases: response = try leases.list(meter)
@@ -255,7 +281,9 @@ final class BatchExecutor {
         figures.requests += verdicts.count
         publishFigures()
         let hasChores = mayRevoke || sweeper.hasWork(store.head) && allowed >= .compaction
-        if !backlog.isEmpty || hasChores { service.wake() }
+        if !backlog.isEmpty || !room.isEmpty || store.head.journalParts > 0 || hasChores {
+            service.wake()
+        }
     }
 
     private func publishFigures() {
@@ -263,7 +291,9 @@ final class BatchExecutor {
         (figures.term, figures.revision) = (head.term, head.revision)
         (figures.compacted, figures.liveBytes) = (max(0, head.compacted), head.liveBytes)
         (figures.watches, figures.watchesBehind) = (watches.count, watches.behindCount)
-        figures.leases = leases.count
-        service.published.withLock { $0 = figures }
+        (figures.leases, figures.lastTurn) = (leases.count, .now)
+        var all = figures
+        all.requests += renewals.count
+        service.published.withLock { $0 = all }
     }
 }

@@ -9,11 +9,23 @@ package enum GatewayRole: Sendable {
     case waiting(reason: String)
 }
 
+/// The sockets of a gateway, as its ``Candidate`` uses them.
+package protocol GatewayFront: Sendable {
+    /// Takes the current role, also repeatedly.
+    func adopt(_ role: GatewayRole)
+    /// Tests the path to the active gateway. Returns whether that gateway takes connections.
+    func probe(_ url: String, needsAnswer: Bool) async -> Bool
+    /// Begins to drain the connections from these addresses; all connections for none.
+    func drain(from peers: Set<String>)
+}
+
 /// Decides when a gateway claims the keyspace. A wrong decision costs time, but never data.
 struct Succession {
     /// The number of looks without a pulse after which the owner counts as dead. Looks fail during
     /// an outage of the cluster, so such an outage deposes nobody.
     static let silentLooksMax = 10
+    /// The same number for an owner that also takes no connection.
+    static let unreachableLooksMax = 4
 
     private let own: (url: String, process: UInt64)
     private var versions: [Timestamp?] = []
@@ -22,16 +34,20 @@ struct Succession {
     init(url: String, process: UInt64) { own = (url, process) }
 
     /// Takes a look at the rows `owner` and `pulse`. Returns nil if the gateway shall claim.
-    mutating func look(at owner: OwnerRow, versions new: [Timestamp?]) -> GatewayRole? {
+    mutating func look(at owner: OwnerRow, versions new: [Timestamp?], isReachable: Bool = true)
+        -> GatewayRole?
+    {
         let isFirstLook = versions.isEmpty
         (silentLooks, versions) = (new == versions ? silentLooks + 1 : 0, new)
         switch owner {
         case .nobody: return nil
         case .migration:
             return .waiting(
-                reason: "a migration has closed the keyspace: see tenon-gateway migrate")
+                reason: "a migration has closed the keyspace: see tenon-gateway migrate, "
+                    + "or complete `tenon-gateway snapshot restore`")
         case .gateway(let url, let process):
-            if process == own.process || silentLooks >= Self.silentLooksMax { return nil }
+            let looksMax = isReachable ? Self.silentLooksMax : Self.unreachableLooksMax
+            if process == own.process || silentLooks >= looksMax { return nil }
             guard url == own.url else { return .standby(url: url) }
             // At the start, the owner with this address is the gateway's previous process.
             return isFirstLook
@@ -42,58 +58,96 @@ struct Succession {
 
 /// One of the gateways of a keyspace. It serves while it is the owner, and otherwise stands by.
 package final class Candidate: Sendable {
+    private struct State {
+        var mayClaim = true
+        var isStopped = false
+        var service: EtcdService?
+        /// The gateway for which this one stands by.
+        var active: (url: String, answersProbes: Bool)?
+        var lastProbe: (url: String, isReachable: Bool)?
+        /// The requests for a drain that the last look at the roster has found.
+        var drains: [Bytes: Set<String>] = [:]
+    }
+
     private static let lookInterval = Duration.milliseconds(250)
     private static let pulseInterval = Duration.milliseconds(500)
-    /// The time between two announcements of a gateway, and their lifetime.
-    private static let memberInterval = Duration.seconds(5)
-    private static let memberLifetime = TimeSpan.seconds(60)
-    private static let membersMax = 64
 
     private let rows: any RowStore
+    private let sideRows: any RowStore
+    private let roster: Roster
     private let url: String
     private let process = UInt64.random(in: 0 ... .max)
     private let settings: ExecutorSettings
-    private let adopt: @Sendable (GatewayRole) -> Void
-    private let state = Locked<(isStopped: Bool, service: EtcdService?)>((false, nil))
+    private let front: any GatewayFront
+    private let state = Locked(State())
 
-    /// - Parameter adopt: gets the current role, also repeatedly.
+    /// - Parameter sideRows: the keyspace through a second client, for long reads.
     package init(
-        _ rows: ClusterRows, url: String, _ settings: ExecutorSettings,
-        adopt: @escaping @Sendable (GatewayRole) -> Void
+        _ rows: ClusterRows, sideRows: ClusterRows, url: String, _ settings: ExecutorSettings,
+        _ front: any GatewayFront
     ) {
-        (self.rows, self.url, self.settings, self.adopt) = (rows, url, settings, adopt)
+        (self.rows, self.url, self.settings, self.front) = (rows, url, settings, front)
+        self.sideRows = sideRows
+        roster = Roster(rows, url: url)
     }
 
     /// Runs until ``stop()``.
     package func run() async {
         // A failed announcement is repeated, and the looks report the same failure.
-        async let _ = Self.every(Self.memberInterval) { _ = try? await self.announce() }
+        async let _ = Self.every(Roster.interval) { try? await self.roster.announce() }
+        async let _ = Self.every(Self.lookInterval) { await self.probe() }
         var succession = Succession(url: url, process: process)
         while !state.withLock({ $0.isStopped }), !Task.isCancelled {
             do {
-                let found = try await rows.read(
-                    [RowKey.owner.prefix, RowKey.pulse.prefix], at: nil
-                )
-                .values
-                let owner = try found[0].map { try OwnerRow(decoding: $0.bytes) } ?? .nobody
-                if let role = succession.look(at: owner, versions: found.map { $0?.version }) {
-                    adopt(role)
-                } else {
-                    try await serve(if: found[0].map { .version($0.version) } ?? .absent)
-                }
+                try await look(&succession)
             } catch {
-                adopt(.waiting(reason: "\(error)"))
+                front.adopt(.waiting(reason: "\(error)"))
             }
-            try? await Task.sleep(for: Self.lookInterval)
+            if !state.withLock({ $0.isStopped }) { try? await Task.sleep(for: Self.lookInterval) }
         }
     }
 
-    /// Lets ``run()`` finish its batch, hand the keyspace over, and return.
+    /// Leaves all further terms to other gateways.
+    package func retire() { state.withLock { $0.mayClaim = false } }
+
+    /// Asks the active gateway to drain the connections from these addresses; all for none.
+    /// Returns false if that gateway is too old, or if the request has failed.
+    package func requestDrain(of peers: [String]) async -> Bool {
+        guard state.withLock({ $0.active?.answersProbes }) != false else { return false }
+        return (try? await roster.requestDrain(of: peers)) != nil
+    }
+
+    /// Lets ``run()`` answer the accepted requests, hand the keyspace over, and return.
     package func stop() {
         state.withLock { state in
             state.isStopped = true
             state.service?.stop()
         }
+    }
+
+    private func look(_ succession: inout Succession) async throws {
+        let found = try await rows.read([RowKey.owner.prefix, RowKey.pulse.prefix], at: nil).values
+        let owner = try found[0].map { try OwnerRow(decoding: $0.bytes) } ?? .nobody
+        let role = state.withLock { state in
+            let probe = state.lastProbe?.url == state.active?.url ? state.lastProbe : nil
+            let role = succession.look(
+                at: owner, versions: found.map { $0?.version },
+                isReachable: probe?.isReachable ?? true)
+            state.active =
+                if case .standby(let url) = role {
+                    (url, found[1]?.bytes == Tenure.pulseValue)
+                } else { nil }
+            return role
+        }
+        if let role { return front.adopt(role) }
+        guard state.withLock({ $0.mayClaim }) else { return }
+        try await serve(if: found[0].map { .version($0.version) } ?? .absent)
+    }
+
+    private func probe() async {
+        guard let (url, answers) = state.withLock({ $0.active }) else { return }
+        let isReachable = await front.probe(url, needsAnswer: answers)
+        state.withLock { $0.lastProbe = (url, isReachable) }
     }
 
     private func serve(if condition: Condition) async throws {
@@ -105,33 +159,23 @@ package final class Candidate: Sendable {
             if state.isStopped { service.stop() }
         }
         // The executor notices by itself if the tenure has ended.
-        async let _ = Self.every(Self.pulseInterval) {
-            try? await tenure.pulse()
-            try? await self.listMembers(for: service)
-        }
+        async let _ = Self.every(Self.pulseInterval) { try? await tenure.pulse() }
+        async let _ = Self.every(Self.pulseInterval) { try? await self.readRoster(for: service) }
         async let _ = Self.every(BatchExecutor.tickInterval) { service.wake() }
-        let executor = try await BatchExecutor(tenure, service, url: url, settings)
-        try await listMembers(for: service)
-        adopt(.active(service))
+        let executor = try await BatchExecutor(
+            tenure, service, url: url, settings, sideRows: sideRows)
+        try await readRoster(for: service)
+        front.adopt(.active(service))
         try await executor.run()
         try await tenure.resign()
-        adopt(.waiting(reason: "the gateway is stopping"))
+        front.adopt(.waiting(reason: "the gateway is stopping"))
     }
 
-    private func announce() async throws {
-        let key = RowKey.member.key(name: Bytes(url))
-        _ = try await rows.write(
-            [
-                .putExpiring(key: key, value: RowKey.present, lifetime: Self.memberLifetime),
-                QuotaReserve.request,
-            ], if: [])
-    }
-
-    private func listMembers(for service: EtcdService) async throws {
-        let page = try await rows.scan(
-            from: RowKey.member.prefix, to: RowKey.member.end, limit: Self.membersMax, at: nil)
-        let urls = page.rows.compactMap { $0.key.dropping(RowKey.prefixBytes).text }
-        service.members.withLock { $0 = Set(urls + [url]).sorted() }
+    private func readRoster(for service: EtcdService) async throws {
+        let (urls, drains) = try await roster.read()
+        service.members.withLock { $0 = urls }
+        let known = state.withLock { exchange(&$0.drains, with: drains) }
+        for (key, peers) in drains where known[key] != peers { front.drain(from: peers) }
     }
 
     /// Repeats `body` until the task is cancelled.

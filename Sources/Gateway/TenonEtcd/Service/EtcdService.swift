@@ -1,4 +1,5 @@
 import TenonCore
+import TenonEtcdMessages
 
 /// A request that has passed its checks.
 final class Submission: Sendable {
@@ -14,9 +15,9 @@ final class Submission: Sendable {
 
     fileprivate init(
         _ request: EtcdRequest, byteCount: Int, _ caller: any EtcdCaller, _ permit: Permit,
-        total: Locked<Int>
+        _ limits: RequestLimits, total: Locked<Int>
     ) throws(EtcdError) {
-        let use = try KeyUse(checking: request, byteCount: byteCount, permit)
+        let use = try KeyUse(checking: request, byteCount: byteCount, permit, limits)
         let footprint = 2_048 + byteCount + 256 * use.spanCount
         try total.withLock { total throws(EtcdError) in
             guard total + footprint <= Self.totalBytesMax else { throw .tooManyRequests }
@@ -34,8 +35,8 @@ final class Submission: Sendable {
 
 /// The entrance to the executor of one tenure. Any thread may use it.
 package final class EtcdService: Sendable {
-    /// The version of etcd that the gateway reports. Kubernetes sends progress requests from it on.
-    package static let version = "3.5.13"
+    /// The version of etcd that the gateway reports by default. kubeadm refuses older ones.
+    package static let version = "3.5.24"
 
     /// The state of the executor, for metrics.
     package struct Figures: Sendable {
@@ -48,10 +49,13 @@ package final class EtcdService: Sendable {
         package var watchesBehind = 0
         package var requests = 0
         package var commits = 0
+        /// The end of the last turn. An idle executor has several turns per second.
+        package var lastTurn = ContinuousClock.now
     }
 
     private struct Queue {
         var waiting: [Submission] = []
+        var renewals: [(id: Int64, submission: Submission)] = []
         var isStopped = false
     }
 
@@ -60,22 +64,38 @@ package final class EtcdService: Sendable {
     private let signal: AsyncStream<Void>.Continuation
     /// Has an element whenever the executor may have work, and ends with the service.
     let signals: AsyncStream<Void>
+    private let renewalSignal = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
+    /// The same for ``Renewals``.
+    var renewalSignals: AsyncStream<Void> { renewalSignal.stream }
     let published = Locked(Figures())
     /// The URLs of all running gateways.
     let members = Locked<[String]>([])
 
     init() { (signals, signal) = AsyncStream.makeStream(bufferingPolicy: .bufferingNewest(1)) }
 
+    /// Returns a service that refuses each request as unavailable.
+    package static func stopped() -> EtcdService {
+        let service = EtcdService()
+        service.stop()
+        return service
+    }
+
     package var figures: Figures { published.withLock { $0 } }
 
     /// Takes a request of `byteCount` bytes. The caller gets its answers in the order of its requests.
     package func submit(
-        _ request: EtcdRequest, byteCount: Int, from caller: any EtcdCaller, _ permit: Permit
+        _ request: EtcdRequest, byteCount: Int, from caller: any EtcdCaller, _ permit: Permit,
+        _ limits: RequestLimits = RequestLimits()
     ) throws(EtcdError) {
         let submission = try Submission(
-            request, byteCount: byteCount, caller, permit, total: heldBytes)
+            request, byteCount: byteCount, caller, permit, limits, total: heldBytes)
         let isFirst = try queue.withLock { queue throws(EtcdError) in
             guard !queue.isStopped else { throw .leaderChanged }
+            if case .renew(let renewal) = request {
+                queue.renewals.append((renewal.id, submission))
+                renewalSignal.continuation.yield()
+                return false
+            }
             queue.waiting.append(submission)
             return queue.waiting.count == 1
         }
@@ -88,9 +108,15 @@ package final class EtcdService: Sendable {
     /// Removes the waiting requests.
     func take() -> [Submission] { queue.withLock { exchange(&$0.waiting, with: []) } }
 
-    /// Refuses further requests. The executor ends after its batch.
+    /// Removes the waiting renewals of leases.
+    func takeRenewals() -> [(id: Int64, submission: Submission)] {
+        queue.withLock { exchange(&$0.renewals, with: []) }
+    }
+
+    /// Refuses further requests. The executor ends after the accepted ones.
     func stop() {
         queue.withLock { $0.isStopped = true }
         signal.finish()
+        renewalSignal.continuation.finish()
     }
 }

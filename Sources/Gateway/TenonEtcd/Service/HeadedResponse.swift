@@ -1,6 +1,6 @@
 import SwiftProtobuf
 import TenonCore
-import TenonEtcdMessages
+package import TenonEtcdMessages
 
 /// An answer that names the revision and the gateway.
 protocol HeadedResponse: Message {
@@ -39,6 +39,22 @@ extension HeadRow {
         status.raftTerm = UInt64(clamping: term)
         status.raftIndex = UInt64(clamping: revision)
         status.raftAppliedIndex = status.raftIndex
+        return status
+    }
+}
+
+extension EtcdService {
+    /// Answers `Status` for the gateway that advertises `address`, or else for the active one.
+    /// A relay cannot change an answer, so every gateway would otherwise seem to lead.
+    package func status(ofGatewayAt address: String, _ permit: Permit) async throws
+        -> EtcdStatusResponse
+    {
+        var status: EtcdStatusResponse = try await InnerCall([.status], to: self, permit).next()
+        // Clients of etcd 3.4 send a whole URL.
+        let end = "//\(address.split(separator: "/").last ?? "")"
+        if let url = members.withLock({ $0.first { $0.hasSuffix(end) } }) {
+            status.header.memberID = EtcdMember(url: url).id
+        }
         return status
     }
 }

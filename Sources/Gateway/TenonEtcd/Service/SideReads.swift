@@ -8,14 +8,16 @@ final class SideReads {
 
     let memberID: UInt64
     private let service: EtcdService
+    private let rows: PacedRows
     private var waiting: ArraySlice<Submission> = []
     private var running: [(caller: any EtcdCaller, task: Task<Void, Never>, isDone: Locked<Bool>)] =
         []
     private let answerBytes = Locked(0)
     private let counts: RangeCounts
 
-    init(_ service: EtcdService, memberID: UInt64, revision: Int64) {
+    init(_ service: EtcdService, _ rows: any RowStore, memberID: UInt64, revision: Int64) {
         (self.service, self.memberID) = (service, memberID)
+        self.rows = PacedRows(rows)
         counts = RangeCounts(after: revision)
     }
 
@@ -27,7 +29,17 @@ final class SideReads {
         counts.note(changes)
         running.removeAll { $0.isDone.withLock { $0 } }
         for read in running where read.caller.isGone { read.task.cancel() }
-        while running.count < Self.runningMax, let next = waiting.popFirst() {
+        beginWaiting(on: store, runningMax: Self.runningMax)
+    }
+
+    /// Lets all reads complete by themselves. Their snapshots stay valid after the tenure.
+    func detach(from store: RevisionStore) {
+        beginWaiting(on: store, runningMax: .max)
+        running = []
+    }
+
+    private func beginWaiting(on store: RevisionStore, runningMax: Int) {
+        while running.count < runningMax, let next = waiting.popFirst() {
             let (isDone, counts, memberID) = (Locked(false), counts, memberID)
             let task = begin(on: store) { store, meter in
                 defer { isDone.withLock { $0 = true } }
@@ -57,10 +69,11 @@ final class SideReads {
         _ read: @escaping @Sendable (RevisionStore, AnswerMeter) async throws -> Void,
         failed: @escaping @Sendable (EtcdError) -> Void
     ) -> Task<Void, Never> {
-        let (rows, version, head) = (store.view.store, store.view.version, store.head)
-        return Task { [service, answerBytes] in
+        let (version, journal) = (store.view.version, store.view.journal)
+        return Task { [service, answerBytes, rows, head = store.head, index = store.index] in
             do {
                 let snapshot = RevisionStore(RowView(rows, at: version), head)
+                (snapshot.index, snapshot.view.journal) = (index, journal)
                 try await read(snapshot, AnswerMeter(total: answerBytes))
             } catch {
                 failed(EtcdError(reporting: error))
@@ -78,7 +91,7 @@ final class SideReads {
 
 extension EtcdError {
     /// Chooses the answer to a call that `error` has interrupted.
-    init(reporting error: any Error) {
+    package init(reporting error: any Error) {
         switch error {
         case let error as EtcdError: self = error
         // A commit may have succeeded before the tenure ended.

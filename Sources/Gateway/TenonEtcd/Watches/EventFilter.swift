@@ -2,11 +2,9 @@ import TenonCore
 import TenonEtcdMessages
 
 /// The changes that a watch wants, and their way from the log into events.
-struct EventFilter: Sendable {
+struct EventFilter: Hashable, Sendable {
     /// The size of events after which a message ends with its revision.
     static let messageBytes = 1 << 20
-    /// The memory of changes after which a read of the log ends with its revision.
-    private static let searchBytes = 16 << 20
 
     var span: KeySpan
     var wantsPuts = true
@@ -46,31 +44,5 @@ struct EventFilter: Sendable {
             if previous[index] != nil { event.prevKv = older.removeFirst() }
             return event
         }
-    }
-
-    /// Reads whole revisions from the committed log, and returns the revision that follows them.
-    func read(from first: Int64, in store: RevisionStore, _ meter: AnswerMeter) async throws
-        -> (events: [EtcdEvent], next: Int64)
-    {
-        var found: [KeyChange] = []
-        var (last, next, searched) = (first, store.head.revision + 1, 0)
-        let start = LogPlace(revision: first, serial: 0).row
-        try await store.view.scan(from: start, to: RowKey.log.end, pageRows: 256) { rows in
-            for row in rows {
-                for change in try KeyChange.list(in: row.value) where change.revision >= first {
-                    let isFull = meter.bytes >= Self.messageBytes || searched >= Self.searchBytes
-                    if isFull, change.revision > last {
-                        next = change.revision
-                        return false
-                    }
-                    (last, searched) = (change.revision, searched + change.footprint)
-                    guard matches(change) else { continue }
-                    try meter.add(size(of: change))
-                    found.append(change)
-                }
-            }
-            return true
-        }
-        return (try await events(of: found, compacted: store.head.compacted, in: store), next)
     }
 }

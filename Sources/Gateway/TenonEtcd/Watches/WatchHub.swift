@@ -1,5 +1,6 @@
 import TenonCore
 import TenonEtcdMessages
+import TenonWire
 
 /// All watches of a tenure. The executor uses the hub only while no write waits for its commit.
 ///
@@ -10,15 +11,17 @@ final class WatchHub {
         let caller: any EtcdCaller
         var watchers: [Int64: Watcher] = [:]
         var nextID: Int64 = 0
+        var hasAskedForProgress = false
     }
-
-    private typealias Reading = Result<(events: [EtcdEvent], next: Int64), EtcdError>
 
     /// The memory of all watches.
     private static let bytesMax = 128 << 20
     /// The most events that the executor itself prepares for a watch, in bytes.
     private static let directBytesMax = 3 * EventFilter.messageBytes
-    private static let readsMax = 8
+    /// The same for all watches that catch up in one turn.
+    private static let turnBytesMax = 16 << 20
+    /// The most changes that the creation of a watch looks at.
+    private static let glanceMax = 256
 
     private let store: RevisionStore
     private let sideReads: SideReads
@@ -28,16 +31,21 @@ final class WatchHub {
     /// The streams whose progress request waits for watches that are behind.
     private var awaitingProgress: Set<ObjectIdentifier> = []
     private var tail: LogTail
-    private var reads: [(watcher: Watcher, result: Locked<Reading?>)] = []
+    private var reader = CatchUpReader()
+    private var quiet: QuietWatches
     private var bytes = 0
     private(set) var count = 0
 
-    init(_ store: RevisionStore, _ sideReads: SideReads) {
+    init(_ store: RevisionStore, _ sideReads: SideReads) async throws {
         (self.store, self.sideReads) = (store, sideReads)
-        tail = LogTail(after: store.head.revision)
+        // The first revision has no changes.
+        tail = LogTail(after: store.head.revision == 1 ? 0 : store.head.revision)
+        let row = try await store.view.row(RowKey.quiet.prefix)
+        quiet = row.isEmpty ? QuietWatches() : try QuietWatches(decoding: row)
     }
 
     var behindCount: Int { behind.count }
+    var hasBookmarks: Bool { !quiet.isEmpty }
     private var header: EtcdResponseHeader { store.head.header(of: sideReads.memberID) }
 
     /// Passes the changes of a commit to the current watches.
@@ -48,7 +56,7 @@ final class WatchHub {
             let concerned = places.sorted().map { changes[$0] }
             for watcher in watchers {
                 watcher.next = max(watcher.next, concerned[0].revision)
-                if try await deliver(concerned[...], to: watcher, compacted: -1) { continue }
+                if try await deliver(concerned, to: watcher, compacted: -1) != nil { continue }
                 current.remove(watcher)
                 behind.insert(watcher)
             }
@@ -63,34 +71,34 @@ final class WatchHub {
         case .createRequest(let request): create(request, of: caller, permit)
         case .cancelRequest(let request):
             if let watcher = streams[key]?.watchers[request.watchID] { cancel(watcher) }
-        case .progressRequest: awaitingProgress.insert(key)
+        case .progressRequest:
+            awaitingProgress.insert(key)
+            streams[key]?.hasAskedForProgress = true
         case nil: break
         }
     }
 
     /// Continues the watches that are behind, and answers the progress requests that they held up.
     func catchUp() async throws {
-        for read in exchange(&reads, with: []) {
-            guard let result = read.result.withLock({ $0.take() }) else {
-                reads.append(read)
-                continue
-            }
-            if behind.contains(read.watcher) { finishRead(of: read.watcher, result) }
+        for (watcher, reading) in reader.takeReadings()
+        where behind.contains(watcher) && watcher.needsRead && !watcher.caller.isCongested {
+            finishRead(of: watcher, reading)
         }
-        for watcher in behind where !watcher.isReading && !watcher.caller.isCongested {
-            if watcher.next < store.head.firstWatchable {
-                cancel(watcher) { $0.compactRevision = store.head.firstWatchable }
-            } else if let changes = tail.changes(from: watcher.next),
-                try await deliver(changes, to: watcher, compacted: store.head.compacted)
-            {
-                behind.remove(watcher)
-                current.insert(watcher)
-            } else if reads.count < Self.readsMax {
-                beginRead(for: watcher)
+        let first = store.head.firstWatchable
+        for watcher in behind where watcher.next < first && !watcher.caller.isCongested {
+            if quiet.covers(watcher.filter, from: watcher.next, store.head) {
+                watcher.next = first
+            } else {
+                cancel(watcher) { $0.compactRevision = first }
             }
         }
-        guard !awaitingProgress.isEmpty else { return }
-        for key in awaitingProgress.subtracting(behind.map { ObjectIdentifier($0.caller) }) {
+        let ready = Array(behind.lazy.filter { $0.next >= first && !$0.caller.isCongested })
+        try await serveFromTail(ready.filter { !$0.needsRead })
+        if reader.isIdle, !ready.isEmpty || behind.isEmpty {
+            reader.begin(for: ready.filter(\.needsRead), on: store, sideReads)
+        }
+        for key in awaitingProgress
+        where streams[key]?.watchers.values.allSatisfy(isCurrent) ?? true {
             var response = EtcdWatchResponse()
             (response.header, response.watchID) = (header, -1)
             streams[key]?.caller.send(response)
@@ -102,11 +110,43 @@ final class WatchHub {
     func reportProgress() {
         for stream in streams.values where !stream.caller.isCongested {
             for watcher in stream.watchers.values where watcher.wantsProgress {
-                let isCurrent = !behind.contains(watcher) && watcher.next <= store.head.revision + 1
-                if watcher.isQuiet, isCurrent { watcher.send(header) }
+                if watcher.isQuiet, isCurrent(watcher) { watcher.send(header) }
                 watcher.isQuiet = true
             }
         }
+    }
+
+    /// Tells the watches how far they are before a handover, so that they resume without a scan.
+    ///
+    /// A client that has never asked may not expect an answer without events. It gets one only if
+    /// its watch would otherwise end as compacted.
+    func reportLastProgress() {
+        let head = store.head
+        for stream in streams.values {
+            for watcher in stream.watchers.values
+            where isCurrent(watcher) && watcher.resumesAt <= head.revision {
+                let canResume =
+                    watcher.resumesAt >= head.firstWatchable
+                    || quiet.covers(watcher.filter, from: watcher.resumesAt, head)
+                if watcher.wantsProgress || stream.hasAskedForProgress || !canResume {
+                    watcher.send(header)
+                }
+            }
+        }
+    }
+
+    /// Stages the bookmarks for a compaction by age, which the same commit contains.
+    func stageQuiet() {
+        let (first, wasEmpty) = (store.head.firstWatchable, quiet.isEmpty)
+        let watchers = streams.values.flatMap(\.watchers.values)
+        quiet = QuietWatches(
+            watchers.filter { !behind.contains($0) || $0.next >= first }, before: first)
+        if !quiet.isEmpty || !wasEmpty { store.view.stage(RowKey.quiet.prefix, quiet.encoded()) }
+    }
+
+    /// Whether a watch may get a progress report. One before its start would move the start back.
+    private func isCurrent(_ watcher: Watcher) -> Bool {
+        !behind.contains(watcher) && watcher.start <= store.head.revision
     }
 
     /// Frees the streams that have ended.
@@ -134,6 +174,11 @@ final class WatchHub {
         streams[key]?.watchers[id] = watcher
         (count, bytes) = (count + 1, bytes + watcher.footprint)
         behind.insert(watcher)
+        if watcher.start == 0, let last = tail.changes(from: store.head.revision),
+            last.count <= Self.glanceMax, !last.contains(where: watcher.filter.matches)
+        {
+            watcher.quietFrom = store.head.revision
+        }
         watcher.send(header) { $0.created = true }
     }
 
@@ -164,40 +209,47 @@ final class WatchHub {
         (count, bytes) = (count - 1, bytes - watcher.footprint)
     }
 
-    /// Sends all due events among `changes`. Returns false if it has sent none instead.
-    private func deliver(_ changes: ArraySlice<KeyChange>, to watcher: Watcher, compacted: Int64)
-        async throws -> Bool
+    /// Sends all due events among `changes`, and returns their size; nil if it has sent none instead.
+    private func deliver(_ changes: some Sequence<KeyChange>, to watcher: Watcher, compacted: Int64)
+        async throws -> Int?
     {
         let filter = watcher.filter
         let due = changes.filter { $0.revision >= watcher.next && filter.matches($0) }
-        guard !due.isEmpty else { return true }
+        guard !due.isEmpty else { return 0 }
         let size = due.reduce(0) { $0 + filter.size(of: $1) }
-        guard size <= Self.directBytesMax, !watcher.caller.isCongested else { return false }
+        guard size <= Self.directBytesMax, !watcher.caller.isCongested else { return nil }
         watcher.send(try await filter.events(of: due, compacted: compacted, in: store), header)
-        return true
+        return size
     }
 
-    private func beginRead(for watcher: Watcher) {
-        let (filter, first, result) = (watcher.filter, watcher.next, Locked<Reading?>(nil))
-        watcher.isReading = true
-        reads.append((watcher, result))
-        sideReads.begin(on: store) { store, meter in
-            let found = try await filter.read(from: first, in: store, meter)
-            result.withLock { $0 = .success(found) }
-        } failed: { error in
-            result.withLock { $0 = .failure(error) }
+    /// Makes the watches current whose events are in memory, and marks the others for a read.
+    private func serveFromTail(_ watchers: [Watcher]) async throws {
+        for watcher in watchers { watcher.needsRead = tail.changes(from: watcher.next) == nil }
+        let near = watchers.filter { !$0.needsRead }
+        guard let changes = near.lazy.map(\.next).min().flatMap(tail.changes) else { return }
+        let finder = ChangeFinder(changes, searches: near.count)
+        var bytesLeft = Self.turnBytesMax
+        for watcher in near where !watcher.caller.isCongested {
+            if watcher.next <= store.head.revision {
+                watcher.needsRead = true
+                guard bytesLeft > 0 else { continue }
+                let own = finder.places(in: watcher.filter.span).lazy.map { changes[$0] }
+                let size = try await deliver(own, to: watcher, compacted: store.head.compacted)
+                bytesLeft -= size ?? Self.directBytesMax
+                guard size != nil else { continue }
+                watcher.needsRead = false
+            }
+            behind.remove(watcher)
+            current.insert(watcher)
         }
     }
 
-    private func finishRead(of watcher: Watcher, _ result: Reading) {
-        switch result {
-        case .success(let found):
-            watcher.send(found.events, header)
-            (watcher.next, watcher.isReading) = (found.next, false)
-        case .failure(.answerTooLarge):
-            cancel(watcher) { $0.cancelReason = "\(EtcdError.answerTooLarge)" }
-        // The client opens a new stream, and continues its watches there.
-        case .failure: watcher.caller.fail(.timedOut)
+    private func finishRead(of watcher: Watcher, _ reading: LogSection.Reading) {
+        guard let events = reading.events else {
+            return cancel(watcher) { $0.cancelReason = "\(EtcdError.answerTooLarge)" }
         }
+        watcher.send(events, header)
+        (watcher.next, watcher.needsRead) = (reading.next, false)
+        reader.noteServed(watcher)
     }
 }

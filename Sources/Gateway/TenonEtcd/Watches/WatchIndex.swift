@@ -71,15 +71,3 @@ struct LogTail {
         revision > forgotten ? changes[changes.firstPlace { $0.revision >= revision }...] : nil
     }
 }
-
-extension Array {
-    /// Searches the start of the last elements, for all of which `isLate` holds.
-    fileprivate func firstPlace(where isLate: (Element) -> Bool) -> Int {
-        var (low, high) = (0, count)
-        while low < high {
-            let middle = (low + high) / 2
-            if isLate(self[middle]) { high = middle } else { low = middle + 1 }
-        }
-        return low
-    }
-}

@@ -10,8 +10,16 @@ final class Watcher {
     private let wantsFragments: Bool
     /// No earlier revision is due. It is exact only while the watch is behind.
     var next: Int64
-    /// Whether a side read looks for the next events.
-    var isReading = false
+    /// The revision that the client has asked for; 0 for the next one.
+    let start: Int64
+    /// The revision from which the client would resume the watch, without progress reports.
+    private(set) var resumesAt: Int64
+    /// No event of this revision or a later one was sent or left out.
+    var quietFrom: Int64
+    /// Whether the next events have to come from the ``CatchUpReader``.
+    var needsRead = false
+    /// The number of the last such read that has served the watch.
+    var lastRead = 0
     /// Whether the watch has got no event since the last round of progress reports.
     var isQuiet = true
 
@@ -23,7 +31,12 @@ final class Watcher {
             wantsDeletions: !request.filters.contains(.nodelete), wantsPrevious: request.prevKv)
         (wantsProgress, wantsFragments) = (request.progressNotify, request.fragment)
         next = request.startRevision == 0 ? revision + 1 : request.startRevision
+        (start, quietFrom) = (request.startRevision, next)
+        // Without an event, Go's client resumes at the revision of the first answer.
+        resumesAt = start == 0 ? revision : start
     }
+
+    var cursor: LogSection.Cursor { LogSection.Cursor(filter: filter, next: next) }
 
     /// An estimate of the memory of the watch.
     var footprint: Int { 512 + filter.span.byteCount }
@@ -38,6 +51,7 @@ final class Watcher {
 
     /// Sends the events of whole revisions, in fragments if the client has allowed that.
     func send(_ events: [EtcdEvent], _ header: EtcdResponseHeader) {
+        if let last = events.last?.kv.modRevision { (resumesAt, quietFrom) = (last + 1, last + 1) }
         var rest = events[...]
         while !rest.isEmpty {
             var bytes = 0

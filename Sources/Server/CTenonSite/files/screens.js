@@ -51,11 +51,23 @@ function healthOf(keyspace) {
 
 // Returns the age of each backup. A late backup has a sign and a link to its runbook.
 function backups(data) {
-  if (!data.backups.length) return ' · no backup';
+  if (!data.backups.length) return [' · ', badge('warn', runbook('no-backup-exists', 'no backup'))];
   return data.backups.map(({ name, completeThroughMs: end, late }) => {
     const text = `backup ${name}: ${end ? `${span(Math.max(0, data.timeMs - end))} old` : 'no full copy yet'}`;
     return [' · ', late ? badge('warn', runbook('a-backup-is-old', text)) : text];
   });
+}
+
+// Returns the result of the scheduled comparison of replicas. The bounds are those of the alerts.
+function comparison({ comparison: record, timeMs }) {
+  const { last, running, dueAtMs } = record ?? {};
+  const alarm = (tone, text) => badge(tone, runbook('replicas-differ-or-are-not-compared', text));
+  const differing = Math.max(last?.differing ?? 0, running?.differing ?? 0);
+  if (differing) return alarm('bad', `replicas differed in ${plural(differing, 'tablet')}`);
+  if (last?.incomplete) return alarm('warn', `${plural(last.incomplete, 'tablet')} not compared`);
+  if (dueAtMs && timeMs - dueAtMs > 86400e3) return alarm('warn', 'comparison of replicas overdue');
+  const result = last ? `replicas equal ${span(Math.max(0, timeMs - last.timeMs))} ago` : 'replicas not compared yet';
+  return result + (running ? ', a comparison runs' : record && !dueAtMs ? ', comparison turned off' : '');
 }
 
 function verdict(data) {
@@ -75,7 +87,7 @@ function verdict(data) {
     `at rest: ${data.atRest}`];
   const help = stopped.length ? 'a-tablet-has-no-leader' : lost.length ? 'a-node-is-down' : risky.length ? 'a-keyspace-has-no-spare' : null;
   return h('.verdict', sign(tone), h('.title', h('h1', loss + service),
-    h('p.note', facts.join(' · '), backups(data), help && [' · ', runbook(help)])));
+    h('p.note', facts.join(' · '), backups(data), ' · ', comparison(data), help && [' · ', runbook(help)])));
 }
 
 function tiles({ history }) {
@@ -142,7 +154,7 @@ function nodeTable(data) {
   const onDisk = ({ logBytes, storeBytes }) =>
     h('span', { title: `${bytes(logBytes)} of log files, ${bytes(storeBytes)} of tables` }, bytes(logBytes + storeBytes));
   const used = node => node.diskSizeBytes ? 1 - node.diskFreeBytes / node.diskSizeBytes : 0;
-  const warnings = [...new Set(data.nodes.flatMap(node => !node.reachable ? [] : [
+  const warnings = [...data.repair.remarks, ...new Set(data.nodes.flatMap(node => !node.reachable ? [] : [
     ...node.warnings, ...node.unreadyReasons.map(reason => `${node.name} is not ready: ${reason}`),
     ...node.clock === 'agreed' ? [] : [`${node.name}: clock ${node.clock}`],
     ...node.faultInjection ? ['fault injection is enabled, which is only for tests'] : []]))];

@@ -31,11 +31,15 @@ package struct RecoveryConsent: Sendable, WireValue {
         PrivateFile("recovery-consent", in: dataFolder)
     }
 
-    /// Returns the text of a person's approval. It signs: subject · end 8.
-    package func approval(by person: Credentials) throws(SecurityError) -> String {
+    /// Returns the text of a person's approval. It signs: subject · end 8 · reason, only for
+    /// ``BreakGlass``.
+    package func approval(by person: Credentials, reason: String? = nil) throws(SecurityError)
+        -> String
+    {
         var writer = ByteWriter()
         writer.raw(subject)
         writer.time(time.later(by: Self.lifetime))
+        reason?.encode(to: &writer)
         return Base64.encode(try SignedBytes.sign(Bytes(writer.take()), as: person))
     }
 
@@ -53,7 +57,8 @@ package struct RecoveryConsent: Sendable, WireValue {
         approvals.append(bytes)
     }
 
-    /// Returns the persons who have approved; none if the two-person rule is off.
+    /// Returns the persons who have approved; none if the two-person rule is off. The owner of the
+    /// CA stands alone, with the reason (Rule H5).
     ///
     /// - Parameter node: the certificates of a survivor.
     /// - Throws: ``SecurityError`` if an approval is not valid, or if two persons have not approved.
@@ -61,17 +66,20 @@ package struct RecoveryConsent: Sendable, WireValue {
         -> [String]
     {
         guard !rules.safeguards.persons.isEmpty else { return [] }
-        let persons = Set(try approvals.map { try person(of: $0, rules, node()) })
+        let signers = try approvals.map { try signer(of: $0, rules, node()) }
+        for case (let name, let reason?) in signers { return ["\(name): \(reason)"] }
+        let persons = Set(signers.map(\.name))
         guard persons.count >= 2 else {
             throw SecurityError(
                 "the two-person rule is on: two of \(rules.safeguards.persons.joined(separator: ", ")) "
-                    + "must run `tenon recover approve`; give both files with --approval")
+                    + "must run `tenon recover approve`; give both files with --approval. If "
+                    + "nobody is left, see `tenon approval break-glass --help`")
         }
         return persons.sorted()
     }
 
-    private func person(of approval: Bytes, _ rules: AccessRules, _ node: Credentials) throws
-        -> String
+    private func signer(of approval: Bytes, _ rules: AccessRules, _ node: Credentials) throws
+        -> (name: String, reason: String?)
     {
         let signed = try SignedBytes(approval)
         let chain = try signed.chain.map(Certificate.init(bytes:))
@@ -80,8 +88,10 @@ package struct RecoveryConsent: Sendable, WireValue {
             try own.publicKey().hasSigned(signed.message, signature: signed.signature)
         else { throw SecurityError("an approval was changed, or is from another cluster") }
         let credential = Credential(holder, serial: "\(own.serial)", issuedAt: own.issuedAt)
-        guard let name = try? rules.safeguards.person(of: credential), own.problem(at: time) == nil,
-            !Principal(credential, by: rules, at: time).rights.duties.isEmpty
+        let principal = Principal(credential, by: rules, at: time)
+        let (name, breaksGlass) = (principal.name, holder == .client(BreakGlass.principal))
+        let isPerson = rules.safeguards.persons.contains(name) && !principal.rights.duties.isEmpty
+        guard isPerson || breaksGlass, principal.problem == nil, own.problem(at: time) == nil
         else {
             throw SecurityError(
                 "\(holder) may not approve: it needs a place in the rule, a duty and a valid certificate"
@@ -89,11 +99,12 @@ package struct RecoveryConsent: Sendable, WireValue {
         }
         var reader = ByteReader(signed.content)
         guard (try? reader.bytes(subject.count)) == subject, let end = try? reader.time(),
-            reader.isAtEnd, time < end
+            case let reason = breaksGlass ? try String(from: &reader) : nil,
+            reason.map(BreakGlass.isReason) ?? true, reader.isAtEnd, time < end
         else {
             throw SecurityError("the approval of \(name) is for another plan, or over a day old")
         }
-        return name
+        return (name, reason)
     }
 
     /// Layout: subject · new epoch 8 · time 8 · count 4 · approvals.

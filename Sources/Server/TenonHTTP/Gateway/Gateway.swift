@@ -16,6 +16,13 @@ struct Gateway: Sendable {
     private static let notFound = Response(.notFound, error: "notFound", "the key has no value")
 
     let clients: GatewayClients
+    private let answers: AnswerPool
+
+    /// - Parameter answerBytesMax: the memory for the values that running requests have read.
+    init(clients: GatewayClients, answerBytesMax: Int) {
+        self.clients = clients
+        answers = AnswerPool(bytesMax: answerBytesMax)
+    }
 
     /// Runs a request for data. `time` is the time of the cluster.
     ///
@@ -26,8 +33,8 @@ struct Gateway: Sendable {
         switch (request.resource, stream) {
         case (.watch(let keyspace), let stream?):
             let call = try WatchCall(request)
-            return try await using(keyspace, for: request, at: time) { keys, _ in
-                await call.run(on: keys, into: stream)
+            return try await using(keyspace, for: request, at: time) { keys, context in
+                await call.run(on: keys.with(context), into: stream)
             }
         case (.lock(let keyspace, let key), _):
             let call = try LockCall(request, key: key)
@@ -56,9 +63,12 @@ struct Gateway: Sendable {
         let context = CallContext(
             session: try key?.session(of: request.visitor.name, at: time),
             trace: headers.first(name: "traceparent").flatMap(TraceContext.init) ?? .none,
-            readBytesMax: Gateway.readBytesMax)
+            readBytesMax: Gateway.readBytesMax, claim: AnswerPool.Claim(on: answers))
         let entry = try clients.take(request.visitor.token)
-        defer { entry.giveBack() }
+        defer {
+            context.claim?.releaseAll()
+            entry.giveBack()
+        }
         return await body(entry.client.keyspace(keyspace), context)
     }
 

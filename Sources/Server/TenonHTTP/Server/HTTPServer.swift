@@ -46,15 +46,18 @@ package final class HTTPServer: @unchecked Sendable {
     /// - Parameters:
     ///   - node: the node's first address, and the settings for a client of it.
     ///   - connectionsMax: the largest number of open connections.
+    ///   - readBytesMax: the memory for the values that running requests have read.
     package init(
         _ observer: NodeObserver, _ gatekeeper: Gatekeeper,
         node: (endpoint: Endpoint, configuration: TenonClient.Configuration), connectionsMax: Int,
-        deadlines: Deadlines = Deadlines()
+        readBytesMax: Int = 64 << 20, deadlines: Deadlines = Deadlines()
     ) {
         gatewayExecutor = LoopExecutor(clientLoop)
         let clients = GatewayClients(
             node.endpoint, node.configuration, atMost: max(1, connectionsMax / 4), on: clientLoop)
-        site = Site(observer: observer, gatekeeper: gatekeeper, gateway: Gateway(clients: clients))
+        site = Site(
+            observer: observer, gatekeeper: gatekeeper,
+            gateway: Gateway(clients: clients, answerBytesMax: readBytesMax))
         bounds = HTTPBounds(connectionsMax: connectionsMax)
         turns = TurnQueue(on: loop)
         requests = Handover(from: loop, to: clientLoop)

@@ -255,7 +255,8 @@ extension TLSPeer {
     {
         if credential.holder.isNode { return "\(credential.holder) may not act as a client" }
         if expiresAt <= time {
-            return "the certificate expired on \(expiresAt.secondsText): see tenon cert renew"
+            return "the certificate expired on \(expiresAt.secondsText): "
+                + credential.holder.remedyAfterExpiry
         }
         return problem(trusting: authorities, rules.revocations)
     }

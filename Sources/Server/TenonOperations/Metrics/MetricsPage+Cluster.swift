@@ -1,4 +1,5 @@
 import TenonCore
+import TenonText
 import TenonWire
 
 /// The metrics about replicas, other nodes, survival and upkeep.
@@ -148,6 +149,24 @@ extension MetricsPage {
             counters.scrubbedBytes)
     }
 
+    mutating func addComparison() {
+        let record = reading.directory.comparison ?? ComparisonRecord()
+        func seconds(_ time: WallTime?) -> UInt64 {
+            let moment = time?.milliseconds ?? 0
+            return (moment - min(moment, status.clock.aheadMilliseconds)) / 1_000
+        }
+        let (end, due) = (seconds(record.last?.time), seconds(record.progressDueAt))
+        page.begin(.gauge, "comparison_tablets", "Tablets in the last comparison of replicas.")
+        page.add(record.last?.equal ?? 0, ["result": "equal"])
+        page.add(record.differing, ["result": "differing"])
+        page.add(record.last?.incomplete ?? 0, ["result": "incomplete"])
+        page.gauge(
+            "comparison_end_timestamp_seconds", "End of this comparison; 0 before the first.", end)
+        page.gauge(
+            "comparison_due_timestamp_seconds", "Time of its next progress; 0 if none is planned.",
+            due)
+    }
+
     mutating func addStorage() {
         page.histogram(
             "log_sync_duration_seconds", "Time to write and sync a batch of the log.",
@@ -182,7 +201,7 @@ extension MetricsPage {
         }
         page.begin(
             .gauge, "garbage_held_bytes",
-            "Retained bytes of the leaders that a scan, a backup or a transaction holds back.")
+            "Retained bytes of the leaders that a scan, backup, transaction or legal hold keeps.")
         for (name, spaces) in keyspaces {
             for kind in HistoryHolder.Kind.allCases {
                 let held = ReplicaSpace(sumOf: spaces.filter { $0.holder?.kind == kind })
@@ -227,6 +246,7 @@ extension MetricsPage {
         {
             page.add(0, ["drill": "(none)", "level": level.name])
         }
+        page.gauge("backups", "Backups that the cluster knows.", reading.directory.backups.count)
         page.begin(
             .gauge, "backup_closed_timestamp_seconds",
             "Time up to which a backup has all keyspaces; 0 before its first full backup.")
@@ -236,6 +256,10 @@ extension MetricsPage {
             let byClocks = closed - min(closed, status.clock.aheadMilliseconds)
             page.add(byClocks / 1_000, ["backup": backup.name])
         }
+        page.begin(
+            .gauge, "backup_key_not_stored",
+            "1 if no export and no recovery key opens the newest backups.")
+        page.add(status.warnings.contains { $0.hasPrefix(KeyCustody.warningPrefix) } ? 1 : 0)
         page.begin(.gauge, "backup_interval_seconds", "Time between two rounds of a backup.")
         for backup in reading.directory.backups {
             page.add(max(1, backup.interval.wholeMilliseconds / 1_000), ["backup": backup.name])

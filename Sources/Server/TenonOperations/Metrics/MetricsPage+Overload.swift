@@ -1,4 +1,5 @@
 import TenonCore
+import TenonText
 import TenonWire
 
 /// The metrics of admission and quotas.

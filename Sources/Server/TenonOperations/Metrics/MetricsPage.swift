@@ -1,4 +1,5 @@
 import TenonCore
+import TenonText
 import TenonWire
 
 /// All metrics of a node. No label is a tablet, a key or a client.
@@ -31,7 +32,9 @@ struct MetricsPage {
         addTransactions()
         addPeers()
         addSurvival()
+        addRepair()
         addDamage()
+        addComparison()
         addStorage()
         addGarbage()
         addUpkeep()
@@ -138,6 +141,9 @@ struct MetricsPage {
         page.counter(
             "audit_events_lost_total", "Events that did not fit into the queue of the audit log.",
             counters.auditEventsLost)
+        page.gauge(
+            "master_key_failing", "1 if the node could not open its keys at a start.",
+            UInt64(status.masterKey?.canStart == false ? 1 : 0))
     }
 
     private mutating func addSaturation() {

@@ -161,7 +161,8 @@ package final class NodeObserver: Sendable {
         {
             return last.check
         }
-        let check = TopologyCheck(reading.directory, down: down)
+        let check = TopologyCheck(
+            reading.directory, down: down, missing: MissingReplicas(reading.directory, []))
         state.withLock { $0.check = (version, check) }
         return check
     }

@@ -27,6 +27,7 @@ struct Overview: Sendable {
             .init("security", .string(survey.own.security)),
             .init("atRest", .string(encryption.summary)),
             .init("mode", .string(ClusterMode(survey.check).rawValue)),
+            .init("repair", RepairReport(survey.directory).json),
             .init("tabletCount", .integer(rows.count)),
             .init("keyspaceCount", .integer(keyspaces.count)),
             .init("nodes", .array(survey.status.nodes.map(survey.json))),
@@ -41,6 +42,7 @@ struct Overview: Sendable {
                 "levelToRehearse",
                 survey.directory.levelToRehearse.map { .string($0.name) } ?? .null),
             .init("backups", .array(survey.directory.backups.map { $0.json(at: survey.time) })),
+            .init("comparison", survey.directory.comparison?.json ?? .null),
             .init("events", .array(Self.events(of: survey))),
             .init("history", survey.history.json),
         ]

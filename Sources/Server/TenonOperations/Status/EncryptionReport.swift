@@ -16,10 +16,32 @@ package struct EncryptionReport: Sendable {
     package func work(of node: StatusReport.Node) -> String? {
         guard let status = node.status else { return "does not answer" }
         guard let own = status.encryption else { return "has no --master-key" }
+        if status.masterKey?.canStart == false { return "could not start again" }
         guard let plan else { return nil }
         guard own.ciphers.contains(plan.cipher.name) else { return "lacks \(plan.cipher.name)" }
         if !own.work.isEmpty { return own.work }
-        return own.revision < plan.revision ? "waits for the order" : nil
+        return own.revision < plan.revision ? "waits for the order" : danger(of: status)
+    }
+
+    /// Returns the reason why a node would not start, now or after the end of an old master key.
+    private func danger(of status: NodeStatus) -> String? {
+        if status.masterKey?.canStart == false { return "could not start again" }
+        if status.masterKey?.needsOldKey == true { return "needs --old-master-key" }
+        return replacer(of: status) == nil ? nil : "needs a replaced master key"
+    }
+
+    /// Returns a node that has given up the master key of another node. Only the name of a key
+    /// from a file means the same key on all nodes.
+    private func replacer(of status: NodeStatus) -> Directory.Node? {
+        guard let name = status.encryption?.masterKey, name.hasPrefix(WrappedKey.fileKeyPrefix)
+        else { return nil }
+        return nodes.first { $0.status?.masterKey?.replaced.contains(name) == true }?.node
+    }
+
+    /// The ``unfinished`` nodes, and the nodes whose next start is in danger (Rule K5).
+    package var unsettled: [StatusReport.Node] {
+        let late = Set(unfinished.map(\.node.id))
+        return nodes.filter { late.contains($0.node.id) || $0.status.flatMap(danger) != nil }
     }
 
     /// The nodes that have not carried out all orders.
@@ -38,6 +60,9 @@ package struct EncryptionReport: Sendable {
             guard let own = status.encryption else {
                 return "\(status.name) has no master key: restart it with --master-key"
             }
+            if status.masterKey?.canWrap == false {
+                return "the master key of \(status.name) fails: see `tenon key status`"
+            }
             return own.ciphers.contains(cipher.name)
                 ? nil : "\(status.name): \(KeyError.unsupported(cipher))"
         }
@@ -51,8 +76,10 @@ package struct EncryptionReport: Sendable {
         for status in nodes.compactMap(\.status) {
             current += Double(status.encryption?.currentBytes ?? 0)
             outdated += Double(status.encryption?.outdatedBytes ?? 0)
-            plain += Double(
-                status.encryption?.plainBytes ?? max(1, status.counters.tabletBytesOnDisk))
+            let stored = [status.counters.tabletBytesOnDisk, status.counters.logBytesReserved]
+            plain +=
+                status.encryption.map { Double($0.plainBytes) }
+                ?? stored.reduce(1) { $0 + Double($1) }
         }
         let all = max(1, current + outdated + plain)
         return (Int((current + outdated) / all * 100), Int(current / all * 100))
@@ -62,9 +89,10 @@ package struct EncryptionReport: Sendable {
     package var summary: String {
         guard plan != nil else { return "not encrypted" }
         let (encrypted, current) = shares
-        let late = unfinished.prefix(3).map { "; \($0.node.name) \(work(of: $0) ?? "")" }
+        let late = unsettled.prefix(3).map { "; \($0.node.name) \(work(of: $0) ?? "")" }
         return "\(cipherName), \(encrypted) % encrypted"
             + (current < encrypted ? ", \(current) % with the newest keys" : "") + late.joined()
+            + (unsettled.count > late.count ? "; and \(unsettled.count - late.count) more" : "")
     }
 
     package var text: String {
@@ -81,13 +109,20 @@ package struct EncryptionReport: Sendable {
     }
 
     private var warnings: [String] {
-        Set(nodes.flatMap { $0.status?.warnings ?? [] }.filter { $0.hasPrefix("keys") }).sorted()
+        let own = nodes.flatMap { $0.status?.warnings ?? [] }.filter { $0.hasPrefix("keys") }
+        let outdated = nodes.compactMap(\.status).compactMap { status in
+            replacer(of: status).map {
+                "keys of \(status.name): \($0.name) has replaced this node's master key: put a "
+                    + "new key before it in the key file, and run `tenon key rewrap`"
+            }
+        }
+        return Set(own + outdated).sorted()
     }
 
     package var json: JSON {
         [
             "cipher": plan == nil ? .null : .string(cipherName),
-            "complete": .bool(plan != nil && unfinished.isEmpty),
+            "complete": .bool(plan != nil && unsettled.isEmpty),
             "encryptedPercent": .integer(shares.encrypted),
             "newestKeysPercent": .integer(shares.current),
             "rotatedAtMs": plan.map { .integer($0.generation) } ?? .null,
@@ -100,6 +135,7 @@ package struct EncryptionReport: Sendable {
         return [
             "name": .string(node.node.name), "work": work(of: node).map(JSON.string) ?? .null,
             "masterKey": own.map { .string($0.masterKey) } ?? .null,
+            "canStart": (node.status?.masterKey).map { JSON.bool($0.canStart) } ?? .null,
             "newestKeysBytes": own.map { .integer($0.currentBytes) } ?? .null,
             "olderKeysBytes": own.map { .integer($0.outdatedBytes) } ?? .null,
             "plainBytes": own.map { .integer($0.plainBytes) } ?? .null,

@@ -35,6 +35,7 @@ extension HistoryHolder {
         case .scan: "a scan or an export"
         case .backup: "the backup \(name)"
         case .transaction: "an open transaction"
+        case .hold: "a legal hold"
         }
     }
 }
@@ -49,7 +50,8 @@ extension [NodeStatus.Tablet] {
             guard let holder = sum.holder else { return nil }
             let more = replicas.count > 1 ? " and \(replicas.count - 1) more" : ""
             return "\(holder.subject) holds back \(ByteSize.rounded(sum.retainedBytes)) of garbage "
-                + "in tablet \(replicas[0].tablet)\(more), from version \(holder.version) on"
+                + "in tablet \(replicas[0].tablet)\(more)"
+                + (holder.version == .zero ? "" : ", from version \(holder.version) on")
         }.sorted()
     }
 }

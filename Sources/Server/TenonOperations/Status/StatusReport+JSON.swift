@@ -10,6 +10,8 @@ extension StatusReport {
             "security": .string(security), "mode": mode.map { .string($0.rawValue) } ?? .null,
             "cluster": nodes.lazy.compactMap { $0.status?.cluster }.first
                 .map { .string($0.description) } ?? .null,
+            "repair": repair?.json ?? .null,
+            "comparison": comparison?.json ?? .null,
             "nodes": .array(nodes.map(json)),
             "atRest": encryption.plan == nil ? .null : encryption.json,
         ]

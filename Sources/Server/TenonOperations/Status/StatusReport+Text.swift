@@ -14,12 +14,15 @@ extension StatusReport {
         let parts: [[String]] =
             [
                 ["security: \(security)"], encryptionLine, modeLine, warnings, faultInjection,
-                ["", nodeTable],
+                repair?.remarks ?? [],
+                comparisonLine, ["", nodeTable],
                 problems,
                 linkProblems, clockProblems, ["", spaceTable], holders, ["", tabletTable],
             ]
         return parts.joined().joined(separator: "\n")
     }
+
+    private var comparisonLine: [String] { comparison.map { [$0.text] } ?? [] }
 
     private var encryptionLine: [String] {
         encryption.plan == nil ? [] : ["at rest: \(encryption.summary)"]

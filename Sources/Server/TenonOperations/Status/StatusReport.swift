@@ -27,6 +27,9 @@ package struct StatusReport: Sendable {
     package let lost: Set<NodeID>
     /// The mode of the cluster without the ``lost`` nodes; nil if unknown.
     let mode: ClusterMode?
+    /// The progress of re-replication; nil if unknown.
+    let repair: RepairReport?
+    let comparison: ComparisonRecord?
     /// The highest applied index of each tablet. The lag of a replica is the distance to this
     /// index.
     private let appliedMax: [TabletID: UInt64]
@@ -52,6 +55,8 @@ package struct StatusReport: Sendable {
         encryption = EncryptionReport(directory?.encryption, nodes)
         let down = nodes.lost
         lost = down
+        repair = directory.map(RepairReport.init)
+        comparison = directory?.comparison
         mode = directory.map { down.isEmpty ? .normal : ClusterMode(TopologyCheck($0, down: down)) }
         var appliedMax: [TabletID: UInt64] = [:]
         for tablet in nodes.flatMap({ $0.status?.tablets ?? [] }) {

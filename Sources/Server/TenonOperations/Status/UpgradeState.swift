@@ -113,5 +113,6 @@ extension NodeStatus {
     package var obstacles: [String] {
         let damaged = tablets.count { $0.health != "whole" }
         return unreadyReasons + (damaged > 0 ? ["\(damaged) replicas are not whole"] : [])
+            + (counters.diskShort > 0 ? ["its disk is full"] : [])
     }
 }

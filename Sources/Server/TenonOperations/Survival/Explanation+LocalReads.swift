@@ -83,9 +83,11 @@ extension Explanation {
 }
 
 extension Explanation.Part {
-    /// A message for each city that has running nodes, but no replica that answers.
-    var localReadRisks: [String] {
-        localReads.filter { $0.node == nil && $0.hasNodes }.map {
+    /// A message for each allowed city that has running nodes, but no replica that answers.
+    func localReadRisks(onlyIn cities: [String]) -> [String] {
+        localReads.filter {
+            $0.node == nil && $0.hasNodes && (cities.isEmpty || cities.contains($0.city))
+        }.map {
             "tablet \(name) has no copy in \($0.city): reads there go to another city"
         }
     }

@@ -1,4 +1,5 @@
 package import TenonCore
+import TenonDirectory
 import TenonPlacement
 package import TenonText
 package import TenonWire
@@ -51,6 +52,8 @@ package struct Explanation {
     let down: [Topology.Node]
     /// Messages about localities that cannot be read.
     private let problems: [String]
+    /// A message about replicas outside the cities of the keyspace (Rule G3).
+    private let stray: String?
 
     /// - Parameter roundTrips: returns the round trips from a node to other nodes, in microseconds.
     package init(
@@ -58,17 +61,22 @@ package struct Explanation {
         missing: MissingReplicas = MissingReplicas(),
         roundTrips: (NodeID) -> [NodeID: UInt64]
     ) {
+        var (keyspace, withKeyspace) = (keyspace, directory)
+        withKeyspace.keyspaces = [keyspace]
+        var goals = PlacementGoals(withKeyspace)
+        if keyspace.id.isSystem { keyspace.policy.survive = goals.system.survive }
         self.keyspace = keyspace
+        stray = directory.residencyRisk(of: keyspace)
         var problems: [String] = []
         let topology = Topology(directory, problems: &problems)
         self.problems = problems
         self.down = topology.nodes.filter { down.contains($0.id) }
         var parts: [Part] = []
-        let wanted = directory.votersWanted(keyspace.replicas)
         for tablet in directory.tablets
         where tablet.keyspace == keyspace.id && !tablet.voters.isEmpty {
             let part = Part(
-                tablet, keyspace.policy, wanted, topology, down, missing.voters(of: tablet.id),
+                tablet, keyspace.policy, goals.voterCount(of: tablet), topology, down,
+                missing.voters(of: tablet.id),
                 roundTrips)
             if let last = parts.last, last.isLike(part) {
                 parts[parts.count - 1].tablets.append(tablet.id)
@@ -81,6 +89,10 @@ package struct Explanation {
 
     /// The parts of the policy that the keyspace does not keep now.
     package var risks: [String] {
+        [stray].compactMap { $0 } + tabletRisks
+    }
+
+    private var tabletRisks: [String] {
         parts.flatMap { part -> [String] in
             var risks: [String] = []
             if !part.isWhole { risks.append("tablet \(part.name) has fewer voters than it should") }
@@ -96,7 +108,9 @@ package struct Explanation {
                         + "\(part.acknowledgement.name), not yet with --ack "
                         + "\(keyspace.policy.acknowledgement.name)")
             }
-            if keyspace.policy.localReadsWithin != nil { risks += part.localReadRisks }
+            if keyspace.policy.localReadsWithin != nil {
+                risks += part.localReadRisks(onlyIn: keyspace.onlyIn)
+            }
             let bad = part.losses.filter { $0.verdict != .byItself && keyspace.replicas >= 3 }
             return risks
                 + bad.map { loss in
@@ -110,9 +124,10 @@ package struct Explanation {
     var notes: [String] {
         let away = parts.compactMap { part -> String? in
             guard let home = part.home, let leader = part.leader else { return nil }
-            let city = leader.locality.name(at: "city") ?? "an unknown city"
-            return city == home
-                ? nil : "the leader of tablet \(part.name) is in \(city), but its home is \(home)"
+            let sites = leader.locality.sites
+            let site = (home.contains("/") ? sites.last : sites.first) ?? "an unknown city"
+            return site == home
+                ? nil : "the leader of tablet \(part.name) is in \(site), but its home is \(home)"
         }
         let lost =
             down.isEmpty
@@ -230,7 +245,7 @@ extension Loss {
 extension Explanation {
     /// The explanation as text.
     package var text: String {
-        let head = "\(keyspace.name): \(keyspace.policy.text) --replicas \(keyspace.replicas)"
+        let head = "\(keyspace.name): \(keyspace.policyText) --replicas \(keyspace.replicas)"
         return
             ([head] + parts.map(text) + notes.map { "note: \($0)" }
             + risks.map { "AT RISK: \($0)" }).joined(separator: "\n")
@@ -307,7 +322,7 @@ extension Explanation {
             [
                 .init("keyspace", .string(keyspace.name)),
                 .init("replicas", .integer(keyspace.replicas)),
-            ] + keyspace.policy.json + [
+            ] + keyspace.policyJSON + [
                 .init("parts", .array(parts.map(json))),
                 .init("notes", .array(notes.map { .string($0) })),
                 .init("risks", .array(risks.map { .string($0) })),

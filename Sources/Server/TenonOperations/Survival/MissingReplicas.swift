@@ -1,7 +1,8 @@
 package import TenonCore
 package import TenonWire
 
-/// Voters that the directory lists, but whose node has no replica or a quarantined replica.
+/// Voters that the directory lists, but that cannot acknowledge a write now: their replica is
+/// absent, damaged or far behind, or their disk is full (Rule R3).
 ///
 /// Commands that compute which losses a tablet survives count these voters as lost.
 package struct MissingReplicas: Sendable {
@@ -9,30 +10,71 @@ package struct MissingReplicas: Sendable {
         package let node: NodeID
         /// The end of a sentence that begins with the node's name, such as `has no replica yet`.
         package let reason: String
+        /// Whether the replica still votes, so that its tablet needs no recovery.
+        var votes = false
     }
+
+    /// The age of a missing write from which a replica lags. Nodes answer at different moments, so
+    /// a smaller difference proves nothing.
+    private static let lagMin = TimeSpan.seconds(5)
+    /// The number of entries that a tablet may get between these moments, after a long rest.
+    private static let burstEntriesMax: UInt64 = 64
 
     private var byTablet: [TabletID: [Voter]] = [:]
 
     /// Creates a value without missing replicas.
     package init() {}
 
-    /// - Parameter statuses: The statuses of the nodes that answered. Voters on other nodes are not
-    ///   included.
+    /// - Parameter statuses: The statuses of the nodes that answered. Of other nodes, only the full
+    ///   disks in the directory count.
     package init(_ directory: Directory, _ statuses: [NodeStatus]) {
-        for status in statuses {
-            let replicas = Dictionary(
-                status.tablets.map { ($0.tablet, $0) }, uniquingKeysWith: { one, _ in one })
+        let newest = Dictionary(statuses.flatMap(\.tablets).map { ($0.tablet, $0) }) {
+            $0.applied >= $1.applied ? $0 : $1
+        }
+        for node in directory.nodes {
+            let status = statuses.first { $0.node == node.id }
+            let isFull =
+                status?.counters.diskShort == 1
+                || directory.repair.troubles(of: node.id).contains(.full)
+            guard status != nil || isFull else { continue }
+            let replicas = Dictionary((status?.tablets ?? []).map { ($0.tablet, $0) }) { one, _ in
+                one
+            }
             for tablet in directory.tablets
-            where tablet.voters.contains(where: { $0.node == status.node }) {
-                guard let reason = Self.reason(replicas[tablet.id]) else { continue }
-                byTablet[tablet.id, default: []].append(Voter(node: status.node, reason: reason))
+            where tablet.voters.contains(where: { $0.node == node.id }) {
+                var voter = status.flatMap {
+                    Self.voter(replicas[tablet.id], newest[tablet.id], $0)
+                }
+                // The directory and witnesses may use the disk's reserve (Rule L6).
+                if isFull, tablet.id != .directory, !node.isWitness, voter?.votes != false {
+                    voter = Voter(node: node.id, reason: "has a full disk", votes: true)
+                }
+                if let voter { byTablet[tablet.id, default: []].append(voter) }
             }
         }
     }
 
-    private static func reason(_ replica: NodeStatus.Tablet?) -> String? {
-        guard let replica else { return "has no replica yet" }
-        return replica.role == "quarantined" ? "is quarantined: \(replica.health)" : nil
+    private static func voter(
+        _ replica: NodeStatus.Tablet?, _ newest: NodeStatus.Tablet?, _ status: NodeStatus
+    ) -> Voter? {
+        let node = status.node
+        guard let replica, let newest else {
+            return Voter(node: node, reason: "has no replica yet")
+        }
+        if replica.role == "quarantined" {
+            return Voter(node: node, reason: "is quarantined: \(replica.health)")
+        }
+        if replica.health.hasPrefix("repairing") {
+            return Voter(node: node, reason: "is \(replica.health)")
+        }
+        let behind = newest.applied - replica.applied
+        let (own, last) = (replica.lastVersion.wallTime, newest.lastVersion.wallTime)
+        // An entry without a write, such as a new leader's first one, has no version.
+        guard behind > 0, own < last, replica.role != "witness",
+            last.later(by: lagMin) < status.clock.time
+                || behind > burstEntriesMax && own.later(by: lagMin) < last
+        else { return nil }
+        return Voter(node: node, reason: "lags by \(behind) entries", votes: true)
     }
 
     package func voters(of tablet: TabletID) -> [Voter] { byTablet[tablet] ?? [] }

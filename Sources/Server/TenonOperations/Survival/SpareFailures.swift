@@ -8,6 +8,7 @@ extension TopologyCheck.Group {
         var voters: Set<NodeID>
         var witnesses: Set<NodeID>
         var missing: [NodeID]
+        var impaired: [NodeID]
         var rule: AcknowledgementRule
     }
 
@@ -22,6 +23,9 @@ extension TopologyCheck.Group {
             let shape = Shape(
                 voters: Set(tablet.voters.map(\.node)), witnesses: Set(tablet.witnesses),
                 missing: missing.voters(of: tablet.id).map(\.node),
+                impaired: missing.voters(of: tablet.id).filter {
+                    $0.votes && !down.contains($0.node)
+                }.map(\.node),
                 rule: tablet.acknowledgement.rule)
             if let place = places[shape] {
                 groups[place].count += 1
@@ -31,7 +35,7 @@ extension TopologyCheck.Group {
             let survival = Survival(
                 voters: tablet.voters.map(\.node), witnesses: tablet.witnesses, keptUntil: goal,
                 acknowledgement: shape.rule, down: down.union(shape.missing), in: topology)
-            groups.append(Self(tablet: tablet, survival: survival))
+            groups.append(Self(tablet: tablet, survival: survival, impaired: shape.impaired))
         }
         return groups
     }
@@ -44,6 +48,11 @@ extension TopologyCheck.Group {
     /// Returns the state of the tablets if `lost` fail as well.
     func verdict(losing lost: Set<NodeID> = []) -> LossVerdict {
         survival.verdict(leaving: voters(without: lost))
+    }
+
+    /// Whether too few voters remain to elect a leader.
+    fileprivate var needsOperator: Bool {
+        survival.verdict(leaving: voters(without: []) + impaired) >= .byOperator
     }
 
     /// Returns the largest number of places at `level` that may fail after `lost`, whichever they
@@ -100,7 +109,7 @@ enum ClusterMode: String, CaseIterable, Sendable {
         }
         let groups = check.keyspaces.lazy.flatMap(\.groups)
         self =
-            if groups.contains(where: { $0.verdict() >= .byOperator }) {
+            if groups.contains(where: \.needsOperator) {
                 .majorityLost
             } else if isLost(.city) {
                 .cityLost

@@ -44,33 +44,6 @@ extension Topology {
     }
 }
 
-extension Directory {
-    /// Returns the number of voters that a tablet should have: `replicas`, or fewer if too few
-    /// nodes stay in the cluster.
-    package func votersWanted(_ replicas: Int) -> Int {
-        Placement.votersWanted(
-            replicas,
-            nodes: Placement.usable(nodes.filter { $0.state != .leaving }.map(\.isWitness)))
-    }
-
-    /// Returns the loss that tablet 1, the directory, must survive. This is the largest loss that
-    /// its voters can survive on these nodes.
-    package func ownGoal(in topology: Topology) -> FailureLevel {
-        let layout = VoterLayout(
-            topology.nodes.map { place in
-                Placement.Node(
-                    id: place.id, locality: place.locality,
-                    isWitness: node(place.id)?.isWitness ?? false)
-            })
-        return layout.highestLevel(votersWanted(Directory.ownVoters)) { place in
-            self.node(layout.nodes[place].id)?.state != .leaving
-        }
-    }
-
-    /// The number of voters of tablet 1 in a cluster with enough nodes.
-    package static let ownVoters = 5
-}
-
 extension TabletDescriptor {
     /// The nodes of the voters without data (Rule C7).
     package var witnesses: [NodeID] { voters.filter(\.isWitness).map(\.node) }

@@ -1,4 +1,5 @@
 package import TenonCore
+import TenonDirectory
 import TenonPlacement
 package import TenonText
 package import TenonWire
@@ -18,6 +19,8 @@ package struct TopologyCheck: Sendable {
         let tablet: TabletDescriptor
         var count = 1
         let survival: Survival
+        /// The full and lagging voters, which count as lost although they vote.
+        var impaired: [NodeID] = []
     }
 
     struct Keyspace {
@@ -52,8 +55,10 @@ package struct TopologyCheck: Sendable {
     /// The nodes that do not answer. They count as lost.
     let down: Set<NodeID>
     let keyspaces: [Keyspace]
-    /// Messages about missing and unreadable localities.
+    /// Messages about missing and unreadable localities, and about drained majorities.
     let problems: [String]
+    /// Messages about replicas outside the cities of their keyspace (Rule G3).
+    private let strays: [String]
 
     package init(
         _ directory: Directory, down: Set<NodeID>, missing: MissingReplicas = MissingReplicas()
@@ -62,11 +67,13 @@ package struct TopologyCheck: Sendable {
         let topology = Topology(directory, problems: &problems)
         self.topology = topology
         self.down = down
-        self.problems = problems + TopologyCheck.unlabelled(topology)
+        self.problems = problems + TopologyCheck.unlabelled(topology) + directory.drainWarnings
+        strays = directory.keyspaces.compactMap(directory.residencyRisk)
+        var goals = PlacementGoals(directory)
         let named =
             [(KeyspaceID.directory, "(directory)"), (.audit, "(audit)")].map {
                 (
-                    $0, $1, Directory.ownVoters, directory.ownGoal(in: topology),
+                    $0, $1, VoterLayout.systemReplicas, goals.system.survive,
                     AcknowledgementRule.majority
                 )
             }
@@ -78,7 +85,7 @@ package struct TopologyCheck: Sendable {
             let tablets = (byKeyspace[id] ?? []).filter { !$0.voters.isEmpty }
             guard !tablets.isEmpty else { return nil }
             return Keyspace(
-                name, tablets, wanted: directory.votersWanted(replicas), replicas: replicas,
+                name, tablets, wanted: goals.voterCount(of: tablets[0]), replicas: replicas,
                 goal: goal, rule, topology,
                 down, missing)
         }
@@ -101,7 +108,7 @@ package struct TopologyCheck: Sendable {
     }
 
     /// Messages about the goals that the keyspaces do not reach now.
-    package var risks: [String] { keyspaces.flatMap(\.risks) }
+    package var risks: [String] { keyspaces.flatMap(\.risks) + strays }
 }
 
 extension TopologyCheck.Keyspace {

@@ -98,6 +98,14 @@ private final class FaultyFile: File {
         try base.write(bytes, at: offset)
     }
 
+    func writeZeros(_ part: Range<Int>) throws(FileError) {
+        guard !switches.isFull(path) else {
+            return try write([UInt8](repeating: 0, count: part.count), at: part.lowerBound)
+        }
+        try switches.beforeWrite(path)
+        try base.writeZeros(part)
+    }
+
     func sync() throws(FileError) {
         try switches.beforeSync(path)
         try base.sync()

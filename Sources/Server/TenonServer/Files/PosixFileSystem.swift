@@ -9,7 +9,12 @@ package import TenonCore
 /// A call that a signal interrupts is repeated, except `close` and `fdatasync`. After a short
 /// write, the rest is written. A short read means the end of the file.
 package struct PosixFileSystem: FileSystem {
+    private var ballast: Ballast?
+
     package init() {}
+
+    /// Creates a file system whose calls use the space of `ballast` if the disk is full.
+    init(ballast: Ballast) { self.ballast = ballast }
 
     package func open(_ path: String, _ mode: OpenMode) throws(FileError) -> any File {
         let flags =
@@ -18,8 +23,10 @@ package struct PosixFileSystem: FileSystem {
             case .readWrite: O_RDWR | O_CLOEXEC
             case .create: O_RDWR | O_CREAT | O_EXCL | O_CLOEXEC
             }
-        let descriptor = try retrying("open", path) { unsafe Glibc.open(path, flags, 0o600) }
-        return PosixFile(descriptor: descriptor, path: path)
+        let descriptor = try retrying("open", path, ballast) {
+            unsafe Glibc.open(path, flags, 0o600)
+        }
+        return PosixFile(descriptor: descriptor, path: path, ballast)
     }
 
     package func createDirectory(_ path: String) throws(FileError) {
@@ -28,7 +35,7 @@ package struct PosixFileSystem: FileSystem {
             try createDirectory(String(path[..<slash]))
         }
         do {
-            _ = try retrying("mkdir", path) { unsafe mkdir(path, 0o700) }
+            _ = try retrying("mkdir", path, ballast) { unsafe mkdir(path, 0o700) }
         } catch  where error.reason == .alreadyExists {
             // Another process created the folder after the check.
         }
@@ -81,11 +88,11 @@ package struct PosixFileSystem: FileSystem {
     }
 
     package func rename(_ from: String, to: String) throws(FileError) {
-        _ = try retrying("rename", from) { unsafe Glibc.rename(from, to) }
+        _ = try retrying("rename", from, ballast) { unsafe Glibc.rename(from, to) }
     }
 
     package func link(_ from: String, to: String) throws(FileError) {
-        _ = try retrying("link", to) { unsafe Glibc.link(from, to) }
+        _ = try retrying("link", to, ballast) { unsafe Glibc.link(from, to) }
     }
 
     package func syncDirectory(_ path: String) throws(FileError) {
@@ -97,7 +104,7 @@ package struct PosixFileSystem: FileSystem {
     }
 
     package func freeBytes(at path: String) throws(FileError) -> Int {
-        let free = unsafe ctenon_free_bytes(path)
+        let free = unsafe ballast?.freeBytes(at: path) ?? ctenon_free_bytes(path)
         guard free >= 0 else { throw fileError(Int32(-free), "statfs", path) }
         return Int(free)
     }
@@ -135,10 +142,12 @@ package struct PosixFileSystem: FileSystem {
 private final class PosixFile: File {
     private let descriptor: Int32
     let path: String
+    private let ballast: Ballast?
     /// False once the file system has refused `RWF_NOWAIT`, which it then always does.
     private let canReadWithoutWaiting = Atomic(true)
 
-    init(descriptor: Int32, path: String) {
+    init(descriptor: Int32, path: String, _ ballast: Ballast?) {
+        self.ballast = ballast
         self.descriptor = descriptor
         self.path = path
     }
@@ -212,8 +221,14 @@ private final class PosixFile: File {
             if step > 0 { done += step }
             // A write of 0 bytes without an error would repeat forever.
             if step == 0 { throw fileError(EIO, "write", path) }
-            if step < 0, errno != EINTR { throw lastError("write", path) }
+            if step < 0 { try prepareRetry("write", path, ballast) }
         }
+    }
+
+    func writeZeros(_ part: Range<Int>) throws(FileError) {
+        let done = Int(ctenon_write_zeros(descriptor, Int64(part.lowerBound), part.count))
+        guard done >= 0 else { throw fileError(Int32(-done), "write", path) }
+        try write([UInt8](repeating: 0, count: part.count - done), at: part.lowerBound + done)
     }
 
     func sync() throws(FileError) {
@@ -233,21 +248,33 @@ private final class PosixFile: File {
     }
 }
 
-/// A flock(2) lock on a separate file. The lock ends when the descriptor is closed.
+/// A flock(2) lock on a separate file. The lock ends with this object.
 private final class PosixLock: FileLock {
     private let descriptor: Int32
     init(descriptor: Int32) { self.descriptor = descriptor }
-    deinit { _ = close(descriptor) }
+
+    deinit {
+        // A child that is just starting has a copy of the descriptor, which would keep the lock.
+        _ = flock(descriptor, LOCK_UN)
+        _ = close(descriptor)
+    }
 }
 
 private func retrying(
-    _ call: String, _ path: String, _ body: () -> Int32
+    _ call: String, _ path: String, _ ballast: Ballast? = nil, _ body: () -> Int32
 ) throws(FileError) -> Int32 {
     while true {
         let result = body()
         if result >= 0 { return result }
-        if errno != EINTR { throw lastError(call, path) }
+        try prepareRetry(call, path, ballast)
     }
+}
+
+/// Throws the error of the last call, unless a repetition can succeed.
+private func prepareRetry(_ call: String, _ path: String, _ ballast: Ballast?) throws(FileError) {
+    let number = errno
+    if number == EINTR || ballast?.yields(to: path, after: number) == true { return }
+    throw fileError(number, call, path)
 }
 
 private func lastError(_ call: String, _ path: String) -> FileError {

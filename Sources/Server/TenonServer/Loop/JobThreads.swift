@@ -38,7 +38,8 @@ struct JobThreads: Sendable {
         case .read: readers.add(reporting)
         case .urgent: urgent.add(reporting)
         case .bulk: bulk.add(reporting)
-        case .service: NIOThreadPool.singleton.submit { _ in done(job.perform()) }
+        // A service that hangs must not occupy the shared pool, which may have a single thread.
+        case .service: DispatchQueue.global().async { done(job.perform()) }
         }
     }
 

@@ -1,3 +1,4 @@
+internal import Dispatch
 internal import NIOCore
 internal import NIOPosix
 import TenonCore
@@ -9,24 +10,71 @@ import TenonNode
 /// `@unchecked Sendable`: only the single thread of the pool uses the log, and the node requests
 /// one operation at a time.
 final class LogThread: @unchecked Sendable {
+    private enum Order: Sendable {
+        case work(LogWork, any EventLoop, @Sendable (LogResult) -> Void)
+        case beginZeroing
+        case stop
+    }
+
+    /// The pause between two steps of zeroing, as a multiple of the last step's duration. The
+    /// duration includes the wait for earlier log work, so zeroing slows down under load. Steps of
+    /// up to 50 ms take at most a fifth of the thread's time.
+    private static let zeroingRest: UInt64 = 4
+    /// The shortest and the longest pause, in nanoseconds.
+    private static let zeroingPauses: ClosedRange<UInt64> = 5_000_000...200_000_000
+
     private let log: Log
     private let pool = NIOThreadPool(numberOfThreads: 1)
+    /// At most one order of each kind.
+    private let orders = Locked<[Order]>([])
+    /// Counts the orders. Unlike the pool's queue, it can wait for a time, so zeroing never wakes
+    /// the event loop.
+    private let arrivals = DispatchSemaphore(value: 0)
 
     init(log: consuming Log) { self.log = log }
 
     func start() {
         pool.start()
-        pool.submit { _ in ThreadName.log.adopt() }
+        pool.submit { if $0 == .active { self.serve() } }
     }
 
     /// Performs `work` on the log thread, then calls `done` on `loop` with the result.
     func perform(
         _ work: LogWork, then loop: any EventLoop, _ done: @escaping @Sendable (LogResult) -> Void
     ) {
-        pool.submit { state in
-            guard state == .active else { return }
-            let result = self.run(work)
-            loop.execute { done(result) }
+        order(.work(work, loop, done))
+    }
+
+    /// Writes zeros to the log's reserved space between other operations, until the reserve is
+    /// complete or the disk has no space.
+    func beginZeroing() { order(.beginZeroing) }
+
+    /// Ends the thread after its current operation.
+    func stop() {
+        orders.withLock { $0.insert(.stop, at: 0) }
+        arrivals.signal()
+        pool.shutdownGracefully { _ in }
+    }
+
+    private func order(_ order: Order) {
+        orders.withLock { $0.append(order) }
+        arrivals.signal()
+    }
+
+    private func serve() {
+        ThreadName.log.adopt()
+        var zeroingAt: DispatchTime?
+        while true {
+            if arrivals.wait(timeout: zeroingAt ?? .distantFuture) == .success {
+                switch orders.withLock({ $0.removeFirst() }) {
+                case .work(let work, let loop, let done):
+                    let result = run(work)
+                    loop.execute { done(result) }
+                case .beginZeroing: zeroingAt = .now()
+                case .stop: return
+                }
+            }
+            if let due = zeroingAt, due <= .now() { zeroingAt = zeroStep(dueAt: due) }
         }
     }
 
@@ -45,23 +93,13 @@ final class LogThread: @unchecked Sendable {
         }
     }
 
-    /// Writes zeros to the next part of the log's reserved space, between other operations.
-    ///
-    /// - Parameter done: is called on `loop` with true if there is more to prepare. False means
-    ///   that the reserve is complete, or that the disk has no space now.
-    func prepareAhead(then loop: any EventLoop, _ done: @escaping @Sendable (Bool) -> Void) {
-        pool.submit { state in
-            guard state == .active else { return }
-            let hasMore: Bool
-            do throws(LogError) {
-                hasMore = try self.log.prepareAhead()
-            } catch {
-                // No space, or a failed log: the append that needs the space reports the error.
-                hasMore = false
-            }
-            loop.execute { done(hasMore) }
-        }
+    /// Zeroes the next part of the reserve. Returns the time of the next step, if there is one.
+    private func zeroStep(dueAt due: DispatchTime) -> DispatchTime? {
+        // No space, or a failed log: the append that needs the space reports the error.
+        guard (try? log.prepareAhead()) == true else { return nil }
+        let now = DispatchTime.now()
+        let rest = (now.uptimeNanoseconds - due.uptimeNanoseconds) * Self.zeroingRest
+        let pause = min(max(rest, Self.zeroingPauses.lowerBound), Self.zeroingPauses.upperBound)
+        return now + .nanoseconds(Int(pause))
     }
-
-    func stop() { pool.shutdownGracefully { _ in } }
 }

@@ -91,11 +91,14 @@ final class NodeDriver: @unchecked Sendable {
     // MARK: Turns
 
     /// Requests a turn, which runs after the events that the loop is handling now.
-    func wantTurn() {
+    ///
+    /// - Parameter endsTask: whether the call is the last step of a task of the loop.
+    func wantTurn(endsTask: Bool = false) {
         guard !turns.isScheduled, haltReason == nil else { return }
         loop.preconditionInEventLoop()
         turnRequestedAt = clock.now
-        turns.schedule { self.turn() }
+        // The input of I/O threads arrives in tasks, which may still wait.
+        turns.schedule(atOnce: endsTask && sockets.group === loop) { self.turn() }
     }
 
     private func turn() {
@@ -126,7 +129,8 @@ final class NodeDriver: @unchecked Sendable {
     private func setTimer(now: Instant) {
         timer.set(for: node.nextDeadline, now: now) {
             let now = self.clock.now
-            if now < self.node.nextDeadline { self.setTimer(now: now) } else { self.wantTurn() }
+            guard now >= self.node.nextDeadline else { return self.setTimer(now: now) }
+            self.wantTurn(endsTask: true)
         }
     }
 
@@ -140,7 +144,7 @@ final class NodeDriver: @unchecked Sendable {
         if let work = effects.logWork {
             logThread.perform(work, then: loop) { result in
                 self.node.logFinished(result, now: self.clock.now)
-                self.wantTurn()
+                self.wantTurn(endsTask: true)
             }
         }
         let now = clock.now
@@ -212,29 +216,9 @@ final class NodeDriver: @unchecked Sendable {
         logThread.start()
     }
 
-    /// The pause between two steps of zeroing, as a multiple of the last step's duration. The
-    /// duration includes the wait for earlier log work, so zeroing slows down under load. Steps of
-    /// up to 50 ms take at most a fifth of the log thread's time.
-    private static let prepareAheadRest = 4
-    /// The shortest and the longest pause.
-    private static let prepareAheadPauses =
-        TimeAmount.milliseconds(5)...TimeAmount.milliseconds(200)
-
     /// Zeroes the log's reserved space step by step, so that a disk that fills up later does not
     /// stop the log (Rule L6).
-    func prepareLogAhead() {
-        let begin = clock.now
-        logThread.prepareAhead(then: loop) { hasMore in
-            guard hasMore, self.haltReason == nil else { return }
-            let took = self.clock.now.since(begin)
-            let rest = TimeAmount.nanoseconds(
-                Int64(took.nanoseconds) * Int64(NodeDriver.prepareAheadRest))
-            let pauses = NodeDriver.prepareAheadPauses
-            self.loop.scheduleTask(in: min(max(rest, pauses.lowerBound), pauses.upperBound)) {
-                self.prepareLogAhead()
-            }
-        }
-    }
+    func prepareLogAhead() { logThread.beginZeroing() }
 
     /// Ends the threads, even if the node never served.
     func stop() {

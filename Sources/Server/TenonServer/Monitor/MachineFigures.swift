@@ -56,7 +56,8 @@ final class MachineFigures: Sendable {
     /// Returns the energy since the first call, in microjoules; 0 if the machine does not report
     /// it. The period in which the counter has wrapped is left out.
     private func readEnergy() -> UInt64 {
-        guard let text = try? String(contentsOfFile: Self.energyPath, encoding: .utf8),
+        guard unsafe access(Self.energyPath, R_OK) == 0,
+            let text = try? String(contentsOfFile: Self.energyPath, encoding: .utf8),
             let current = UInt64(text.filter(\.isNumber))
         else { return 0 }
         return energy.withLock { energy in

@@ -25,6 +25,9 @@ final class NodeMonitoring: Sendable {
     private let http: HTTPServer
     private let logger: Logger
     private let machine: MachineFigures
+    private let ballast: Ballast?
+    /// The last figure of the node, for the thread that sizes the ballast.
+    private let diskReserveBytes = Atomic(0)
     private let figures: Locked<ServerFigures>
     /// The node's own client, with which it asks the other nodes for their reports.
     private let client: TenonClient
@@ -36,11 +39,12 @@ final class NodeMonitoring: Sendable {
     /// - Parameter descriptors: the largest number of file descriptors of this process.
     init(
         _ settings: ServeSettings, _ certificates: NodeCertificates?, descriptors: Int,
-        _ fileSystem: any FileSystem, _ logger: Logger
+        _ fileSystem: any FileSystem, _ logger: Logger, ballast: Ballast? = nil
     )
         throws
     {
         self.logger = logger
+        self.ballast = ballast
         observer = NodeObserver(name: settings.name, at: .now)
         machine = MachineFigures(dataFolder: settings.data) {
             try fileSystem.freeBytes(at: settings.data)
@@ -58,7 +62,8 @@ final class NodeMonitoring: Sendable {
         let endpoint = try Endpoint("\(settings.listen)")
         http = HTTPServer(
             observer, gatekeeper, node: (endpoint, configuration),
-            connectionsMax: min(1_024, descriptors / 16))
+            connectionsMax: min(1_024, descriptors / 16),
+            readBytesMax: settings.memory.httpReadBytes)
         client = try TenonClient(
             endpoints: [endpoint], configuration: configuration, on: http.clientLoop)
         http.loop.execute { ProcessResources.setThreadNiceness(Self.niceness) }
@@ -141,8 +146,11 @@ final class NodeMonitoring: Sendable {
     }
 
     private func measureMachine(for driver: NodeDriver) {
-        machine.read { reading in
+        machine.read { [self] reading in
+            let reserve = diskReserveBytes.load(ordering: .relaxed)
+            ballast?.follow(reserve: reserve)
             driver.loop.execute {
+                self.diskReserveBytes.store(driver.node.diskReserveBytes, ordering: .relaxed)
                 driver.node.counters.diskSizeBytes = reading.diskSizeBytes
                 driver.node.counters.diskFreeBytes = reading.diskFreeBytes
                 driver.node.counters.energyMicrojoules = reading.energyMicrojoules

@@ -4,10 +4,24 @@ import TenonSecurity
 /// Converts between the node's arrays and the bytes of sockets. All sockets of a thread share these
 /// buffers, so a read allocates only its array, and a write of up to 64 KiB allocates nothing.
 struct SocketBuffers {
+    /// The incoming connections of a thread whose TLS sessions keep their buffers: about 4 MiB.
+    private static let keepersMax = 128
+
+    private var keepers = 0
     private var plain = ByteBuffer()
     /// A buffer for each power of two. A full socket keeps its buffer, so a single large buffer
     /// would multiply the memory of small unread answers.
     private var outputs = (0...16).map { ByteBufferAllocator().buffer(capacity: 1 << $0) }
+
+    /// Returns whether one more session may keep its buffers, until ``endKeeping()``. Other
+    /// sessions allocate a buffer for each record.
+    mutating func beginKeeping() -> Bool {
+        guard keepers < Self.keepersMax else { return false }
+        keepers += 1
+        return true
+    }
+
+    mutating func endKeeping() { keepers -= 1 }
 
     /// Returns the content of received bytes, and whether the other end may send more.
     ///

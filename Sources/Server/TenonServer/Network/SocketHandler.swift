@@ -8,7 +8,6 @@ import TenonWire
 /// `@unchecked Sendable`: only the channel's event loop uses the variables.
 final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     typealias InboundIn = ByteBuffer
-    typealias OutboundOut = ByteBuffer
 
     /// An order of the ``Socket``.
     enum Command: Sendable {
@@ -40,6 +39,10 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     private var socket: Socket?
     /// The place in the pipeline that takes encrypted bytes; nil after the end.
     private var outlet: ChannelHandlerContext?
+    /// Nil before the start and after the end.
+    private var output: SocketOutput?
+    /// Whether the session has one of the places of ``SocketBuffers/beginKeeping()``.
+    private var keepsBuffers = false
 
     /// The first bytes of an incoming connection, until all eight are there.
     private var preface: [UInt8]?
@@ -84,6 +87,14 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     func channelActive(context: ChannelHandlerContext) {
         guard let owner = owner.take() else { return }
         outlet = outlet ?? context
+        output = SocketOutput(to: outlet ?? context) {
+            // The error tells a failed network from an ended peer (Rule C1).
+            if self.direction == .outgoing { self.post(.failed($0)) }
+        }
+        if direction == .incoming, let session, loop.buffers.beginKeeping() {
+            keepsBuffers = true
+            session.keepBuffers()
+        }
         socket = Socket(self, owner: owner, remoteAddress: context.remoteAddress)
         post(.opened)
         if direction == .outgoing {
@@ -94,13 +105,14 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
     }
 
     func channelInactive(context: ChannelHandlerContext) {
-        (outlet, stalls, dropsInput) = (nil, nil, true)
+        (outlet, output, stalls, dropsInput) = (nil, nil, nil, true)
+        if exchange(&keepsBuffers, with: false) { loop.buffers.endKeeping() }
         reportTimer.take()?.cancel()
         post(.closed)
         socket = nil
     }
 
-    func handlerRemoved(context: ChannelHandlerContext) { outlet = nil }
+    func handlerRemoved(context: ChannelHandlerContext) { (outlet, output) = (nil, nil) }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) { fail(error) }
 
@@ -136,7 +148,7 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
         } catch {
             var alert = ByteBuffer()
             session?.takeOutput(into: &alert)
-            outlet?.writeAndFlush(wrapOutboundOut(alert), promise: nil)
+            output?.write(alert)
             fail(error)
         }
     }
@@ -161,7 +173,7 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
                 // If the owner refuses the hello, it closes the socket within a batch.
                 if isFirst, direction == .incoming { decoder.admitLongFrames() }
                 isFirst = false
-                if frame.kind == .request { requests += 1 }
+                requests += frame.requestCount
                 post(.frame(frame))
             }
         } catch {
@@ -189,8 +201,8 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
         do {
             switch command {
             case .send(let bytes):
-                let output = try loop.buffers.output(for: bytes, session)
-                outlet.writeAndFlush(wrapOutboundOut(output), promise: failureReport())
+                let records = try loop.buffers.output(for: bytes, session)
+                output?.write(records)
                 writtenBytes += bytes.count
                 stalls?.watch()
                 reportProgress()
@@ -210,15 +222,6 @@ final class SocketHandler: ChannelInboundHandler, @unchecked Sendable {
         } catch {
             fail(error)
         }
-    }
-
-    /// Returns a promise for a write of an outgoing link. Only the promise gets a write's error,
-    /// which tells a failed network from an ended peer (Rule C1).
-    private func failureReport() -> EventLoopPromise<Void>? {
-        guard direction == .outgoing else { return nil }
-        let promise = loop.eventLoop.makePromise(of: Void.self)
-        promise.futureResult.whenFailure { if $0 is IOError { self.post(.failed($0)) } }
-        return promise
     }
 
     func channelWritabilityChanged(context: ChannelHandlerContext) {

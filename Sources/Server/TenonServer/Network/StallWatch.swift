@@ -30,20 +30,33 @@ final class StallWatch: @unchecked Sendable {
             && info.tcpi_last_ack_recv >= silentMillisecondsMin
     }
 
+    /// Returns the time of the next look. All links get the same time, and so share a wake-up.
+    static func nextLook(after now: NIODeadline) -> NIODeadline {
+        let step = UInt64(interval.nanoseconds)
+        return .uptimeNanoseconds((now.uptimeNanoseconds / step + 1) * step)
+    }
+
     /// Watches until all written bytes are confirmed, or the channel is closed.
     func watch() {
-        guard !isWatching else { return }
+        // Without a route, the kernel's figures show a write only after the first timeout.
+        if !isWatching { look(after: Self.interval) }
+    }
+
+    private func look(after delay: TimeAmount) {
         isWatching = true
-        channel.eventLoop.scheduleTask(in: Self.interval) {
+        channel.eventLoop.scheduleTask(
+            deadline: Self.nextLook(after: channel.eventLoop.now + delay)
+        ) {
             (self.channel as? any SocketOptionProvider)?.getTCPInfo().whenSuccess { self.take($0) }
         }
     }
 
     private func take(_ info: tcp_info) {
-        isWatching = false
         if exchange(&isStalled, with: Self.isStall(info)) != isStalled { report(isStalled) }
         if isStalled || info.tcpi_unacked > 0 || info.tcpi_probes > 0 || info.tcpi_backoff > 0 {
-            watch()
+            look(after: .zero)
+        } else {
+            isWatching = false
         }
     }
 }

@@ -65,8 +65,9 @@ enum ExpiryWarning {
 
     /// Returns the warning; nil if the end is more than 30 days away.
     static func text(for holder: Holder, expiringAt end: WallTime, at time: WallTime) -> String? {
-        let remedy = if case .node = holder { "tenon cert renew" } else { "tenon cert client" }
-        return state(ofEnd: end, at: time).map { "certificate: \(holder) \($0): see \(remedy)" }
+        let command = if case .node = holder { "tenon cert renew" } else { "tenon cert client" }
+        let remedy = end <= time ? holder.remedyAfterExpiry : "see \(command)"
+        return state(ofEnd: end, at: time).map { "certificate: \(holder) \($0): \(remedy)" }
     }
 
     private static func state(ofEnd end: WallTime, at time: WallTime) -> String? {

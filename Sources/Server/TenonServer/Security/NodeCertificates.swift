@@ -10,6 +10,8 @@ import TenonWire
 final class NodeCertificates: Sendable {
     private struct State {
         var credentials: Credentials
+        /// The last content of the files, even if the node has refused it.
+        var lastRead: Credentials
         /// The key for the next certificate. The key reaches the disk together with the
         /// certificate.
         var nextKey: PrivateKey?
@@ -32,7 +34,7 @@ final class NodeCertificates: Sendable {
         do throws(SecurityError) {
             let found = try folder.load()
             try NodeCertificates.check(found, of: .node(node), in: found.domain, at: time)
-            state = Locked(State(credentials: found))
+            state = Locked(State(credentials: found, lastRead: found))
         } catch {
             // Not final: the clock may be set in a moment, or a file may be half copied.
             throw ServerError("the certificates in \(path) cannot be used: \(error)")
@@ -79,7 +81,8 @@ final class NodeCertificates: Sendable {
     func reload(at time: WallTime, _ done: @escaping @Sendable () -> Void) {
         queue.async { [self] in
             do throws(SecurityError) {
-                let found = try folder.load()
+                let found = try folder.load(reusing: state.withLock { $0.lastRead })
+                state.withLock { $0.lastRead = found }
                 if !found.equals(current) {
                     try check(found, at: time)
                     try use(found)

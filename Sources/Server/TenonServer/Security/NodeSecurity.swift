@@ -156,7 +156,8 @@ final class NodeSecurity: @unchecked Sendable {
         where peer.expiresAt <= time && !connection.outlivesCertificate {
             connection.distrust(
                 because:
-                    "the certificate expired on \(peer.expiresAt.secondsText): see tenon cert renew"
+                    "the certificate expired on \(peer.expiresAt.secondsText): "
+                    + peer.credential.holder.remedyAfterExpiry
             )
         }
     }
@@ -258,6 +259,7 @@ final class NodeSecurity: @unchecked Sendable {
         case .auditHead: reply(.document(recorder.head.encoded()))
         case .digest(let key): reply(digest(of: key))
         case .receipt(let keyspace): reply(receipt(ofDestroyed: keyspace))
+        case .checkMasterKey: reply(node.checkMasterKey())
         case .createKey: perform(NodeCertificates.Change.createKey, reply)
         case .installCertificate(let pem): perform(.certificate(pem: pem), reply)
         case .installAuthorities(let pem): perform(.authorities(pem: pem), reply)

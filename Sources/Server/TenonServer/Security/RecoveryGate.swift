@@ -4,12 +4,17 @@ import TenonNode
 import TenonSecurity
 import TenonWire
 
-/// Keeps a node from starting after a recovery that two persons have not approved (Rule H2).
+/// Keeps a node from starting after a recovery that two persons have not approved (Rule H2),
+/// or with a misspelled hold.
 enum RecoveryGate {
     /// Checks the approvals in the data folder, records them, and deletes their file. Blocks.
     static func pass(_ node: Node, in dataFolder: String, _ own: Credentials?, at time: WallTime)
         throws
     {
+        for name in node.configuration.assumedHolds
+        where node.cluster.directory.keyspace(named: name) == nil {
+            throw ServerError("--assume-hold: this node knows no keyspace \(name)", isFinal: true)
+        }
         let file = RecoveryConsent.file(in: dataFolder)
         guard file.exists else { return }
         do {

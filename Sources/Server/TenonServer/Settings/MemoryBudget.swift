@@ -3,37 +3,53 @@
 /// The block cache gets its own setting, or an eighth of the budget. The rest has eight parts:
 ///
 ///     4  memtables and log entries        1  answers that clients have not read
-///     1  requests without an answer       ½  table indexes, sessions and recent changes
-///     1  incomplete frames of clients     ½  reserve for the program and for merges
+///     1  requests without an answer       ½  replicas: indexes, sessions and recent changes
+///     1  incomplete frames of clients     ¼  values of HTTP requests, ¼ the program and merges
 ///
 /// Larger indexes and sessions take their memory from the cache and the memtables.
 struct MemoryBudget: Hashable, Sendable {
     /// The smallest budget beside the cache, in bytes. Each part then holds two of the largest
     /// frames.
     private static let bytesBesideCacheMin = 256 << 20
+    /// The smallest part in a small container, in bytes. It holds the largest write.
+    private static let partBytesMin = 14 << 20
 
     /// The budget of a node without settings for its memory: 2 GiB.
     static let standard = MemoryBudget(cacheBytes: 256 << 20, partBytes: 224 << 20)
 
     let cacheBytes: Int
     private let partBytes: Int
+    /// The memory at which the kernel ends or slows the process; nil without a limit.
+    private var limitBytes: Int?
 
     var writeBytes: Int { 4 * partBytes }
     var requestBytes: Int { partBytes }
     var incompleteFrameBytes: Int { partBytes }
     var replicaBytes: Int { partBytes / 2 }
     var answerBytes: Int { partBytes }
+    var httpReadBytes: Int { partBytes / 4 }
+    var totalBytes: Int { cacheBytes + 8 * partBytes }
+
+    /// A warning if the limit leaves too little for the allocator, the sockets and the page cache.
+    var warning: String? {
+        guard let limitBytes, totalBytes > limitBytes / 3 * 2 else { return nil }
+        return "memory: the budget of \(totalBytes >> 20) MiB is too large for the limit of "
+            + "\(limitBytes >> 20) MiB, so the kernel may end this node: make the limit twice as "
+            + "large as --memory-bytes"
+    }
 }
 
 extension MemoryBudget {
-    /// Divides a budget. If only the cache is given, all other uses get their standard shares.
+    /// Divides a budget. Without `totalBytes`, the standard shares shrink to half of `limitBytes`.
     ///
     /// - Throws: ``SettingError`` if the cache leaves too little of the budget.
-    init(totalBytes: Int?, cacheBytes: Int?) throws(SettingError) {
+    init(totalBytes: Int?, cacheBytes: Int?, limitBytes: Int? = nil) throws(SettingError) {
         guard let totalBytes else {
+            let half = (limitBytes ?? .max) / 2
+            let fitting = (half - (cacheBytes ?? half / 8)) / 8
+            let part = min(max(Self.partBytesMin, fitting), Self.standard.partBytes)
             self.init(
-                cacheBytes: cacheBytes ?? Self.standard.cacheBytes,
-                partBytes: Self.standard.partBytes)
+                cacheBytes: cacheBytes ?? part / 7 * 8, partBytes: part, limitBytes: limitBytes)
             return
         }
         let cache = cacheBytes ?? totalBytes / 8
@@ -43,6 +59,6 @@ extension MemoryBudget {
                 problem: "\(totalBytes) leaves less than 256MiB beside a cache of \(cache) bytes: "
                     + "raise it, or lower --cache-bytes")
         }
-        self.init(cacheBytes: cache, partBytes: (totalBytes - cache) / 8)
+        self.init(cacheBytes: cache, partBytes: (totalBytes - cache) / 8, limitBytes: limitBytes)
     }
 }

@@ -40,6 +40,8 @@ package struct ServeSettings: Sendable {
     private var balanceAboveRate = NodeConfiguration.standardBalanceAboveRate
     package var retentionMilliseconds = 60_000
     package var scanRetentionMilliseconds = 3_600_000
+    /// See `NodeConfiguration.assumedHolds`.
+    private var assumedHolds: [String] = []
     /// Whether the node works without TLS, and takes every client for `admin`.
     package var isInsecure = false
     /// The folder with the node's certificates, if it is not `certs` in the data folder.
@@ -64,6 +66,9 @@ package struct ServeSettings: Sendable {
     /// The longest expected wait of a request for its turn; nil for the default.
     private var queueWait: TimeSpan?
     private var compressesLinks = false
+    private var replicatesAtOnce = false
+    /// See `NodeConfiguration.comparisonInterval`.
+    private var comparisonInterval: TimeSpan? = NodeConfiguration.standardComparisonInterval
     /// Whether the node accepts requests for fault injection (``FaultOrder``). For tests and drills
     /// only.
     package var takesFaults = false
@@ -92,15 +97,15 @@ package struct ServeSettings: Sendable {
         ("name", .text), ("data", .text), ("listen", .text), ("cluster", .text),
         ("join", .text), ("witness", .flag), ("advertise", .text), ("founding-wait", .text),
         ("locality", .text), ("tablets", .integer), ("retention", .text),
-        ("scan-retention", .text), ("insecure", .flag),
+        ("scan-retention", .text), ("insecure", .flag), ("assume-hold", .text),
         ("allow-volatile", .flag), ("segment-bytes", .size), ("segments", .integer),
         ("memtable-bytes", .size), ("cache-bytes", .size), ("memory-bytes", .size),
         ("retained-log-bytes", .size), ("balance-above", .integer), ("log-level", .text),
         ("enable-fault-injection", .flag), ("distances", .text), ("node-certs", .text),
         ("join-token", .text), ("allow-core-dumps", .flag), ("http", .text), ("http-host", .text),
         ("http-token-alone", .flag), ("log-format", .text), ("slow", .text),
-        ("queue-wait", .text), ("compress-links", .flag),
-        ("master-key", .text), ("old-master-key", .text),
+        ("queue-wait", .text), ("compress-links", .flag), ("compare-every", .text),
+        ("master-key", .text), ("old-master-key", .text), ("replicate-at-once", .flag),
         ("cores", .integer), ("io-threads", .integer), ("worker-threads", .integer),
         ("read-threads", .integer), ("flush-threads", .integer), ("compaction-threads", .integer),
         ("worker-threshold", .integer), ("timer-factor", .integer),
@@ -146,20 +151,25 @@ package struct ServeSettings: Sendable {
             settings.scanRetentionMilliseconds = try milliseconds(
                 text, setting: "scan-retention")
         }
+        let held = try await reader.text("assume-hold") ?? ""
+        settings.assumedHolds = held.split(separator: ",").map(String.init)
         try await settings.takeUp(\.isInsecure, reader.flag("insecure"))
         try await settings.takeUp(\.allowsVolatile, reader.flag("allow-volatile"))
         try await settings.takeUp(\.tablets, reader.integer("tablets"))
         try await settings.takeUp(\.segmentBytes, reader.size("segment-bytes"))
         try await settings.takeUp(\.segments, reader.integer("segments"))
-        try await settings.takeUp(\.memtableBytes, reader.size("memtable-bytes"))
-        settings.memory = try await MemoryBudget(
-            totalBytes: size("memory-bytes", reader), cacheBytes: size("cache-bytes", reader))
-        try await settings.takeUp(\.retainedLogBytes, reader.size("retained-log-bytes"))
+        try await settings.takeMemory(reader)
+        if let text = try await reader.text("compare-every") {
+            settings.comparisonInterval =
+                text == "never"
+                ? nil : .milliseconds(try milliseconds(text, setting: "compare-every"))
+        }
         try await settings.takeBalance(reader)
         if let text = try await reader.text("queue-wait") {
             settings.queueWait = .milliseconds(try milliseconds(text, setting: "queue-wait"))
         }
         try await settings.takeUp(\.compressesLinks, reader.flag("compress-links"))
+        try await settings.takeUp(\.replicatesAtOnce, reader.flag("replicate-at-once"))
         settings.threads = try await ThreadPlan(reader)
         try await settings.takeMonitoring(reader)
         try await settings.takeMasterKeys(reader)
@@ -200,6 +210,17 @@ package struct ServeSettings: Sendable {
                 problem: "it lists \(name) at \(listed), but this node advertises \(own): correct "
                     + "the list or --advertise")
         }
+    }
+
+    /// Reads the memory budget, and the sizes whose defaults must fit into it.
+    private mutating func takeMemory(_ reader: SettingReader) async throws(SettingError) {
+        memory = try await MemoryBudget(
+            totalBytes: Self.size("memory-bytes", reader),
+            cacheBytes: Self.size("cache-bytes", reader), limitBytes: ControlGroups().memoryBytes)
+        let most = memory.writeBytes / 4
+        (memtableBytes, retainedLogBytes) = (min(memtableBytes, most), min(retainedLogBytes, most))
+        try await takeUp(\.memtableBytes, reader.size("memtable-bytes"))
+        try await takeUp(\.retainedLogBytes, reader.size("retained-log-bytes"))
     }
 
     /// Reads `--balance-above`.
@@ -411,6 +432,8 @@ package struct ServeSettings: Sendable {
         configuration.slowBound = .milliseconds(slowMilliseconds)
         configuration.queueWait = queueWait ?? configuration.queueWait
         configuration.compressesLinks = compressesLinks
+        configuration.isThrifty = !replicatesAtOnce
+        configuration.comparisonInterval = comparisonInterval
         configuration.tabletCount = tablets
         configuration.balanceAboveRate = balanceAboveRate
         configuration.timers = NodeConfiguration.Timers(factor: timerFactor)
@@ -418,6 +441,7 @@ package struct ServeSettings: Sendable {
         configuration.workerThreshold = threads.workerThreshold
         configuration.retention = .milliseconds(retentionMilliseconds)
         configuration.scanRetention = .milliseconds(scanRetentionMilliseconds)
+        configuration.assumedHolds = assumedHolds
         configuration.store.memtableBytesMax = memtableBytes
         configuration.blockCacheBytes = memory.cacheBytes
         configuration.writeMemoryBytesMax = memory.writeBytes

@@ -32,26 +32,9 @@ struct UsableCores {
 
     /// The quotas of the process's control groups and of all their parents, in cores.
     private var quotas: [Int] {
-        lines(of: "/proc/self/cgroup").flatMap { line -> [Int] in
-            let fields = line.split(separator: ":", maxSplits: 2, omittingEmptySubsequences: false)
-            guard fields.count == 3 else { return [] }
-            let isVersion1 = fields[1].split(separator: ",").contains("cpu")
-            guard isVersion1 || fields[1].isEmpty else { return [] }
-            let root = isVersion1 ? "/sys/fs/cgroup/cpu" : "/sys/fs/cgroup"
-            let files = isVersion1 ? ["cpu.cfs_quota_us", "cpu.cfs_period_us"] : ["cpu.max"]
-            let path = fields[2].split(separator: "/")
-            return (0...path.count).compactMap { depth in
-                let folder = path.prefix(depth).reduce(root) { "\($0)/\($1)" }
-                return quota(in: files.map { "\(folder)/\($0)" })
-            }
-        }
-    }
-
-    /// Reads a quota and its period; nil if the group has no quota.
-    private func quota(in files: [String]) -> Int? {
-        let words = files.flatMap { (textOfFile($0) ?? "").split(whereSeparator: \.isWhitespace) }
-        let numbers = words.compactMap { Int($0) }.filter { $0 > 0 }
-        return numbers.count == 2 ? numbers[0] / numbers[1] : nil
+        ControlGroups(textOfFile: textOfFile)
+            .numbers(of: "cpu", v1: ["cpu.cfs_quota_us", "cpu.cfs_period_us"], v2: ["cpu.max"])
+            .compactMap { $0.count == 2 ? $0[0] / $0[1] : nil }
     }
 
     private func lines(of path: String) -> [Substring] {

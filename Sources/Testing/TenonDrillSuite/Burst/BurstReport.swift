@@ -46,7 +46,7 @@ package struct BurstReport: Encodable, Sendable {
     package var passed = false
     package var verdict = DrillVerdict.failed
 
-    /// Sets the verdict. The aims for goodput and for the neighbour do not count.
+    /// Sets the verdict. Goodput and the latency of the neighbour do not count.
     ///
     /// - Parameter mayElect: whether a pause of the machine was long enough to cause an election.
     mutating func judge(mayElect: Bool) {
@@ -81,13 +81,11 @@ package struct BurstReport: Encodable, Sendable {
             sustainable  \(sustainableRate) transactions/s
             burst        \(seconds) s, offered \(offeredRate)/s, reached the nodes \
             \(reachedRate)/s: \(times) times
-            goodput      \(goodputRate)/s: \(goodput) % of the best (aim: 80 %, \
-            \(goodput >= 80 ? "met" : "missed"))
+            goodput      \(goodputRate)/s: \(goodput) % of the best
             p99          served \(servedP99Ms) ms, refused \(refusalP99Ms) ms
             quota        \(quotaRate)/s; with \(Self.factor) times as many requests, the tenant \
             got \(tenantRate)/s
-            neighbour    p99 from \(neighbourP99Ms) to \(neighbourP99OverQuotaMs) ms: \(rise) % \
-            (aim: below 20 %, \(rise < 20 && failedRequests == 0 ? "met" : "missed"))
+            neighbour    p99 from \(neighbourP99Ms) to \(neighbourP99OverQuotaMs) ms: \(rise) %
             elections    \(elections); longest pause of the machine \(longestPauseMs) ms
             memory       \(ByteSize.rounded(memoryPeakBytes)) of \
             \(ByteSize.rounded(memoryBudgetBytes))

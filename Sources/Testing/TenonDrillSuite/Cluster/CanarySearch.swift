@@ -1,10 +1,12 @@
 internal import Foundation
 internal import TenonCore
 internal import TenonStore
+package import TenonWire
 
 /// Searches all files below a folder for a text. A node may use the folder meanwhile.
 ///
-/// The search also decompresses the log, tables and backups, as a thief without keys could.
+/// The search also decompresses the log, tables and backups, as a thief without keys could. With
+/// keys, it decrypts them.
 package struct CanarySearch: Sendable {
     private static let pieceBytes = 4 << 20
     /// A shorter piece of base64 would appear by chance.
@@ -12,8 +14,10 @@ package struct CanarySearch: Sendable {
 
     /// The text, and its base64 at each alignment. Manifests of backups have keys in base64.
     private let forms: [Data]
+    private let encrypted: EncryptedFiles
 
-    package init(_ canary: String) {
+    package init(_ canary: String, keys: [KeyRecord] = []) {
+        encrypted = EncryptedFiles(keys)
         let encoded = (0..<3).map { skipped in
             let rest = canary.utf8.dropFirst(skipped)
             return Data(rest.prefix(rest.count / 3 * 3)).base64EncodedData()
@@ -21,14 +25,19 @@ package struct CanarySearch: Sendable {
         forms = [Data(canary.utf8)] + encoded.filter { $0.count >= Self.base64BytesMin }
     }
 
-    /// Returns the paths of the files that contain the text. Follows symbolic links.
+    /// Returns the paths of the files that contain the text.
+    package func files(in folder: String) throws -> [String] { try search(folder).found }
+
+    /// Returns the files that contain the text, and the other files with encrypted parts that the
+    /// keys do not open. Follows symbolic links.
     ///
     /// - Throws: if a file cannot be read, because that file could contain the text.
-    package func files(in folder: String) throws -> [String] {
+    package func search(_ folder: String) throws -> (found: [String], closed: [String]) {
         guard LocalFile.exists(folder) else {
             throw ClusterError.badSetting("\(folder) is missing")
         }
         var (waiting, seen, found) = ([folder], Set<String>(), [String]())
+        var closed: [String] = []
         while let next = waiting.popLast() {
             let path = URL(fileURLWithPath: next).resolvingSymlinksInPath().path
             guard seen.insert(path).inserted else { continue }
@@ -37,8 +46,10 @@ package struct CanarySearch: Sendable {
                 if type as? FileAttributeType == .typeDirectory {
                     let names = try FileManager.default.contentsOfDirectory(atPath: path)
                     waiting += names.map { "\(path)/\($0)" }
-                } else if type as? FileAttributeType == .typeRegular, try isInFile(path) {
-                    found.append(path)
+                } else if type as? FileAttributeType == .typeRegular {
+                    let isFound = try isInFile(path)
+                    if isFound == true { found.append(path) }
+                    if isFound == nil { closed.append(path) }
                 }
             } catch let error as CocoaError
                 where [.fileNoSuchFile, .fileReadNoSuchFile].contains(error.code)
@@ -46,10 +57,11 @@ package struct CanarySearch: Sendable {
                 continue  // The node has deleted the file.
             }
         }
-        return found.sorted()
+        return (found.sorted(), closed.sorted())
     }
 
-    private func isInFile(_ path: String) throws -> Bool {
+    /// Returns nil if the text may be in a part that does not decrypt.
+    private func isInFile(_ path: String) throws -> Bool? {
         let file = try FileHandle(forReadingFrom: URL(fileURLWithPath: path))
         defer { try? file.close() }
         let wanted = path.hasSuffix(".json") ? forms : [forms[0]]
@@ -62,28 +74,58 @@ package struct CanarySearch: Sendable {
                 .map { start + $0 }
             start += piece.count
         }
-        return try batches.contains { try isInFrames(PlainFrame.batch, of: file, at: $0, count: 1) }
-            || isInFrames(PlainFrame.tableBlock, of: file)
-            || isInFrames(PlainFrame.backupItems, of: file)
+        func read(_ count: Int, _ offset: Int) throws -> Bytes {
+            try file.seek(toOffset: UInt64(offset))
+            return Bytes([UInt8](try file.read(upToCount: count) ?? Data()))
+        }
+        let head = try read(SealedBox.overheadBytes, 0)
+        if SealedBox.key(of: head.array) != .plain {
+            guard let content = encrypted.boxes(try read(start, 0).array, at: path) else {
+                return nil
+            }
+            if wanted.contains(where: { Data(content).range(of: $0) != nil }) { return true }
+            return try isInFrames(PlainFrame.backupItems) { count, offset in
+                Bytes(Array(content.dropFirst(offset).prefix(count)))
+            }
+        }
+        if try isInFrames(PlainFrame.tableBlock, read) || isInFrames(PlainFrame.backupItems, read) {
+            return true
+        }
+        guard EncryptedFiles.isTable(head) else { return try isInBatches(at: batches, read) }
+        return try encrypted.table(at: path, bytes: start, read, has: isInBlock)
+    }
+
+    private func isInBatches(at offsets: [Int], _ read: EncryptedFiles.Reader) throws -> Bool? {
+        var isComplete = true
+        for offset in offsets {
+            if PlainFrame.batch(try read(PlainFrame.peekBytes, offset)) != nil {
+                if try isInFrames(PlainFrame.batch, at: offset, count: 1, read) { return true }
+            } else if let content = try encrypted.batch(at: offset, read) {
+                if isIn(content) { return true }
+            } else {
+                isComplete = false
+            }
+        }
+        return isComplete ? false : nil
     }
 
     /// Searches up to `count` adjacent frames, whose headers `parse` reads.
     private func isInFrames(
-        _ parse: (Bytes) -> PlainFrame?, of file: FileHandle, at start: Int = 0, count: Int = .max
+        _ parse: (Bytes) -> PlainFrame?, at start: Int = 0, count: Int = .max,
+        _ read: EncryptedFiles.Reader
     ) throws -> Bool {
-        func read(_ count: Int, at offset: Int) throws -> Bytes {
-            try file.seek(toOffset: UInt64(offset))
-            return Bytes([UInt8](try file.read(upToCount: count) ?? Data()))
-        }
         var offset = start
         for _ in 0..<count {
-            guard let frame = parse(try read(PlainFrame.peekBytes, at: offset)) else { break }
-            let stored = try read(frame.storedBytes, at: offset + frame.headerBytes)
+            guard let frame = parse(try read(PlainFrame.peekBytes, offset)) else { break }
+            let stored = try read(frame.storedBytes, offset + frame.headerBytes)
             offset += frame.headerBytes + frame.storedBytes
-            guard let content = frame.content(of: stored) else { continue }
-            if isIn(content) || BlockKeys.contains(in: content, where: isIn) { return true }
+            if let content = frame.content(of: stored), isInBlock(content) { return true }
         }
         return false
+    }
+
+    private func isInBlock(_ content: [UInt8]) -> Bool {
+        isIn(content) || BlockKeys.contains(in: content, where: isIn)
     }
 
     private func isIn(_ bytes: [UInt8]) -> Bool {

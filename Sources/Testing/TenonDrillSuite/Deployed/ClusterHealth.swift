@@ -45,6 +45,7 @@ struct ClusterHealth: Sendable {
         var problems = status.unreadyReasons
         if node.state == .leaving { problems.append("the node is leaving") }
         if status.counters.diskShort > 0 { problems.append("its disk is nearly full") }
+        if status.masterKey?.canStart == false { problems.append("it could not start again") }
         for peer in status.peers where !peer.isAnswering || peer.relay != NodeID(0) {
             guard let other = statuses.first(where: { $0.node == peer.node }) else { continue }
             problems.append("its link to \(other.name) is down")

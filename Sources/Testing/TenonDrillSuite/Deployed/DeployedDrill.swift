@@ -131,7 +131,9 @@ package struct DeployedDrill: Sendable {
                 "note: the two-person rule is on, so \(keyspace) stays until a second person "
                     + "approves its drop")
         }
-        if directory.encryption != nil, !directory.backups.isEmpty {
+        if directory.encryption != nil, !directory.backups.isEmpty,
+            directory.custody.recipient == nil
+        {
             warnings.append(
                 "note: backups include \(keyspace) under a new key: run `tenon key export` again")
         }

@@ -39,6 +39,7 @@ struct TemporaryKeyspace: Sendable {
             homes: homes.suffix(PlacementPolicy.homesMax), failover: policy.failover,
             reads: policy.reads, acknowledgement: policy.acknowledgement,
             localReadsWithin: policy.localReadsWithin, splitAboveBytes: 0)
+        settings.options.onlyIn = model.options.onlyIn
         if logic >= .aging { settings.options[number: .bytesMax] = Self.bytesMax }
     }
 
@@ -97,7 +98,7 @@ struct TemporaryKeyspace: Sendable {
         let policy = settings.applied(to: PlacementPolicy())
         for tablet in tablets {
             let home = policy.home(from: tablet.lower, to: tablet.upper)?.city
-            for node in loss.nodes where home == nil || home == node.cityName {
+            for node in loss.nodes where home.map(node.sites.contains) ?? true {
                 guard tablet.voters.withData.contains(where: { $0.node == node.id }) else {
                     continue
                 }

@@ -1,6 +1,7 @@
 import TenonBackup
 import TenonClient
 import TenonCore
+import TenonKeys
 import TenonLocalCluster
 import TenonOperations
 import TenonText
@@ -24,6 +25,10 @@ struct MixedRound {
     func run() async throws {
         var faults = MixedFaults(on: stage, seed: seed)
         try await faults.prepare()
+        let key = try RecoveryKey()
+        _ = try await stage.obtain("the recovery key") {
+            try await stage.client.direct(.key(.custody(.setRecipient(key.recipient))))
+        }
         let cluster = stage.cluster
         let agent = try ProcessLauncher.launch(
             try cluster.executable(),
@@ -38,7 +43,8 @@ struct MixedRound {
             try await awaitBackup(of: end, by: agent)
             agent.killAndReap()
             progress("restoring the backup")
-            for version in [middle, end] { try await restore(version) }
+            try await restore(middle, with: nil)
+            try await restore(end, with: key)
         }
     }
 
@@ -120,12 +126,18 @@ struct MixedRound {
     }
 
     /// Restores a version into a new keyspace, and records its content.
-    private func restore(_ version: Version) async throws {
+    ///
+    /// - Parameter key: nil to use a new export instead.
+    private func restore(_ version: Version, with key: RecoveryKey?) async throws {
         let client = stage.client
         let name = try await stage.obtain("the restore") {
-            try await client.direct(.key(.export))
+            var stored = StoredKeys(recoveryKeys: key.map { [$0] } ?? [])
+            if key == nil {
+                try await client.direct(.key(.export))
+                stored.exported = try await client.keys(.export)
+            }
             let target = try await backupTarget(at: backupFolder, environment: [:])
-                .unlocked(with: client.keys(.export))
+                .unlocked(by: stored)
             let name = "restored-\(stage.journal.nextTick())"
             var options = Restore.Options()
             (options.version, options.keyspace) = (version, (calls.keyspace.name, name))

@@ -165,11 +165,11 @@ public struct Drill: Sendable {
         within limit: Duration, _ condition: () -> Bool
     ) async throws -> Bool {
         let deadline = ContinuousClock.now + limit
-        while ContinuousClock.now < deadline {
-            if condition() { return true }
+        while !condition() {
+            guard ContinuousClock.now < deadline else { return false }
             try await Task.sleep(for: .milliseconds(10))
         }
-        return false
+        return true
     }
 }
 

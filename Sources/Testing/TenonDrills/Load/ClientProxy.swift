@@ -45,8 +45,9 @@ package final class ClientProxy: Sendable {
         var random: SeededGenerator
         /// The number of lost answers.
         var dropped = 0
-        /// The descriptors of both ends of all open connections.
-        var sockets: Set<Int32> = []
+        /// The descriptors of the listener and of both ends of all open connections. Each leaves
+        /// the set before it is closed, because any new socket can then get its number.
+        var sockets: Set<Int32>
         var isStopped = false
     }
 
@@ -89,7 +90,8 @@ package final class ClientProxy: Sendable {
         port = try listener.localPort
         state = Locked(
             State(
-                configuration: configuration, random: SeededGenerator(seed: configuration.seed)))
+                configuration: configuration, random: SeededGenerator(seed: configuration.seed),
+                sockets: [listener.descriptor]))
     }
 
     /// The `HOST:PORT` for clients.
@@ -122,16 +124,14 @@ package final class ClientProxy: Sendable {
 
     /// Ends the listener and all connections. The threads then end by themselves.
     package func stop() {
-        let open = state.withLock { state in
+        state.withLock { state in
             state.isStopped = true
-            return state.sockets
+            for descriptor in state.sockets { LoopbackSocket(descriptor: descriptor).shutDown() }
         }
-        listener.shutDown()
-        for descriptor in open { LoopbackSocket(descriptor: descriptor).shutDown() }
     }
 
     private func acceptConnections() {
-        defer { listener.close() }
+        defer { release(listener) }
         while let client = listener.accept() {
             let configuration = state.withLock { $0.configuration }
             guard let node = LoopbackSocket.connected(to: configuration.target) else {
@@ -185,12 +185,9 @@ package final class ClientProxy: Sendable {
         return isOpen
     }
 
-    private func release(_ client: LoopbackSocket, _ node: LoopbackSocket) {
-        state.withLock { state in
-            state.sockets.subtract([client.descriptor, node.descriptor])
-        }
-        client.close()
-        node.close()
+    private func release(_ sockets: LoopbackSocket...) {
+        state.withLock { $0.sockets.subtract(sockets.map(\.descriptor)) }
+        for socket in sockets { socket.close() }
     }
 
     private func copyRequests(
@@ -230,7 +227,7 @@ package final class ClientProxy: Sendable {
     ) -> Bool {
         do {
             while let frame = try decoder.next() {
-                guard let body = passed(frame) else { return false }
+                guard let body = passed(frame, isRecorded: watch != nil) else { return false }
                 watch?.note(answer: frame)
                 writer.frame(frame.kind, id: frame.id) { $0.raw(body) }
             }
@@ -242,16 +239,18 @@ package final class ClientProxy: Sendable {
 
     /// Returns the body that the client receives; nil if the answer is lost. Directories are never
     /// lost.
-    private func passed(_ frame: Frame) -> Bytes? {
+    private func passed(_ frame: Frame, isRecorded: Bool) -> Bytes? {
         if frame.kind == .serverWelcome, var welcome = try? ServerWelcome(from: frame.body) {
-            // A tunnel would hide its requests from the history.
+            // A tunnel or a batch would hide its requests from the history.
             welcome.offersTunnels = false
+            if isRecorded { welcome.offersBatches = false }
             var writer = ByteWriter()
             welcome.encode(to: &writer)
             return Bytes(writer.take())
         }
-        guard frame.kind == .answer, frame.id != Frame.receiptID else { return frame.body }
-        if case .directory(let directory)? = try? Answer(from: frame.body) {
+        guard frame.kind == .answer || frame.kind == .answerBatch, frame.id != Frame.receiptID
+        else { return frame.body }
+        if frame.kind == .answer, case .directory(let directory)? = try? Answer(from: frame.body) {
             return rewritten(directory)
         }
         let isLost = state.withLock { state in

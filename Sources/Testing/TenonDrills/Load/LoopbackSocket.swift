@@ -99,7 +99,7 @@ package struct LoopbackSocket: Hashable, Sendable {
     }
 
     private static func make() throws(ClusterError) -> LoopbackSocket {
-        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue), 0)
+        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw error("socket") }
         return LoopbackSocket(descriptor: descriptor)
     }

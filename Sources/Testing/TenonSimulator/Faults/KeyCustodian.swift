@@ -38,10 +38,12 @@ final class KeyCustodian {
 
     private func giveOrder() {
         guard cluster.now < end else { return }
+        let recipient = RecoveryRecipient(
+            fingerprint: "\(revision ?? 0)", publicKey: "", label: .empty)
         let choices: [RequestBody] = [
             .direct(.key(.enable(draws.pick(Cipher.allCases)))),
             .direct(.key(.rotate(keyspace: nil))), .direct(.key(.rotate(keyspace: "default"))),
-            .direct(.key(.rewrap)),
+            .direct(.key(.rewrap)), .direct(.key(.custody(.setRecipient(recipient)))),
             plan?.agents.isEmpty == false ? .keys(.forBackup) : .direct(.key(.enrolAgent)),
         ]
         let body = revision == nil ? choices[0] : draws.pick(choices)

@@ -105,7 +105,7 @@ final class ScheduleRunner {
     }
 
     /// Begins a fault, and returns the action that ends it.
-    private func begin(_ fault: Fault, lasts: Int) -> () -> Void {
+    func begin(_ fault: Fault, lasts: Int) -> () -> Void {
         switch fault {
         case .crash(let target): down(target) { self.cluster.crash($0) }
         case .stop(let target): down(target) { self.cluster.stop($0) }

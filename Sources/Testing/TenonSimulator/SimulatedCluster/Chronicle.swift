@@ -11,8 +11,10 @@ struct Chronicle {
     private var founders: [NodeID]?
 
     private static let marks: [(mark: Mark, feature: Feature)] = [
+        (.acknowledgementLifted, .lifts),
         (.tabletsRanSideBySide, .threads), (.tabletMerged, .merges), (.splitByLoad, .load),
         (.quotaRefused, .quotas), (.valueExpired, .lifetimes), (.staleReadServed, .staleReads),
+        (.deadVoterReplaced, .repairs),
     ]
 
     /// Takes a node's directory after each turn, so that no border is missed.
@@ -23,6 +25,7 @@ struct Chronicle {
         borders.formUnion(directory.tablets.filter { $0.keyspace == .default }.map(\.lower))
         let members = directory.nodes.map(\.id).sorted()
         founders = founders ?? members
+        if directory.nodes.contains(where: \.yieldsMajority) { seen.insert(.switchOvers) }
         if members != founders { seen.insert(.nodeChanges) }
         guard directory.keyspace(.default)?.policy.survive == .city else { return }
         let cities = directory.nodes.compactMap {
@@ -44,6 +47,9 @@ struct Chronicle {
 
     /// Notes an answer that has come through a tunnel.
     mutating func noteTunnel() { seen.insert(.tunnels) }
+
+    /// Notes that several calls have got their answers in one frame.
+    mutating func noteBatch() { seen.insert(.batches) }
 
     /// Returns the features of a run that has ended with these marks, hosts and rooms.
     func features(marks: [Mark], hosts: [SimulatedHost], rooms: [KeyRoom]) -> [Feature] {

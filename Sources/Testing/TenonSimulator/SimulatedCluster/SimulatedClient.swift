@@ -32,6 +32,9 @@ package final class SimulatedClient {
     private unowned let cluster: SimulatedCluster
     package let number: Int
     private let loop: SimulatedClientLoop
+    /// Makes the calls that can join a batch; nil if this client makes all its calls.
+    var shared: SharedClient?
+    private var awaitsShared = false
     /// The client of the sessions that ``write(_:)`` makes.
     private let id: ClientID
     private var nextSequence: UInt64 = 1
@@ -68,7 +71,7 @@ package final class SimulatedClient {
     }
 
     /// Whether no call is under way.
-    package var isIdle: Bool { loop.callID == nil }
+    package var isIdle: Bool { loop.callID == nil && !awaitsShared }
 
     /// The directory by which the client routes; nil before its first call.
     var knownDirectory: Directory? { loop.directory }
@@ -114,9 +117,9 @@ package final class SimulatedClient {
             generation.map { Self.call(body, route: .part(tablet, $0), deadline: deadline) }
             ?? part?.call(deadline: deadline) ?? makeCall(body, tablet: tablet, deadline: deadline)
         (call.firstLink, call.isRepeated) = (loop.hasBalancer ? nil : firstLink, isRepeated)
-        loop.submit(call) { [weak self] end in
+        let finish: (CallEnd) -> Void = { [weak self] end in
             guard let self else { return }
-            writtenKeys = nil
+            (writtenKeys, awaitsShared) = (nil, false)
             if part != nil, case .failure(let error) = end, error.kind == .moved,
                 cluster.now < deadline
             {
@@ -125,6 +128,11 @@ package final class SimulatedClient {
             }
             completion(result(of: part?.widened(end) ?? end, tablet: tablet))
         }
+        guard let shared, credential == .insecure, shared.takes(call, within: timeout) else {
+            return loop.submit(call, finish)
+        }
+        awaitsShared = true
+        shared.submit(call, finish)
     }
 
     /// The tablets of the default keyspace, as the client knows them or would learn them.

@@ -7,7 +7,6 @@ internal import TenonWire
 /// does the same with sockets.
 ///
 /// Without a load balancer, the endpoints are all hosts, and a host's rank is the index of its link.
-/// One call is under way at a time.
 /// The timer rests between calls, so an idle client costs no events.
 final class SimulatedClientLoop {
     private unowned let cluster: SimulatedCluster
@@ -19,10 +18,12 @@ final class SimulatedClientLoop {
     let hasBalancer: Bool
     private var timerAt = Instant.distantFuture
     private var draws: SeededGenerator
-    private var waiting: (id: RequestID, completion: (CallEnd) -> Void)?
+    private var waiting: [(id: RequestID, completion: (CallEnd) -> Void)] = []
+    /// The number of answers that have arrived in batches.
+    private(set) var batchedAnswers = 0
     /// The identity of all later connections.
     var credential = Credential.insecure
-    /// Sees each answer of a host before ``Dispatch`` does, and can return a replacement.
+    /// Sees each answer of a host before ``Dispatch`` does. Can replace a refusal or a directory.
     var intercept: (Frame, SimulatedHost) -> Answer? = { _, _ in nil }
 
     /// The default of `TenonClient.Configuration.connectTimeout`.
@@ -38,14 +39,15 @@ final class SimulatedClientLoop {
         self.cluster = cluster
         draws = SeededGenerator(seed: seed)
         var settings = Dispatch.Settings()
+        settings.batchesLoneCalls = seed % 2 == 1
         if isEager { (settings.pauses, settings.reconnects) = (Self.eagerPauses, Self.eagerPauses) }
         dispatch = Dispatch(
             endpoints: hasBalancer ? [Self.balancer] : cluster.hosts.map(\.endpoint),
             settings: settings, seed: draws.next())
     }
 
-    /// The request ID of the call under way; nil between calls.
-    var callID: RequestID? { waiting?.id }
+    /// The request ID of the oldest call under way; nil between calls.
+    var callID: RequestID? { waiting.first?.id }
 
     /// The directory by which the client routes; nil before the first one.
     var directory: Directory? { dispatch.routes.directory }
@@ -55,9 +57,17 @@ final class SimulatedClientLoop {
 
     /// Starts a call. `completion` runs at the latest at the deadline.
     func submit(_ call: Call, _ completion: @escaping (CallEnd) -> Void) {
+        submit(together: [call]) { completion($1) }
+    }
+
+    /// Starts calls in one turn. `completion` gets the place and the end of each call.
+    func submit(together calls: [Call], _ completion: @escaping (Int, CallEnd) -> Void) {
         // A wake may have become due while the timer rested.
         act()
-        waiting = (dispatch.submit(call, token: 0, at: cluster.now), completion)
+        for (place, call) in calls.enumerated() {
+            let id = dispatch.submit(call, token: 0, at: cluster.now)
+            waiting.append((id, { completion(place, $0) }))
+        }
         act()
     }
 
@@ -73,10 +83,10 @@ final class SimulatedClientLoop {
         }
         for ended in effects.completions {
             let (id, end) = (ended.id, ended.result)
-            guard let call = waiting.take(), call.id == id else {
+            guard let place = waiting.firstIndex(where: { $0.id == id }) else {
                 preconditionFailure("call \(id) ended and nobody waits for it")
             }
-            call.completion(end)
+            waiting.remove(at: place).completion(end)
         }
         armTimer()
     }
@@ -89,13 +99,13 @@ final class SimulatedClientLoop {
     }
 
     private func armTimer() {
-        guard waiting != nil, dispatch.nextWake < timerAt else { return }
+        guard !waiting.isEmpty, dispatch.nextWake < timerAt else { return }
         let due = max(dispatch.nextWake, cluster.now + .microseconds(1))
         timerAt = due
         cluster.queue.enter(at: due) { [weak self] in
             guard let self, timerAt == due else { return }
             timerAt = .distantFuture
-            if waiting != nil { act() }
+            if !waiting.isEmpty { act() }
         }
     }
 
@@ -178,14 +188,37 @@ final class SimulatedClientLoop {
     private func received(_ frame: Frame, from host: SimulatedHost, _ link: Int, _ incarnation: Int)
     {
         guard dispatch.links[link].incarnation == incarnation, !isTunnelBroken(link) else { return }
-        if hasBalancer, frame.id == callID, entries[link] != nil { cluster.chronicle.noteTunnel() }
-        let replacement = frame.kind == .answer ? intercept(frame, host) : nil
+        var replacement: Answer?
+        for single in singleFrames(of: frame) where single.kind == .answer {
+            if hasBalancer, single.id == callID, entries[link] != nil {
+                cluster.chronicle.noteTunnel()
+            }
+            replacement = intercept(single, host)
+        }
         var writer = ByteWriter()
         writer.frame(frame.kind, id: frame.id) {
             if let replacement { replacement.encode(to: &$0) } else { $0.raw(frame.body) }
         }
         dispatch.received(writer.take(), on: link, incarnation: incarnation, at: cluster.now)
         act()
+    }
+
+    /// Returns a frame for each answer of a batch, and any other frame unchanged.
+    private func singleFrames(of frame: Frame) -> [Frame] {
+        guard frame.kind == .answerBatch else { return [frame] }
+        var writer = ByteWriter()
+        do throws(DecodingError) {
+            var batch = try AnswerBatch(from: frame.body)
+            while !batch.isAtEnd {
+                let (id, answer) = try batch.next()
+                writer.frame(.answer, id: id) { answer.encode(to: &$0) }
+                batchedAnswers += 1
+                if !batch.isAtEnd { cluster.chronicle.noteBatch() }
+            }
+        } catch {
+            preconditionFailure("a node's answers cannot be read: \(error)")
+        }
+        return ClientLink.frames(in: writer.take())
     }
 
     private func disconnected(_ link: Int, _ incarnation: Int, _ problem: String) {

@@ -7,6 +7,8 @@ package import TenonWire
 package final class SimulatedKeyService: KeyProvider, @unchecked Sendable {
     /// The master keys that exist. The first one wraps.
     package var masterKeys: [UInt8] = [1]
+    /// The master keys that unwrap without `--old-master-key`; nil if the nodes lack this setting.
+    package var presentKeys: [UInt8]?
     /// Whether all calls for a master key fail.
     package var isAway = false
     package let ciphers = Cipher.allCases
@@ -24,7 +26,7 @@ package final class SimulatedKeyService: KeyProvider, @unchecked Sendable {
         return cipher.keyring(Dictionary(materials) { $1 }, current: current)
     }
 
-    package func wrap(_ key: Secret) throws(MasterKeyError) -> WrappedKey {
+    package func wrap(_ key: Secret, with cipher: Cipher) throws(MasterKeyError) -> WrappedKey {
         WrappedKey(by: "master \(masterKeys[0])", try mask(key.revealed, masterKeys[0]))
     }
 
@@ -34,6 +36,15 @@ package final class SimulatedKeyService: KeyProvider, @unchecked Sendable {
         }
         return Secret(try mask(wrapped.bytes, master))
     }
+
+    package var withoutOldKey: (any KeyProvider)? {
+        guard let presentKeys else { return nil }
+        let present = SimulatedKeyService()
+        (present.masterKeys, present.isAway) = (presentKeys, isAway)
+        return present
+    }
+
+    package func exposures(dataFolder: String) -> [String] { [] }
 
     private func mask(_ bytes: Bytes, _ master: UInt8) throws(MasterKeyError) -> Bytes {
         guard !isAway else { throw MasterKeyError("the key service is away", isTemporary: true) }

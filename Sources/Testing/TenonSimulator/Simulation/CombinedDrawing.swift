@@ -57,9 +57,23 @@ struct CombinedDrawing {
             let setting = drawing.draw(engine)
             return drawing.file(of: ScenarioCatalogue.aging.with(setting))
         }
-        var scenario = base.with(drawing.draw(engine + surroundings + workloads + distances))
+        var setting = drawing.draw(engine + surroundings + workloads + distances)
+        var repairs = SeededGenerator(seed: seed ^ 0x4E9A_14ED)
+        if repairs.happens(percent: 30) { setting[.repairMilliseconds] = 1_000 }
+        var scenario = base.with(setting)
         drawing.addFaults(to: &scenario)
         var file = drawing.file(of: scenario)
+        if file.setting[.cities] != nil, drawing.draws.happens(percent: 50) {
+            file.setting[.siteMilliseconds] = drawing.draws.pick([500, 1_500])
+        }
+        // The rule needs five voters, of which two are outside any city.
+        if [113, 122].contains(file.setting[.cities]), drawing.draws.happens(percent: 60) {
+            file.setting[.liftMilliseconds] = drawing.draws.pick([400, 1_500])
+        }
+        if repairs.happens(percent: 35) { file.setting[.compareSeconds] = 1 }
+        if repairs.happens(percent: 50) {
+            file.setting[.batchMilliseconds] = repairs.pick([40, 150])
+        }
         guard drawing.draws.happens(percent: 25) else { return file }
         let lines = drawing.draw(lines)
         for dimension in lines.dimensions { file.setting[dimension] = lines[dimension] }
@@ -83,6 +97,8 @@ struct CombinedDrawing {
             scenario.mix.add(group)
         }
         let total = scenario.mix.weights.reduce(0) { $0 + $1.weight }
+        // A repair needs some calm seconds, in which the other voters are up.
+        if scenario.setting[.repairMilliseconds] != nil { scenario.mix.gapMax = .seconds(3) }
         if !scenario.mix.sites.isEmpty {
             scenario.mix.add([(.loseSite, total / 4), (.cutSite, total / 4), (.policy, total / 8)])
         }

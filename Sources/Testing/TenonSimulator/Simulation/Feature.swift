@@ -9,12 +9,18 @@ package enum Feature: String, Sendable, CaseIterable {
     case load
     /// A quota has refused a request.
     case quotas
+    /// A leader has dropped `--ack city` by an operator's order.
+    case lifts
     /// A value has expired.
     case lifetimes
     /// A keyspace was set to survive a city, and the cities had different numbers of nodes.
     case unevenCities = "uneven-cities"
+    /// A site was drained with its voters.
+    case switchOvers = "switch-overs"
     /// A node has joined or left.
     case nodeChanges = "node-changes"
+    /// The cluster has begun to replace a voter of a dead node.
+    case repairs
     /// A border has divided the keys of a ``KeyRoom``.
     case innerCuts = "inner-cuts"
     /// A client has received a page with keys.
@@ -26,6 +32,8 @@ package enum Feature: String, Sendable, CaseIterable {
     case staleReads = "stale-reads"
     /// A client behind a load balancer has received an answer through a tunnel.
     case tunnels
+    /// Several calls have got their answers in one frame.
+    case batches
 
     /// Returns the names of all pairs among `features`, such as `threads+merges`.
     package static func pairs(among features: [Feature]) -> [String] {

@@ -36,6 +36,8 @@ package struct Scenario: Sendable {
     package var readsByLease = false
     /// The sites that must acknowledge a write, from the start of the load (Rule C6).
     package var acknowledgement = AcknowledgementRule.majority
+    /// Whether a write to the log can take longer than a whole flush (Rule L5).
+    var hasSlowLogs = false
     /// Whether the keyspace asks for three voters, and for a learner in every other city, from the
     /// start of the load.
     package var hasLocalReads = false
@@ -108,6 +110,7 @@ package struct Scenario: Sendable {
     /// Returns the options of the cluster. The seed draws the sizes of stores and logs.
     package func options(seed: UInt64) -> ClusterOptions {
         var options = drawnOptions(seed: seed)
+        if hasSlowLogs { options.logDelay = options.logDelay.lowerBound ... .milliseconds(25) }
         setting.apply(to: &options)
         return options
     }

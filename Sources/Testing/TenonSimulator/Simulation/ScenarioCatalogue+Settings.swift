@@ -39,8 +39,10 @@ extension ScenarioCatalogue {
         var mix = FaultMix([(.diskStall, 10), (.crash, 1), (.handOver, 1)])
         mix.gapMax = .milliseconds(400)
         mix.lasts = .milliseconds(100)...(.milliseconds(450))
-        return Scenario("stalls", "Disks that stall for a moment, and full memtables.", mix: mix)
-            .with(Setting([.valueBytes: 3_000]))
+        var scenario = Scenario(
+            "stalls", "Disks that stall for a moment, and full memtables.", mix: mix)
+        scenario.hasSlowLogs = true
+        return scenario.with(Setting([.valueBytes: 3_000]))
     }()
 
     /// A flush takes seconds, and the clients continue to write.

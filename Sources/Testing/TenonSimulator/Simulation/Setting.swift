@@ -36,6 +36,12 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case oldRoutes = "old-routes"
     /// 1 if every second client reaches the nodes only through a load balancer.
     case oneAddress = "one-address"
+    /// The time for which a ``SharedClient`` gathers the gets and puts of all workloads, in ms.
+    case batchMilliseconds = "batch-ms"
+    /// The longest pause between orders for sites, homes and allowed cities.
+    case siteMilliseconds = "site-ms"
+    /// The longest pause between orders that lift `--ack city`, or bring it back.
+    case liftMilliseconds = "lift-ms"
     /// 1 if clients take the time from the welcome messages of nodes, and not from a correct clock.
     case welcomedTime = "welcomed-time"
     /// The rest after the load, in seconds. Then each node restarts, and immediately receives a
@@ -49,6 +55,11 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case balanceAbove = "balance-above"
     /// The longest time between two orders to merge or split a tablet, in ms; see ``Merger``.
     case mergeMilliseconds = "merge-ms"
+    /// The silence after which a node's voters are replaced, in ms; see ``RepairOutages``. A cluster
+    /// without cities then has at least four nodes.
+    case repairMilliseconds = "repair-ms"
+    /// The pause between two scheduled comparisons of the replicas, in seconds.
+    case compareSeconds = "compare-s"
     /// The length of the load and of the faults, in seconds.
     case spanSeconds = "span-s"
     /// The threads of each lane. With more than one, the nodes also have workers.
@@ -121,6 +132,9 @@ extension Setting {
         if let seconds = self[.spanSeconds] { scenario.span = .seconds(seconds) }
         if let seconds = self[.restSeconds] {
             scenario.sessionWindow = .seconds(max(1, seconds * 2 / 3))
+        }
+        if self[.repairMilliseconds] != nil, scenario.localities.isEmpty {
+            scenario.nodeCount = max(scenario.nodeCount, 4)
         }
         if let digits = self[.cities], digits > 0 { Setting.spread(&scenario, over: digits) }
     }

@@ -12,11 +12,12 @@ extension Simulation {
         for node in directory.nodes where node.state != .leaving {
             cities[node.id] = (try? Locality(parsing: node.locality))?.name(at: "city")
         }
-        let wanted = Set(cities.values)
         return directory.tablets.flatMap { tablet -> [String] in
             guard directory.keyspace(tablet.keyspace)?.policy.localReadsWithin != nil else {
                 return []
             }
+            let allowed = directory.keyspace(tablet.keyspace)?.onlyIn ?? []
+            let wanted = Set(cities.values).filter { allowed.isEmpty || allowed.contains($0) }
             let there = (tablet.voters + tablet.learners).filter { hasReplica($0, of: tablet.id) }
             return wanted.subtracting(there.compactMap { cities[$0.node] }).sorted().map {
                 "tablet \(tablet.id) has no copy in city \($0), only on nodes "

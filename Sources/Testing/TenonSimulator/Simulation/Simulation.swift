@@ -86,6 +86,7 @@ package final class Simulation {
             }
         }
         if let rate = scenario.setting[.balanceAbove] { Simulation.balance(cluster, above: rate) }
+        if let span = scenario.setting[.compareSeconds] { Simulation.compare(cluster, every: span) }
         for host in cluster.hosts.suffix(scenario.witnessCount) { host.isWitness = true }
         checker = StepChecker(cluster)
         checker.tell = tell
@@ -98,6 +99,9 @@ package final class Simulation {
         let tablets = Simulation.loaded(InitialDirectory.tablets(count: scenario.tabletCount))
         let names = scenario.workloads(seed: seed)
         let rate = scenario.operationsPerSecond / max(1, names.count)
+        let shared = scenario.setting[.batchMilliseconds].map {
+            SharedClient(cluster, turn: .milliseconds($0))
+        }
         for (place, name) in names.enumerated() {
             var parameters = WorkloadParameters(
                 seed: seed &* 0x9E37 &+ UInt64(place), tablets: tablets,
@@ -109,7 +113,7 @@ package final class Simulation {
                 preconditionFailure("scenario \(scenario.name) names the workload \(name)")
             }
             runs.append(
-                WorkloadRun(workload, cluster, rate: rate, seed: parameters.seed))
+                WorkloadRun(workload, cluster, rate: rate, seed: parameters.seed, shared: shared))
         }
     }
 
@@ -139,6 +143,15 @@ package final class Simulation {
         }
     }
 
+    private static func compare(_ cluster: SimulatedCluster, every seconds: Int) {
+        for host in cluster.hosts {
+            host.adjust = { [others = host.adjust] in
+                others?(&$0)
+                $0.comparisonInterval = .seconds(min(max(1, seconds), 86_400))
+            }
+        }
+    }
+
     // MARK: The run
 
     private func run() {
@@ -164,10 +177,16 @@ package final class Simulation {
         // Every fault ends with the load at the latest.
         cluster.faultsEnd = cluster.now + scenario.span
         layLines(of: scenario)
+        SiteOperator(cluster, scenario, seed: report.seed)?.run(until: cluster.now + scenario.span)
         injector.begin()
+        RepairOutages(injector, scenario, seed: report.seed)?.begin()
         if let pause = scenario.setting[.mergeMilliseconds] {
             let cut = scenario.setting.hasInnerCuts ? rooms : []
             Merger(cluster, pauseMax: pause, cutting: cut, seed: report.seed).run(
+                until: cluster.now + scenario.span)
+        }
+        if let pause = scenario.setting[.liftMilliseconds] {
+            RuleLifter(cluster, pauseMax: pause, seed: report.seed).run(
                 until: cluster.now + scenario.span)
         }
         pass(scenario.span + .milliseconds(1))

@@ -22,15 +22,20 @@ final class WorkloadRun {
     private(set) var unknown = 0
 
     /// - Parameter rate: Calls per second of all clients together, if all answers come at once.
-    init(_ workload: any Workload, _ cluster: SimulatedCluster, rate: Int, seed: UInt64) {
+    init(
+        _ workload: any Workload, _ cluster: SimulatedCluster, rate: Int, seed: UInt64,
+        shared: SharedClient? = nil
+    ) {
         self.workload = workload
         self.cluster = cluster
         clients = (0..<workload.clientCount).map { place in
             // Each run has eager clients and sessions of `Dispatch`, whatever its setting is.
             var manners = cluster.options.clients
-            if place.isMultiple(of: 2) { manners.takesWelcomedTime = true }
+            if place.isMultiple(of: 2) || shared != nil { manners.takesWelcomedTime = true }
             manners.isEager = place > 0
-            return cluster.makeClient(manners)
+            let client = cluster.makeClient(manners)
+            client.shared = shared
+            return client
         }
         generator = SeededGenerator(seed: seed ^ 0xC11E_2775)
         dueAt = Array(repeating: .zero, count: clients.count)

@@ -49,6 +49,8 @@ package struct BackupAgent {
         /// Whether values are left to copy, so that the next round should begin at once.
         package var isCut: Bool
         package var problems: [String]
+        /// The warning if no export and no recovery key opens the round.
+        package var keyWarning: String?
     }
 
     /// The name of the record of a single backup.
@@ -62,6 +64,7 @@ package struct BackupAgent {
     /// The target, with the cluster's keys as of the last round.
     private var target: any BackupTarget
     private var audit: AuditCopier
+    private var escrow: KeyEscrow
     private let settings: Settings
     private var catalog: Catalog
     /// Whether a failed write may have left a manifest that the catalog lacks.
@@ -78,6 +81,7 @@ package struct BackupAgent {
     {
         (self.source, self.settings) = (source, settings)
         audit = AuditCopier(fileBytes: settings.auditFileBytes)
+        escrow = KeyEscrow(host: settings.host)
         let directory = try await source.describe(notBefore: Timestamp(1))
         try directory.requireBackups()
         let target = try await BackupAgent.unlock(target, for: directory, of: source)
@@ -116,7 +120,13 @@ package struct BackupAgent {
         }
         guard wantsEncryption else { return target }
         let encrypted = EncryptedTarget(target, keys: try await source.backupKeys())
-        try label?.requireKeys(of: encrypted)
+        do {
+            try label?.requireKeys(of: encrypted)
+        } catch  where directory.epoch > .first {
+            throw BackupError(
+                .refused,
+                "the recovered cluster lacks the keys of \(target): keep it, and give a new --to")
+        }
         return encrypted
     }
 
@@ -139,7 +149,9 @@ package struct BackupAgent {
     private mutating func refreshKeys(for directory: Directory) async throws {
         if let encrypted = target as? EncryptedTarget {
             do {
-                target = EncryptedTarget(encrypted.base, keys: try await source.backupKeys())
+                let keys = try await source.backupKeys()
+                try await escrow.update(keys, for: directory, in: encrypted.base, of: source)
+                target = EncryptedTarget(encrypted.base, keys: keys)
             } catch let error as TenonError
                 where error.kind == .denied && !directory.safeguards.persons.isEmpty
             {
@@ -212,15 +224,22 @@ package struct BackupAgent {
         try await target.write(name, bytes)
         isCatalogInDoubt = false
         catalog.append(manifest, named: name)
-        var upkeepProblems = await publish(name)
+        var upkeepProblems = await publish(name) + escrow.problems
         noteProgress(at: manifest)
         directoryVersion = try await source.send(.progress(record))
         upkeepProblems += await copyAuditLog(after: round)
+        if !outcome.isCut, manifest.parts.contains(where: \.isBase) { escrow.checkAgain() }
         // Only new values make old rounds obsolete.
-        if let keep = settings.keep, manifest.parts.contains(where: \.isBase) {
+        if let keep = settings.keep, !escrow.sparesOldRounds,
+            manifest.parts.contains(where: \.isBase)
+        {
             let obsolete = catalog.obsoleteRounds(keeping: keep)
-            // A removal lists all files, so during a full backup it waits for many rounds.
-            if !outcome.isCut || obsolete >= settings.roundsPerIndex {
+            // A hold may have begun during the round (Rule H1).
+            let safeguards = try await source.describe(notBefore: directoryVersion).safeguards
+            if obsolete > 0, let obstacle = safeguards.obstacle(toPruningAfter: keep) {
+                upkeepProblems.append(obstacle)
+            } else if !outcome.isCut || obsolete >= settings.roundsPerIndex {
+                // A removal lists all files, so during a full backup it waits for many rounds.
                 do {
                     try await catalog.remove(rounds: obsolete, from: target)
                 } catch let error as BackupError where error.kind == .damaged {
@@ -232,7 +251,26 @@ package struct BackupAgent {
         return Report(
             through: round.through, bytes: manifest.dataFiles.reduce(0) { $0 + $1.bytes },
             isComplete: record.completeThrough == round.through, isCut: outcome.isCut,
-            problems: silent + outcome.problems + upkeepProblems)
+            problems: silent + outcome.problems + upkeepProblems, keyWarning: keyWarning)
+    }
+
+    private var keyWarning: String? {
+        let pause =
+            escrow.sparesOldRounds && settings.keep != nil ? ", so --keep removes no round" : ""
+        return escrow.remedy.map { "only the cluster has the keys of this round\(pause): \($0)" }
+    }
+
+    /// Refuses a keyspace that every restore would leave out.
+    private func requireNoneDestroyed(in directory: Directory) throws {
+        let gone = catalog.destroyed
+        guard
+            let revived = directory.keyspaces.first(where: { gone.contains($0.id) && !$0.isDropped }
+            )
+        else { return }
+        throw BackupError(
+            .refused,
+            "\(target) has keyspace \(revived.id) as destroyed, but after a recovery "
+                + "\(revived.name) has this number: destroy it again, or give a new --to")
     }
 
     private mutating func readCatalogAgain() async throws {
@@ -282,6 +320,7 @@ package struct BackupAgent {
             throw TenonError(
                 .unavailable, .notApplied, "a keyspace has changed at the start of the round")
         }
+        try requireNoneDestroyed(in: directory)
         try await refreshKeys(for: present)
         return Round(
             source: source, settings: settings, directory: directory,
@@ -306,22 +345,29 @@ package struct BackupAgent {
 
     private func manifest(of round: Round, parts: [Part]) async throws -> Manifest {
         let content = ClusterSettings(round.directory, rules: try await source.accessRules())
-        guard try await source.describe(notBefore: .zero).epoch == round.directory.epoch else {
+        let present = try await source.describe(notBefore: .zero)
+        guard present.epoch == round.directory.epoch else {
             throw TenonError(.unavailable, .notApplied, "a recovery has interrupted the round")
         }
+        let origins = Dictionary(grouping: present.custody.origins, by: \.keyspace)
         let keyspaces = content.keyspaces.map(\.record).map { keyspace in
             let drop = round.directory.drops.first { $0.keyspace == keyspace.id }
             return Manifest.Keyspace(
                 id: keyspace.id, name: keyspace.name,
-                droppedAt: drop.map { Stored(wrappedValue: $0.version) })
+                droppedAt: drop.map { Stored(wrappedValue: $0.version) },
+                sources: origins[keyspace.id]?.map { Manifest.Source($0.source) })
         }
         let destroyed = Set(catalog.manifests.flatMap(\.keyspaces).map(\.id))
             .filter(round.directory.hasDestroyed).union(catalog.destroyed).sorted()
-        return Manifest(
+        var manifest = Manifest(
             cluster: round.directory.cluster, epoch: round.directory.epoch, through: round.through,
             keyspaces: keyspaces,
             settings: try await file(with: content.encoded(), in: round), parts: parts,
             destroyed: destroyed.isEmpty ? nil : destroyed.map { Stored(wrappedValue: $0) })
+        if let keys = (target as? EncryptedTarget)?.keys {
+            await manifest.nameKeys { keyspace, _ in keys.newest(of: keyspace)?.id }
+        }
+        return manifest
     }
 
     /// Returns a file with the settings: the file of a recent round, or else a new file.

@@ -15,6 +15,8 @@ package protocol BackupSource: Sendable {
     func send(_ order: BackupOrder) async throws(TenonError) -> Timestamp
     /// Returns the keys for backups. Only a cluster with encryption knows this request.
     func backupKeys() async throws -> [KeyRecord]
+    /// Records the place of an encrypted backup.
+    func note(_ place: BackupPlace) async throws
     /// Returns the number of the last audit record; nil without the right to read the audit log.
     func lastAuditNumber() async throws -> UInt64?
     /// Returns a page of audit records, from `number` on.
@@ -33,6 +35,10 @@ extension TenonClient: BackupSource {
 
     package func send(_ order: BackupOrder) async throws(TenonError) -> Timestamp {
         try await direct(.backup(order))
+    }
+
+    package func note(_ place: BackupPlace) async throws {
+        try await direct(.key(.custody(.notePlace(place))))
     }
 
     package func lastAuditNumber() async throws -> UInt64? {

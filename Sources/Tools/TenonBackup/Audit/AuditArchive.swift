@@ -91,7 +91,9 @@ package struct AuditArchive: Sendable {
         -> AuditFile
     {
         guard let file = try await file(at: place) else {
-            throw BackupError(.damaged, "\(target)/\(place.path) is damaged")
+            let isLocked = (target as? EncryptedTarget)?.lockedFiles.contains(place.path) == true
+            let problem = isLocked ? "needs another key: \(Catalog.keyRemedy)" : "is damaged"
+            throw BackupError(.damaged, "\(target)/\(place.path) \(problem)")
         }
         if let previous = file.previous, listed?.epoch == place.epoch, listed != previous {
             throw BackupError(.damaged, "\(target)/\(previous.path) is missing")

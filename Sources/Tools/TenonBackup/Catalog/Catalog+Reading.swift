@@ -27,10 +27,12 @@ extension Catalog {
             let following = rest.dropFirst(before.count)
             guard stretch.begins(following) else { continue }
             try await read(before, from: target)
+            noteKeys(of: stretch.manifest, in: target)
             append(stretch, names: following.prefix(stretch.rounds))
             rest = following.dropFirst(stretch.rounds)
         }
         try await read(rest, from: target)
+        lockedFiles = (target as? EncryptedTarget)?.lockedFiles ?? []
     }
 
     /// Reads a target that must contain a backup.
@@ -90,11 +92,16 @@ extension Catalog {
         for start in stride(from: names.startIndex, to: names.endIndex, by: Catalog.batchMax) {
             let batch = Array(names[start...].prefix(Catalog.batchMax))
             let manifests = try await batch.map(width: Catalog.readsMax) { name in
-                try await target.read(name, from: 0, count: Manifest.bytesMax)
+                var manifest = try await target.read(name, from: 0, count: Manifest.bytesMax)
                     .flatMap { Manifest.decoded($0, named: name) }
+                if let target = target as? EncryptedTarget, manifest?.namesKeys != true {
+                    try await manifest?.nameKeys { try await target.key(of: $1.name) }
+                }
+                return manifest
             }
             for (name, manifest) in zip(batch, manifests) {
                 if let manifest, accepts(manifest) {
+                    noteKeys(of: manifest, in: target)
                     append(manifest, named: name)
                 } else {
                     damaged.append(name)

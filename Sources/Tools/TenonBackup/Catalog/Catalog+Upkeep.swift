@@ -12,7 +12,9 @@ extension Catalog {
     {
         precondition(detail == .files, "a catalog with \(detail) names no files")
         var problems = damaged.map {
-            "\(target)/\($0) is damaged, missing, or from another cluster"
+            lockedFiles.contains($0)
+                ? "\(target)/\(problem(with: $0))"
+                : "\(target)/\($0) is damaged, missing, or from another cluster"
         }
         for start in stride(from: 0, to: rounds, by: Catalog.readsMax) {
             let batch = start..<min(start + Catalog.readsMax, rounds)
@@ -122,7 +124,7 @@ extension Catalog {
             throw BackupError(
                 .damaged,
                 "\(target)/\(name) is damaged or missing, so no round was removed: "
-                    + "run `tenon backup verify`")
+                    + "run `tenon backup verify --from LOCATION`")
         }
         let first = stretches[kept].first
         func isOld(_ name: String) -> Bool { Timestamp(inName: name).map { $0 < first } ?? false }

@@ -23,6 +23,10 @@ package struct Catalog: Sendable {
     private(set) var roundsBeyondIndex = 0
     /// The files that are damaged, missing or from another cluster.
     package internal(set) var damaged: [String] = []
+    /// The files among ``damaged`` that may be whole, but need a key that the reader lacks.
+    var lockedFiles: Set<String> = []
+    /// The keys of keyspaces that the reader lacks. Their parts restore nothing.
+    var lockedKeys: Set<KeyID> = []
     /// The coverage of the keyspaces by the parts of the newest epoch.
     private(set) var coverages: [KeyspaceID: Coverage] = [:]
     private var windowsOfKeyspaces: [KeyspaceID: [ClosedRange<Timestamp>]] = [:]
@@ -61,6 +65,8 @@ package struct Catalog: Sendable {
 
     /// Adds the newest manifest.
     mutating func append(_ manifest: Manifest, named name: String) {
+        var manifest = manifest
+        manifest.inheritKeys(from: manifests.last)
         append(Stretch(manifest, named: name), names: [name])
         roundsBeyondIndex += 1
     }
@@ -69,7 +75,8 @@ package struct Catalog: Sendable {
     mutating func append(_ stretch: Stretch, names added: ArraySlice<String>) {
         let manifest = stretch.manifest
         if manifest.epoch != manifests.last?.epoch { coverages = [:] }
-        for (place, part) in manifest.parts.enumerated() {
+        let locked = Set(manifest.keyspaces.filter(isLocked).map(\.id))
+        for (place, part) in manifest.parts.enumerated() where !locked.contains(part.keyspace) {
             coverages[part.keyspace, default: Coverage()]
                 .add(part, as: PartID(manifest: manifests.count, part: place))
             if let window = coverages[part.keyspace]?.window {
@@ -87,6 +94,7 @@ package struct Catalog: Sendable {
     /// Forgets the oldest stretches.
     mutating func forget(stretches count: Int) {
         var (rest, names) = (Catalog(detail, label: label), names[...])
+        rest.lockedKeys = lockedKeys
         for (place, stretch) in stretches.enumerated() {
             if place >= count { rest.append(stretch, names: names.prefix(stretch.rounds)) }
             names.removeFirst(stretch.rounds)
@@ -173,6 +181,18 @@ package struct Catalog: Sendable {
         let nearest = ends.last { $0 <= version } ?? ends.first
         let subject = name.map { "the keyspace \($0)" } ?? "all keyspaces"
         let offer = nearest.map { "the nearest time is \($0.text): give --at \($0)" }
+        let locked = lockedKeyspaces(at: version).filter {
+            $0 == name ?? $0 && !omitted.contains($0)
+        }
+        let round = (names + damaged).filter { Timestamp(inName: $0) ?? .zero >= version }.min()
+        if !locked.isEmpty || round.map(lockedFiles.contains) == true {
+            let rest = locked.filter { _ in name == nil }.map { " --without \($0)" }.joined()
+            let advice = [
+                "the given keys do not open \(subject) at \(version.text): \(Catalog.keyRemedy)",
+                offer, rest.isEmpty ? nil : "to restore the other keyspaces, give" + rest,
+            ]
+            return BackupError(.damaged, advice.compactMap(\.self).joined(separator: "; "))
+        }
         return BackupError(
             .refused,
             "the backup does not contain \(subject) at \(version.text); "

@@ -50,6 +50,7 @@ struct Stretch: Codable, Hashable, Sendable {
     func joined(with next: Stretch) -> Stretch? {
         let (old, new) = (manifest, next.manifest)
         guard old.epoch == new.epoch, old.keyspaces == new.keyspaces, old.through < next.first,
+            old.namesKeys == new.namesKeys,
             old.parts.elementsEqual(new.parts, by: { $0.isContinued(by: $1) })
         else { return nil }
         var joined = self

@@ -52,8 +52,8 @@ package struct BackupLabel: Codable, Hashable, Sendable {
             let remedy = error == .tampered ? ", or remove the file if it is damaged" : ""
             throw BackupError(
                 .refused,
-                "\(target)/\(BackupLabel.name): \(error); give the newest key export of cluster "
-                    + "\(cluster)" + remedy)
+                "\(target)/\(BackupLabel.name): \(error); give the recovery key or the newest key "
+                    + "export of cluster \(cluster)" + remedy)
         }
     }
 

@@ -12,7 +12,7 @@ struct ClusterSettings: Hashable, Sendable {
     var keyspaces: [Keyspace]
     /// Nil if the agent lacked the right to read the rules.
     var rules: AccessRules?
-    /// The safeguards, without approvals.
+    /// The safeguards, with only the approvals to prune.
     var safeguards = Safeguards()
 
     init(_ directory: Directory, rules: AccessRules?) {
@@ -22,13 +22,13 @@ struct ClusterSettings: Hashable, Sendable {
         }
         self.rules = rules
         safeguards = directory.safeguards
-        safeguards.approvals = []
+        safeguards.approvals.removeAll { $0.action.kind != .prune }
     }
 }
 
 extension ClusterSettings: WireValue {
     /// Layout: count 4 · (keyspace · count 4 · borders)… · (flag 1, access rules) ·
-    /// safeguards, if any.
+    /// safeguards, if any · their later part, if the rule has covers.
     func encode(to writer: inout ByteWriter) {
         writer.uint32(UInt32(keyspaces.count))
         for keyspace in keyspaces {
@@ -39,6 +39,9 @@ extension ClusterSettings: WireValue {
         writer.flag(rules != nil)
         rules?.encode(to: &writer)
         if !safeguards.isEmpty { safeguards.encode(to: &writer) }
+        if !safeguards.covers(of: keyspaces.map(\.record)).isEmpty {
+            safeguards.encodeLaterPart(to: &writer)
+        }
     }
 
     init(from reader: inout ByteReader) throws(DecodingError) {
@@ -52,5 +55,6 @@ extension ClusterSettings: WireValue {
         }
         rules = try reader.flag("rules") ? AccessRules(from: &reader) : nil
         if !reader.isAtEnd { safeguards = try Safeguards(from: &reader) }
+        if !reader.isAtEnd { try safeguards.readLaterPart(from: &reader) }
     }
 }

@@ -14,8 +14,30 @@ package struct Manifest: Codable, Hashable, Sendable {
         package var name: String
         /// The version from which the keyspace is dropped; nil if it is not dropped.
         var droppedAt: Stored<Timestamp>?
+        /// The ID of the key of the keyspace's newest files; nil if it has no encrypted file.
+        var key: UInt32?
+        /// The keyspaces from which restores have copied its data; nil if there are none.
+        var sources: [Source]?
 
         func exists(at version: Timestamp) -> Bool { version < droppedAt?.wrappedValue ?? .newest }
+    }
+
+    /// A ``KeyspaceSource``, which a restore passes on to its cluster (Rule B4).
+    struct Source: Codable, Hashable, Sendable {
+        @Stored private var cluster: ClusterID
+        @Stored private var keyspace: KeyspaceID
+        private var name: String
+        private var location: String
+
+        init(_ source: KeyspaceSource) {
+            cluster = source.cluster
+            keyspace = source.keyspace
+            (name, location) = (source.name, source.location)
+        }
+
+        var value: KeyspaceSource {
+            KeyspaceSource(keyspace, name: name, of: cluster, in: location)
+        }
     }
 
     static let folder = "manifests"
@@ -35,6 +57,8 @@ package struct Manifest: Codable, Hashable, Sendable {
     var parts: [Part]
     /// The keyspaces of earlier rounds that were destroyed with their keys; nil if there are none.
     var destroyed: [Stored<KeyspaceID>]?
+    /// Whether ``Keyspace/key`` is filled in; nil in plain backups, and from older agents.
+    var namesKeys: Bool?
 
     /// The files of all parts.
     var dataFiles: [StoredFile] { parts.flatMap(\.files) }

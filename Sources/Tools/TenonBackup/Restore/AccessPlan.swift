@@ -63,11 +63,13 @@ struct AccessPlan {
         if case .node(let id) = revocation.holder {
             if let node = cluster.directory.node(id) {
                 notes.append(
-                    "old certificates of \(node.name) are valid: run `tenon cert renew`")
+                    "old certificates of \(node.name) are valid: run `tenon cert renew \(node.name)`"
+                )
                 return nil
             }
             if let invited = cluster.rules.invitations.first(where: { $0.node == id }) {
-                notes.append("if \(invited.name) cannot join, repeat `tenon node invite`")
+                notes.append(
+                    "if \(invited.name) cannot join, repeat `tenon node invite \(invited.name)`")
             }
             // A replaced invitation is revoked through its end, up to a day ahead. Its certificate
             // exists already, and this cluster will give the same number to a new node.

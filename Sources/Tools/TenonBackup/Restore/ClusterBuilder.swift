@@ -31,9 +31,12 @@ struct ClusterBuilder {
         let plan = accessPlan(in: cluster)
         for order in plan?.revocations ?? [] { try cluster.apply(.access(order)) }
         for (settings, name) in keyspaces {
+            let cities =
+                settings.record.onlyIn.isEmpty
+                ? "" : "; to allow other cities, first create \(name) with your own --only-in"
             try cluster.apply(
                 order(for: settings, as: name, in: cluster.directory),
-                remedy: keepsPolicies ? "; or give --without-policies" : "")
+                remedy: (keepsPolicies ? "; or give --without-policies" : "") + cities)
             try cluster.requireDataRights(in: name)
         }
         for order in optionOrders { try cluster.apply(order) }
@@ -104,6 +107,8 @@ struct ClusterBuilder {
         keyspaces.filter { !$0.settings.record.options.isEmpty }.map { keyspace, name in
             var settings = KeyspaceSettings()
             settings.options = keyspace.record.options
+            settings.options[.lift] = nil
+            settings.options.onlyIn = nil
             return .alterKeyspace(name: name, settings)
         }
     }
@@ -141,6 +146,10 @@ struct ClusterBuilder {
         for keyspace: ClusterSettings.Keyspace, as name: String, in directory: Directory
     ) -> DirectoryOrder {
         var settings = KeyspaceSettings(keyspace.record, withPolicy: keepsPolicies)
+        // Data residency is a duty. Only an explicit list of the operator replaces it (Rule G3).
+        if directory.keyspace(named: name)?.onlyIn.isEmpty == false {
+            settings.options.onlyIn = nil
+        }
         if canClose(directory) { settings.options.setRestoring(true) }
         return directory.keyspace(named: name) == nil
             ? .createKeyspace(name: name, settings) : .alterKeyspace(name: name, settings)
@@ -152,12 +161,31 @@ struct ClusterBuilder {
         let version = try await client.direct(
             order(for: keyspace, as: name, in: client.describe(notBefore: .zero)))
         closedAt = max(closedAt, version)
+        try await awaitResidency(of: name, since: version)
         var (left, since) = (Int.max, ContinuousClock.now)
         while case let missing = try await split(name, at: keyspace.borders), missing > 0 {
             if missing < left { (left, since) = (missing, .now) }
             guard .now < since + ClusterBuilder.patience else {
                 return notes.append(
                     "\(name) has fewer tablets than before: see `tenon tablet list`")
+            }
+            // Nodes do not announce changes of the directory to clients.
+            try await Task.sleep(for: .milliseconds(50))
+        }
+    }
+
+    /// Waits until an existing keyspace has left the cities that must not get its data (Rule G3).
+    private func awaitResidency(of name: String, since version: Timestamp) async throws {
+        let end = ContinuousClock.now + ClusterBuilder.patience
+        while case let directory = try await client.describe(notBefore: version),
+            let keyspace = directory.keyspace(named: name),
+            let node = directory.nodes(outsideOf: keyspace).first
+        {
+            guard .now < end else {
+                throw BackupError(
+                    .refused,
+                    "\(name) still has a replica on \(node.name), against --only-in: see "
+                        + "`tenon explain \(name)`, then give --resume")
             }
             // Nodes do not announce changes of the directory to clients.
             try await Task.sleep(for: .milliseconds(50))
@@ -200,6 +228,7 @@ extension KeyspaceSettings {
         self.init(
             retention: keyspace.retention > .zero ? keyspace.retention : nil,
             splitAboveBytes: keyspace.splitAboveBytes)
+        options.onlyIn = keyspace.options.onlyIn
         guard withPolicy else { return }
         let policy = keyspace.policy
         (replicas, survive, homes, failover) = (

@@ -25,6 +25,8 @@ package struct Restore {
         package var keepsPolicies = true
         /// The identity of the client. The default stands for `admin`.
         package var credential = Credential.insecure
+        /// The recovery key that a restore of all keyspaces gives to a cluster without one.
+        package var recipient: RecoveryRecipient?
 
         package init() {}
     }
@@ -65,8 +67,8 @@ package struct Restore {
         (self.client, self.options, self.target) = (client, options, target)
         catalog = try await Catalog.existing(.outline, in: target)
         version = options.version ?? catalog.newest ?? .zero
-        try await plan()
         try await requireEncryption()
+        try await plan()
         progress("checking the files")
         let files = keyspaces.flatMap(\.loader.plan.files)
         let problems = try await Catalog.problems(of: files, in: target)
@@ -97,6 +99,9 @@ package struct Restore {
     private mutating func plan() async throws {
         let (name, omitted) = (options.keyspace?.name, options.omitted)
         guard options.version != nil || !catalog.damaged.contains(NewestRound.name) else {
+            guard catalog.windows(of: name, without: omitted).last?.upperBound == version else {
+                throw catalog.missing(version, of: name, without: omitted)
+            }
             throw BackupError(
                 .damaged,
                 "\(target)/\(NewestRound.name) is damaged; the last round in the list is of "
@@ -111,7 +116,7 @@ package struct Restore {
             $0.name == name ?? $0.name && !omitted.contains($0.name)
         }
         var rounds = try await catalog.excerpt(for: wanted.map(\.id), at: version, in: target)
-        if !rounds.damaged.isEmpty {
+        if !rounds.damaged.isEmpty || !rounds.lockedKeys.isSubset(of: catalog.lockedKeys) {
             // The index promises too much. Only all manifests tell which versions are left.
             catalog = try await Catalog(.files, of: target)
             rounds = catalog
@@ -137,7 +142,10 @@ package struct Restore {
         let then = try await manifest.readSettings(from: target)
         // A damaged last round must not prevent the restore of one keyspace at an earlier version.
         let last = (try? await newest.readSettings(from: target)) ?? then
-        if options.keyspace == nil { safeguards.persons = last.safeguards.persons }
+        if options.keyspace == nil {
+            safeguards.persons = last.safeguards.persons
+            safeguards.guardsPruning = last.safeguards.guardsPruning
+        }
         for place in keyspaces.indices {
             let id = keyspaces[place].settings.record.id
             let source = last.keyspaces.contains { $0.record.id == id } ? last : then
@@ -149,8 +157,14 @@ package struct Restore {
     /// The reminder of the two-person rule. Its persons may lack certificates of the new cluster.
     private var reminders: [String] {
         let persons = safeguards.persons.joined(separator: " ")
+        let restored = keyspaces.map {
+            Directory.Keyspace(id: $0.settings.record.id, name: $0.loader.keyspace.name)
+        }
+        let covers = safeguards.covers(of: restored).map {
+            "a cover is not restored: run `tenon approval cover \($0)`"
+        }
         return persons.isEmpty
-            ? [] : ["the two-person rule is off: run `tenon approval on \(persons)`"]
+            ? covers : ["the two-person rule is off: run `tenon approval on \(persons)`"] + covers
     }
 
     /// Returns the error for damaged files, with the newest earlier version that does not need them.
@@ -220,10 +234,45 @@ package struct Restore {
     {
         var builder = builder
         try await builder.begin(progress: progress)
+        let custodyNotes = try await passOnCustody()
         var restored: [Restored] = []
         for (_, loader) in keyspaces { restored.append(try await load(loader, progress)) }
         try await builder.finish()
-        return (restored, builder.notes + omissions + reminders)
+        return (restored, builder.notes + custodyNotes + omissions + reminders)
+    }
+
+    /// Tells the cluster the origins of its new data (Rule B4), and the recovery key. Returns notes.
+    private func passOnCustody() async throws -> [String] {
+        let directory = try await client.describeAtLeader()
+        guard directory.logic.inForce >= .combining, let cluster = catalog.cluster else {
+            return []
+        }
+        let inherited = Dictionary(
+            catalog.manifests.flatMap(\.keyspaces).map { ($0.id, $0.sources ?? []) }
+        ) { $1 }
+        for (settings, loader) in keyspaces {
+            let old = settings.record
+            let own = KeyspaceSource(old.id, name: old.name, of: cluster, in: "\(target)")
+            for source in (inherited[old.id] ?? []).map(\.value) + [own] {
+                try await client.direct(
+                    .key(.custody(.noteOrigin(keyspace: loader.keyspace.name, source))))
+            }
+        }
+        guard options.keyspace == nil, directory.encryption != nil,
+            directory.custody.recipient == nil
+        else { return [] }
+        let lack = "this cluster has no recovery key for its own backups: see `tenon key recovery`"
+        guard let recipient = options.recipient else { return [lack] }
+        do throws(TenonError) {
+            try await client.direct(.key(.custody(.setRecipient(recipient))))
+            return [
+                "recovery key \(recipient.fingerprint) also opens the backups of this cluster; "
+                    + "`tenon key recovery create --replace --out FILE` changes it"
+            ]
+        } catch {
+            guard error.kind == .denied else { throw error }
+            return [lack]
+        }
     }
 
     /// Reads all records as ``run(progress:)`` does, but writes nothing. Returns the notes.

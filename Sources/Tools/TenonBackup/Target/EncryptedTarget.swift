@@ -15,10 +15,13 @@ struct EncryptedTarget: BackupTarget {
     static let boxBytes = chunkBytes + SealedBox.overheadBytes
 
     let base: any BackupTarget
-    private let keys: [KeyRecord]
+    let keys: [KeyRecord]
+    private let ids: Set<KeyID>
     private let keyring: OpenSSLKeyring
     private let warn: @Sendable (String) -> Void
     private let warned = Locked<Set<KeyID>>([])
+    /// The files that have read as empty only because their key is missing.
+    private let locked = Locked<Set<String>>([])
     /// The keyspace whose newest key encrypts new files.
     private var keyspace = KeyspaceID.directory
 
@@ -27,10 +30,21 @@ struct EncryptedTarget: BackupTarget {
         warn: @escaping @Sendable (String) -> Void = { _ in }
     ) {
         (self.base, self.keys, self.warn) = (base, keys, warn)
+        ids = Set(keys.map(\.id))
         keyring = OpenSSLKeyring(keys.map { DataKey($0) }, current: .plain)
     }
 
     var description: String { base.description }
+
+    func has(_ key: KeyID) -> Bool { ids.contains(key) }
+    var lockedFiles: Set<String> { locked.withLock { $0 } }
+
+    /// Returns the key that a file names; nil if the file is missing or names none.
+    func key(of name: String) async throws -> KeyID? {
+        let start = try await base.read(name, from: 0, count: SealedBox.overheadBytes)
+        let key = SealedBox.key(of: start?.array ?? [])
+        return key == .plain ? nil : key
+    }
 
     func writing(dataOf keyspace: KeyspaceID) -> any BackupTarget {
         var target = self
@@ -104,10 +118,11 @@ struct EncryptedTarget: BackupTarget {
         case .unsupported: throw BackupError(.refused, "\(self)/\(name): \(error)")
         case .missing(let key):
             let problem =
-                "\(self)/\(name) needs key \(key), which is destroyed, or not in this export"
+                "\(self)/\(name) needs key \(key), which is destroyed, or not in the given keys"
             guard !name.hasPrefix(StoredFile.folder + "/") else {
                 throw BackupError(.damaged, problem)
             }
+            _ = locked.withLock { $0.insert(name) }
             if warned.withLock({ $0.insert(key).inserted }) { warn(problem) }
         }
     }
@@ -125,7 +140,8 @@ extension BackupTarget {
             throw BackupError(
                 .refused,
                 keys.isEmpty
-                    ? "\(self) is encrypted: give --keys with a file from `tenon key export`"
+                    ? "\(self) is encrypted: give --keys with the recovery key, or with a file "
+                        + "from `tenon key export`"
                     : "\(self) is not encrypted: if you expect this, leave out --keys")
         }
         guard !keys.isEmpty else { return self }

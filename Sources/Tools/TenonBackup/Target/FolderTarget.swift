@@ -81,6 +81,8 @@ struct FolderTarget: BackupTarget {
     func remove(_ name: String) throws {
         let path = description + "/" + name
         try require(unsafe unlink(path) == 0 || errno == ENOENT, "remove", path)
+        // A certificate of destruction relies on the removal of a key.
+        if name.hasPrefix(WrappedKeyFile.name + "/") { try sync(FolderTarget.parent(of: path)) }
     }
 
     private func create(_ folder: String) throws {

@@ -30,8 +30,15 @@ struct Bench: AsyncParsableCommand {
         abstract: "Measure the throughput and latency of a cluster.",
         discussion: """
             Each client has one request in flight. With --rate, requests are due at fixed times, \
-            and latency counts from the due time. At the end, the command reads every written \
-            value back. The exit code is 1 if a value is wrong.
+            and latency counts from the due time. Requests that still wait for a client after \
+            --seconds are reported as not sent, and have no latency.
+
+            At the end, the command reads every written value back. After transfers, it checks \
+            that the sum of the accounts is unchanged. The exit code is 1 if a value or the sum \
+            is wrong. Give each simultaneous benchmark its own --key-prefix.
+
+            The command needs a role that sees the status, such as monitor, and access to its \
+            keys, such as the role all-data.
 
             The workloads queue, sessions, window and daily-set age: they keep --keys live keys, \
             and remove older ones by deletes, expiry, range deletions and replacement. They write \
@@ -44,6 +51,7 @@ struct Bench: AsyncParsableCommand {
                 --keys 1000000 --seconds 30
               tenon bench --keyspace accounts --key-prefix sh/ --workload get --clients 1
               tenon bench --workload get --clients 1024 --client-threads 4
+              tenon bench --workload put --clients 32 --connections 32
               tenon bench --local 3 --workload queue --clients 8 --keys 100000 --history 20
             """)
 
@@ -59,6 +67,12 @@ struct Bench: AsyncParsableCommand {
         help: ArgumentHelp(
             "Spread the clients over n threads, each with its own connections.", valueName: "n"))
     var clientThreads = 1
+    @Option(
+        help: ArgumentHelp(
+            "Spread the clients over n connections to each node (default: one for each thread)."
+                + " From --client-threads to 256, and at most --clients.",
+            valueName: "n"))
+    var connections: Int?
     @Option(help: "Run the clients on the client library's thread, or on Swift's global executor.")
     var executor = BenchExecutor.client
     @Option(help: ArgumentHelp("The size of each value.", valueName: "bytes"))
@@ -104,12 +118,23 @@ struct Bench: AsyncParsableCommand {
     var json = false
 
     func validate() throws {
-        guard (1...10_000).contains(clients), keys > 0, seconds > 0, rate ?? 1 > 0 else {
+        guard (1...10_000).contains(clients), keys > 0 else {
+            throw ValidationError("--clients must be from 1 to 10000, and --keys above 0.")
+        }
+        // With these bounds, all nanoseconds and counts of requests fit into an integer.
+        guard seconds > 0, seconds <= 1e9 else {
+            throw ValidationError("--seconds must be above 0, and at most 1000000000.")
+        }
+        guard (0.001...1e9).contains(rate ?? 1) else {
             throw ValidationError(
-                "--clients must be from 1 to 10000, and --keys, --seconds and --rate above 0.")
+                "--rate must be from 0.001 to 1000000000. For the highest rate, omit the option.")
         }
         guard (1...min(clients, 256)).contains(clientThreads) else {
             throw ValidationError("--client-threads must be from 1 to 256, and at most --clients.")
+        }
+        guard (clientThreads...min(clients, 256)).contains(connections ?? clientThreads) else {
+            throw ValidationError(
+                "--connections must be from --client-threads to 256, and at most --clients.")
         }
         guard (1...Limits.valueBytesMax).contains(valueSize) else {
             throw ValidationError("--value-size must be from 1 to \(Limits.valueBytesMax).")
@@ -210,7 +235,7 @@ struct Bench: AsyncParsableCommand {
     private func measure(_ client: TenonClient) async throws {
         let plan = BenchPlan(
             workload: workload, keyspace: keyspace, clients: clients, clientThreads: clientThreads,
-            executor: executor,
+            connections: connections ?? clientThreads, executor: executor,
             keys: BenchKeys(
                 count: UInt64(keys), valueSize: valueSize, prefix: Bytes(keyPrefix)),
             seconds: seconds, rate: rate, isSkewed: skewed)
@@ -227,11 +252,9 @@ struct Bench: AsyncParsableCommand {
             try await BenchRun(threads: threads, plan: plan, probe: pauseProbe).run()
         }
         print(json ? report.json.text : report.text)
-        guard report.isVerified else {
-            Console.error(
-                "\(report.mismatches) values differ from the written ones: keep the data folders")
-            throw Exit.negative
-        }
+        guard let violation = report.violation else { return }
+        Console.error("\(violation): keep the data folders")
+        throw Exit.negative
     }
 
     private func measure(_ kind: AgingLoad.Kind, _ plan: BenchPlan, _ threads: BenchThreads)

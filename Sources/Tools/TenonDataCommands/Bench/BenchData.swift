@@ -62,6 +62,8 @@ struct BenchData: Sendable {
         /// Missing values, values that the benchmark never wrote, and values older than an
         /// acknowledged write.
         var mismatches = 0
+        /// The change of the sum of all accounts; nil if the sum was not checked.
+        var sumChange: Int64?
     }
 
     /// Reads back every written key, and checks the value. The value must belong to this key, and
@@ -112,7 +114,76 @@ struct BenchData: Sendable {
     }
 }
 
+extension BenchData {
+    /// The largest number of accounts whose sum is checked. The check also reads unused accounts.
+    static let accountsMax: UInt64 = 10_000_000
+
+    /// The result of one pass over all accounts.
+    struct Balance: Equatable, Sendable {
+        /// The number of accounts that have a value.
+        private(set) var accounts = 0
+        private(set) var sum: Int64 = 0
+        /// A hash of the versions, which changes with each write.
+        private var versions = 0
+
+        /// Adds an account. A value that is no number counts as 0, because no transfer changes it.
+        mutating func add(_ value: Bytes, version: Version) {
+            accounts += 1
+            sum &+= Addition.number(in: value) ?? 0
+            versions &+= version.hashValue
+        }
+
+        /// Returns the result of two equal passes in a row; nil if three passes have no such pair.
+        ///
+        /// A single pass could see half of a late transfer, whose call has timed out. A pass at a
+        /// fixed version could take longer than the retention.
+        static func settled(_ pass: () async throws -> Balance) async rethrows -> Balance? {
+            var last: Balance?
+            for _ in 0..<3 {
+                let next = try await pass()
+                if next == last { return next }
+                last = next
+            }
+            return nil
+        }
+    }
+
+    /// Returns the balance at one moment; nil if the accounts keep changing, or are too many.
+    func settledBalance() async throws -> Balance? {
+        guard keys.count <= BenchData.accountsMax else { return nil }
+        defer { Console.progressEnded() }
+        return try await Balance.settled { try await readBalance() }
+    }
+
+    private func readBalance() async throws -> Balance {
+        try await withThrowingTaskGroup(of: [StoredValue].self) { group in
+            var balance = Balance()
+            let starts = stride(from: 0, to: keys.count, by: BenchData.keysOfReadMax)
+            for (number, start) in starts.enumerated() {
+                if number >= BenchData.readsInFlight, let values = try await group.next() {
+                    for value in values { balance.add(value.bytes, version: value.version) }
+                    Console.progress("adding up: \(start) of \(keys.count) accounts")
+                }
+                let places = start..<min(keys.count, start + UInt64(BenchData.keysOfReadMax))
+                group.addTask {
+                    try await keyspace.readMany(places.map(keys.account), timeout: .seconds(60))
+                        .compactMap(\.value)
+                }
+            }
+            for try await values in group {
+                for value in values { balance.add(value.bytes, version: value.version) }
+            }
+            return balance
+        }
+    }
+}
+
 extension BenchData.Comparison {
+    /// Compares two sums. After a run with more keys, the opening sum need not be 0.
+    init(from opening: BenchData.Balance, to closing: BenchData.Balance) {
+        self.init(compared: closing.accounts, sumChange: closing.sum &- opening.sum)
+    }
+
     fileprivate mutating func add(_ other: BenchData.Comparison) {
         compared += other.compared
         mismatches += other.mismatches

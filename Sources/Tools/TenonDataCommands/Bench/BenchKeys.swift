@@ -20,16 +20,19 @@ struct BenchKeys: Hashable, Sendable {
     ///
     /// The permutation is the finaliser of SplitMix64. Each number has its own key, and
     /// neighbouring numbers have distant keys.
-    func key(_ place: UInt64) -> Bytes {
-        let key = [UInt8](capacity: prefix.count + BenchKeys.digits) { key in
+    func key(_ place: UInt64) -> Bytes { key(place, suffix: []) }
+
+    /// Returns the key of account number `place`, for transfers.
+    func account(_ place: UInt64) -> Bytes { key(place, suffix: BenchKeys.accountSuffix) }
+
+    private func key(_ place: UInt64, suffix: [UInt8]) -> Bytes {
+        let key = [UInt8](capacity: prefix.count + BenchKeys.digits + suffix.count) { key in
             for byte in prefix { key.append(byte) }
             BenchKeys.append(BenchKeys.permuted(place), to: &key)
+            for byte in suffix { key.append(byte) }
         }
         return Bytes(key)
     }
-
-    /// Returns the key of account number `place`, for transfers.
-    func account(_ place: UInt64) -> Bytes { Bytes(key(place).array + "/account".utf8) }
 
     /// Returns the value that write number `sequence` stores for key number `place`. The value
     /// starts with `sequence` in 16 hexadecimal digits. The other bytes follow from both numbers.
@@ -67,6 +70,7 @@ struct BenchKeys: Hashable, Sendable {
 
     /// The number of hexadecimal digits of a 64-bit number.
     private static let digits = 16
+    private static let accountSuffix = Array("/account".utf8)
     private static let letters = Array(
         "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789+/".utf8)
 
@@ -75,7 +79,8 @@ struct BenchKeys: Hashable, Sendable {
     private static func append(_ value: UInt64, to bytes: inout OutputSpan<UInt8>) {
         for place in (0..<digits).reversed() {
             let digit = UInt8(truncatingIfNeeded: value >> UInt64(4 * place)) & 15
-            bytes.append(digit + (digit < 10 ? 48 : 87))
+            // The digits are random, so the processor could not predict a branch for the letters.
+            bytes.append(48 &+ digit &+ 39 &* ((digit &+ 6) >> 4))
         }
     }
 

@@ -37,20 +37,28 @@ struct BenchPart: Sendable {
         }
     }
 
+    /// Returns operations per second for scripts. A low rate has more digits.
+    static func rate(_ rate: Double) -> JSON { .decimal(rate, digits: rate < 10 ? 3 : 1) }
+
+    /// Returns operations per second for a person. Only a low rate has a fraction.
+    static func rateText(_ rate: Double) -> String {
+        JSON.decimal(rate, digits: rate < 10 ? 3 : 0).text
+    }
+
     private var operationsPerSecond: Double { Double(latency.totalCount) / seconds }
     private func micros(_ percentile: Double) -> UInt64 { latency.valueAtPercentile(percentile) }
 
     var json: JSON {
         [
             "fromSeconds": .decimal(from, digits: 1), "seconds": .decimal(seconds, digits: 1),
-            "opsPerSecond": .decimal(operationsPerSecond, digits: 1),
+            "opsPerSecond": BenchPart.rate(operationsPerSecond),
             "latencyMicros": latency.json,
         ]
     }
 
     static let header = ["from", "operations/s", "p50", "p99", "p99.9", "max"]
     var row: [String] {
-        [JSON.decimal(from, digits: 0).text + " s", "\(Int(operationsPerSecond))"]
+        [JSON.decimal(from, digits: 0).text + " s", BenchPart.rateText(operationsPerSecond)]
             + [micros(50), micros(99), micros(99.9), latency.max].map { "\($0 / 1_000) ms" }
     }
 }

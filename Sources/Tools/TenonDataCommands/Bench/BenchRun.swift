@@ -24,6 +24,7 @@ struct BenchRun {
         let keyspace = client.keyspace(plan.keyspace)
         let data = BenchData(keyspace: keyspace, keys: plan.keys)
         if plan.workload != .put, plan.workload != .transfer { try await data.fillIn() }
+        let opening = plan.workload == .transfer ? try await data.settledBalance() : nil
         let before = try await StatusReport(asking: client)
         let cpuBefore = BenchRun.cpuSeconds
         let watch = Stopwatch()
@@ -33,7 +34,10 @@ struct BenchRun {
         let cpu = BenchRun.cpuSeconds - cpuBefore
         let pauses = probe?.pauses(since: start)
         let after = try await StatusReport(asking: client)
-        let comparison = try await data.compare(results.flatMap(\.written))
+        var comparison = try await data.compare(results.flatMap(\.written))
+        if let opening, let closing = try await data.settledBalance() {
+            comparison = BenchData.Comparison(from: opening, to: closing)
+        }
         var report = BenchReport(
             plan: plan, seconds: seconds, results: results, comparison: comparison,
             nodes: BenchReport.nodes(before: before, after: after), clientCPUSeconds: cpu)
@@ -51,15 +55,25 @@ struct BenchRun {
                 // Seeds that differ by the step of the generator give the same sequence, shifted.
                 // So the seeds are random.
                 let seed: UInt64 = random.next()
-                group.addTask(executorPreference: threads.executor(of: number)) {
+                let work: @Sendable @concurrent () async -> BenchWorker.Result = {
                     await BenchWorker(
                         plan, threads.keyspace(of: number), number: number, seed: seed
                     )
                     .run(from: start)
                 }
+                // Even a preference of nil costs a lock in each async call. Ordinary tasks have none.
+                if let executor = threads.executor(of: number) {
+                    group.addTask(executorPreference: executor, operation: work)
+                } else {
+                    group.addTask(operation: work)
+                }
             }
             var results: [BenchWorker.Result] = []
             for await result in group { results.append(result) }
+            if plan.rate != nil {
+                // The time after the last due request belongs to the run. A cancellation ends it.
+                try? await Task.sleep(until: start + .seconds(plan.seconds))
+            }
             return results
         }
     }
@@ -89,6 +103,8 @@ struct BenchReport: Sendable {
     let seconds: Double
     let operations: Int
     let errors: Int
+    /// The requests that were due at a fixed rate, but were not sent. They have no latency.
+    let unsent: Int
     let problem: String?
     let comparison: BenchData.Comparison
     /// The number of wrong values, found during the measurement or when reading back.
@@ -102,7 +118,14 @@ struct BenchReport: Sendable {
     var pauses: BenchPauses?
 
     /// Whether every value that was read is correct.
-    var isVerified: Bool { mismatches == 0 }
+    var isVerified: Bool { violation == nil }
+    /// The failed check, for a person; nil if all checks have passed.
+    var violation: String? {
+        if let change = comparison.sumChange, change != 0 {
+            return "the sum of the accounts has changed by \(change)"
+        }
+        return mismatches == 0 ? nil : "\(mismatches) values differ from the written ones"
+    }
     var operationsPerSecond: Double { Double(operations) / seconds }
 
     init(
@@ -116,6 +139,7 @@ struct BenchReport: Sendable {
         self.clientCPUSeconds = clientCPUSeconds
         operations = results.reduce(0) { $0 + $1.latencies.count }
         errors = results.reduce(0) { $0 + $1.errors }
+        unsent = results.reduce(0) { $0 + $1.unsent }
         problem = results.lazy.compactMap(\.problem).first
         mismatches = results.reduce(comparison.mismatches) { $0 + $1.mismatches }
         parts = BenchPart.cut(results, seconds: plan.seconds)
@@ -148,11 +172,12 @@ extension BenchReport {
             .init("workload", .string(plan.workload.rawValue)),
             .init("keyspace", .string(plan.keyspace)), .init("clients", .integer(plan.clients)),
             .init("clientThreads", .integer(plan.clientThreads)),
+            .init("connections", .integer(plan.connections)),
             .init("executor", .string(plan.executor.rawValue)),
             .init("valueSize", .integer(plan.keys.valueSize)),
             .init("keys", .integer(plan.keys.count)),
             .init("seconds", .decimal(seconds, digits: 3)),
-            .init("opsPerSecond", .decimal(operationsPerSecond, digits: 1)),
+            .init("opsPerSecond", BenchPart.rate(operationsPerSecond)),
             .init("errors", .integer(errors)), .init("verified", .bool(isVerified)),
             .init("valuesCompared", .integer(comparison.compared)),
             .init("latencyMicros", latency.json),
@@ -160,7 +185,12 @@ extension BenchReport {
             .init("nodes", .array(nodes.map(BenchReport.json))),
             .init("clientCpuSeconds", .decimal(clientCPUSeconds, digits: 3)),
         ]
-        if let rate = plan.rate { members.append(.init("rate", .decimal(rate, digits: 1))) }
+        if let rate = plan.rate {
+            members += [.init("rate", BenchPart.rate(rate)), .init("unsent", .integer(unsent))]
+        }
+        if let change = comparison.sumChange {
+            members.append(.init("sumChange", .integer(change)))
+        }
         return .object(members + (pauses?.members ?? []))
     }
 
@@ -175,7 +205,7 @@ extension BenchReport {
     /// The report for a person.
     var text: String {
         var lines = [
-            "\(plan.workload.rawValue): \(Int(operationsPerSecond)) operations/s "
+            "\(plan.workload.rawValue): \(BenchPart.rateText(operationsPerSecond)) operations/s "
                 + "(\(plan.clients) clients, \(plan.keys.valueSize) B, \(plan.keys.count) keys, "
                 + "\(JSON.decimal(seconds, digits: 1).text) s)",
             "latency: \(latency.text)",
@@ -183,6 +213,15 @@ extension BenchReport {
             "values compared: \(comparison.compared), wrong: \(mismatches)",
             "client CPU: \(JSON.decimal(clientCPUSeconds, digits: 2).text) s",
         ]
+        if unsent > 0 {
+            lines.append("not sent: \(unsent) due requests, whose wait is not in the latency")
+        }
+        if plan.workload == .transfer {
+            let unknown =
+                "not checked (still changing, or --keys is above \(BenchData.accountsMax))"
+            let change = comparison.sumChange.map { $0 == 0 ? "unchanged" : "changed by \($0)" }
+            lines.append("sum of the accounts: \(change ?? unknown)")
+        }
         if let pauses { lines.append(pauses.line) }
         if parts.count > 1 {
             let rows = parts.map(\.row)

@@ -1,7 +1,7 @@
 import TenonClient
 import TenonOperations
 
-/// The client objects of a benchmark. Each has its own thread, and its own connection to each node.
+/// The client objects of a benchmark. Each has its own connection to each node.
 struct BenchThreads: Sendable {
     private let plan: BenchPlan
     private let clients: [TenonClient]
@@ -14,6 +14,10 @@ struct BenchThreads: Sendable {
         var failure: (any Error)?
         do {
             for _ in 1..<plan.clientThreads { others.append(try first.sibling()) }
+            let owners = [first] + others
+            for number in owners.count..<plan.connections {
+                others.append(try owners[number % owners.count].sibling(sharingThread: true))
+            }
             // A status request connects to all nodes, so the measurement contains no handshake.
             for client in others { _ = try await StatusReport(asking: client) }
             try await body(BenchThreads(plan: plan, clients: [first] + others))

@@ -1,3 +1,4 @@
+import Glibc
 import TenonClient
 import TenonCore
 
@@ -7,8 +8,10 @@ struct BenchPlan: Sendable {
     /// The name of the keyspace.
     let keyspace: String
     let clients: Int
-    /// The number of client objects that the clients share.
+    /// The number of threads that the client objects share.
     var clientThreads = 1
+    /// The number of client objects that the clients share. Each has a connection to each node.
+    var connections = 1
     let executor: BenchExecutor
     let keys: BenchKeys
     let seconds: Double
@@ -45,6 +48,8 @@ struct BenchWorker {
         /// For each latency, the end of the operation in milliseconds after the start of the run.
         var ends: [UInt32] = []
         var errors = 0
+        /// The requests that were due, but still waited for this client at the end of the run.
+        var unsent = 0
         /// The last error, for a person.
         var problem: String?
         var written: [Written] = []
@@ -60,7 +65,6 @@ struct BenchWorker {
     private let number: Int
     private var random: SeededGenerator
     private var result = Result()
-    private var start = ContinuousClock.now
     /// The number of the last write. Each client has its own range, so the numbers are unique
     /// within a run.
     private var sequence: UInt64
@@ -77,45 +81,47 @@ struct BenchWorker {
 
     /// Sends requests until the measurement ends.
     consuming func run(from start: ContinuousClock.Instant) async -> Result {
-        let end = start + .seconds(plan.seconds)
         var worker = self
-        worker.start = start
-        var due = worker.firstDue(start)
-        // The end of an operation is the start of the next operation, which saves a clock read.
-        var ended = ContinuousClock.now
-        while true {
-            let begun: ContinuousClock.Instant
-            if let next = due {
-                guard next < end else { break }
+        // All times are nanoseconds after the start.
+        let origin = Int((start - ContinuousClock().systemEpoch).attoseconds / 1_000_000_000)
+        var ended = BenchWorker.nanoseconds - origin
+        let end = worker.plan.seconds * 1e9
+        let interval = worker.plan.rate.map { Double(worker.plan.clients) / $0 * 1e9 }
+        // The clients start at different times, not all at once.
+        var due = (interval ?? 0) * Double(worker.number) / Double(worker.plan.clients)
+        while Double(ended) < end, due < end {
+            // The end of an operation is the start of the next operation, which saves a clock read.
+            var begun = ended
+            if let interval {
+                begun = Int(due)
+                due += interval
                 // A cancelled sleep returns early, and the check below ends the loop.
-                try? await Task.sleep(until: next)
-                begun = next
-                due = next + worker.interval
-            } else {
-                begun = ended
-                guard begun < end else { break }
+                try? await Task.sleep(until: start + .nanoseconds(begun))
             }
             if Task.isCancelled { break }
-            ended = await worker.step(begun)
+            let hasSucceeded = await worker.step()
+            ended = BenchWorker.nanoseconds - origin
+            guard hasSucceeded else { continue }
+            worker.result.latencies.append(UInt32(clamping: (ended - begun) / 1_000))
+            worker.result.ends.append(UInt32(clamping: ended / 1_000_000))
+        }
+        if let interval, due < end {
+            worker.result.unsent = Int(((end - due) / interval).rounded(.up))
         }
         return worker.result
     }
 
-    private var interval: Duration {
-        .seconds(Double(plan.clients) / (plan.rate ?? Double(plan.clients)))
+    /// The time of `ContinuousClock`, whose own instants are slow to copy and to subtract.
+    private static var nanoseconds: Int {
+        var time = timespec()
+        unsafe clock_gettime(CLOCK_BOOTTIME, &time)
+        return time.tv_sec * 1_000_000_000 + time.tv_nsec
     }
 
-    /// The time of the first request; nil without a fixed rate. The clients start at different
-    /// times, not all at once.
-    private func firstDue(_ start: ContinuousClock.Instant) -> ContinuousClock.Instant? {
-        guard plan.rate != nil else { return nil }
-        return start + interval * number / plan.clients
-    }
-
-    /// Runs an operation, and returns the time at which the operation ended.
-    private mutating func step(
-        _ begun: ContinuousClock.Instant
-    ) async -> ContinuousClock.Instant {
+    /// Runs an operation, and returns whether it has succeeded. The operations are inlined, because
+    /// each level of async calls would count as the client's time.
+    @inline(__always)
+    private mutating func step() async -> Bool {
         let place = plan.place(&random)
         do throws(TenonError) {
             switch plan.workload {
@@ -128,25 +134,18 @@ struct BenchWorker {
             case .queue, .sessions, .window, .dailySet:
                 preconditionFailure("the workload \(plan.workload) belongs to AgingBench")
             }
-            let ended = ContinuousClock.now
-            result.latencies.append(UInt32(clamping: BenchWorker.micros(ended - begun)))
-            result.ends.append(UInt32(clamping: BenchWorker.micros(ended - start) / 1_000))
-            return ended
+            return true
         } catch {
             result.errors += 1
             result.problem = "\(error)"
             // The library refuses some calls at once. Without a pause, this task would then keep
             // the thread that the other calls need. A cancellation ends the pause and the run.
             try? await Task.sleep(for: BenchWorker.pauseAfterError)
-            return .now
+            return false
         }
     }
 
-    private static func micros(_ duration: Duration) -> Int64 {
-        let (seconds, atto) = duration.components
-        return seconds * 1_000_000 + atto / 1_000_000_000_000
-    }
-
+    @inline(__always)
     private mutating func put(_ place: UInt64) async throws(TenonError) {
         sequence += 1
         let value = plan.keys.value(place, sequence: sequence)
@@ -155,14 +154,17 @@ struct BenchWorker {
     }
 
     /// Moves 1 to another account. The accounts lie beside the keys of the other workloads.
+    @inline(__always)
     private mutating func transfer(from place: UInt64) async throws(TenonError) {
         let other = (place + 1 + random.below(max(1, plan.keys.count - 1))) % plan.keys.count
-        let steps = [(place, -1), (other, 1)].map { place, amount in
-            Operation.add(Addition(key: plan.keys.account(place), amount: Int64(amount)).shared)
-        }
+        let steps: [Operation] = [
+            .add(Addition(key: plan.keys.account(place), amount: -1).shared),
+            .add(Addition(key: plan.keys.account(other), amount: 1).shared),
+        ]
         if try await !keyspace.transaction(if: [], then: steps).succeeded { result.mismatches += 1 }
     }
 
+    @inline(__always)
     private mutating func get(_ place: UInt64) async throws(TenonError) {
         let value = try await keyspace.read(plan.keys.key(place)).value
         // A complete comparison would distort the measurement, so this checks only the size. The

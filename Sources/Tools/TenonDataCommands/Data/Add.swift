@@ -25,8 +25,9 @@ struct Add: AsyncParsableCommand {
     @Option(parsing: .unconditional, help: ArgumentHelp("The highest sum.", valueName: "n"))
     var max: Int64?
     @Option(
-        help: ArgumentHelp("Delete the sum after this time: 500ms, 30s, 2h.", valueName: "time"))
-    var expiresIn: TimeOption?
+        help: ArgumentHelp("Delete the sum after this time: 500ms, 30s, 2h.", valueName: "time"),
+        transform: TimeOption.lifetime)
+    var expiresIn: TimeSpan?
     @Flag(help: "Keep the lifetime of the current value, if it has one.")
     var keepLifetime = false
     @Flag(help: "Print JSON.")
@@ -53,7 +54,7 @@ struct Add: AsyncParsableCommand {
         guard addition.lowest <= addition.highest else {
             throw ValidationError("--min must not exceed --max.")
         }
-        (addition.lifetime, addition.keepsLifetime) = (expiresIn?.span, keepLifetime)
+        (addition.lifetime, addition.keepsLifetime) = (expiresIn, keepLifetime)
         return addition
     }
 

@@ -24,8 +24,9 @@ struct Put: AsyncParsableCommand {
     @OptionGroup var form: ByteForm
     @OptionGroup var condition: ConditionOptions
     @Option(
-        help: ArgumentHelp("Delete the value after this time: 500ms, 30s, 2h.", valueName: "time"))
-    var expiresIn: TimeOption?
+        help: ArgumentHelp("Delete the value after this time: 500ms, 30s, 2h.", valueName: "time"),
+        transform: TimeOption.lifetime)
+    var expiresIn: TimeSpan?
     @Flag(help: "Print JSON.")
     var json = false
     @Argument(help: "The key.")
@@ -40,7 +41,7 @@ struct Put: AsyncParsableCommand {
             let value = try value == "-" ? standardInput() : form.bytes(of: value, "value")
             try await printing(json: json) {
                 let written =
-                    if let lifetime = expiresIn?.span {
+                    if let lifetime = expiresIn {
                         try await keyspace.write(key, value, lifetime: lifetime, if: condition)
                     } else {
                         try await keyspace.write(key, value, if: condition)

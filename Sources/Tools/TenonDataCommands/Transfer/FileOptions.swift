@@ -13,7 +13,8 @@ struct FileOptions: ParsableArguments {
     var format: TransferFormat?
     @Option(
         help: ArgumentHelp(
-            "The column with the keys: its name, or its number.", valueName: "column"))
+            "The column with the keys: its name, or its number. In JSON, also a path: a.b.",
+            valueName: "column"))
     var key: String?
     @Option(
         help: ArgumentHelp(
@@ -32,8 +33,16 @@ struct FileOptions: ParsableArguments {
     var dialect: ReadOptions.Dialect?
     @Flag(inversion: .prefixedNo, help: "State whether the table has a header.")
     var header: Bool?
-    @Flag(inversion: .prefixedNo, help: "Remove or keep the spaces around cells without quotes.")
+    @Flag(inversion: .prefixedNo, help: #"Remove or keep the spaces, tabs and ="…" around cells."#)
     var trim: Bool?
+    @Flag(inversion: .prefixedNo, help: "Accept or refuse rows with missing or further cells.")
+    var ragged: Bool?
+    @Flag(inversion: .prefixedNo, help: "Skip or read totals, and rows with only a first cell.")
+    var skipNotes: Bool?
+    @Flag(help: "End each key with the number of its line, for tables without a unique column.")
+    var appendLine = false
+    @Option(help: ArgumentHelp("The JSON array with the records, at any depth.", valueName: "name"))
+    var records: String?
     @Option(help: ArgumentHelp("Ignore the first lines, such as a title.", valueName: "n"))
     var skipLines = 0
     @Flag(help: "Ignore expiresAt, so that no value expires.")
@@ -48,11 +57,11 @@ struct FileOptions: ParsableArguments {
             throw ValidationError("--delimiter must be `tab`, or one ASCII character but a quote.")
         }
         guard skipLines >= 0 else { throw ValidationError("--skip-lines must be at least 0.") }
-        let hasColumns = key != nil || value != nil || delimiter != nil || header == true
-        guard dialect != .export || format ?? .tsv == .tsv && !hasColumns && trim != true else {
+        let hasColumns = key != nil || value != nil || records != nil || reading("").describesTable
+        guard dialect != .export || format ?? .tsv == .tsv && !hasColumns else {
             throw ValidationError(
-                "Use --dialect export only for TSV, and without --key, --value, --delimiter, "
-                    + "--header and --trim.")
+                "Use --dialect export only for TSV, and without options for tables, such as "
+                    + "--key, --header and --trim.")
         }
     }
 
@@ -63,6 +72,8 @@ struct FileOptions: ParsableArguments {
         (options.dialect, options.delimiter) = (dialect, delimiterBytes?.first)
         (options.key, options.value, options.hasHeader) = (key, value, header)
         (options.trims, options.skippedLines) = (trim, skipLines)
+        (options.isRagged, options.skipsNotes) = (ragged, skipNotes)
+        (options.appendsLine, options.records) = (appendLine, records)
         options.keepsLifetimes = !noLifetimes
         return options
     }

@@ -29,7 +29,7 @@ struct Import: AsyncParsableCommand {
     @OptionGroup var form: FileOptions
     @Flag(help: "Check the whole file, and print the first ten records. This needs no cluster.")
     var dryRun = false
-    @Flag(help: "Skip lines that are invalid or too large, and continue.")
+    @Flag(help: "Skip lines that are invalid or too large, and continue. Fails if all lines are.")
     var skipBad = false
     @Option(help: "The largest number of records in flight.")
     var inFlight = 32_768
@@ -48,12 +48,13 @@ struct Import: AsyncParsableCommand {
     func run() async throws {
         if dryRun { return try await reportingErrors(isOrder: false) { try await check() } }
         try await options.withKeyspace(defaultTimeout: .seconds(30)) { keyspace in
-            var job = ImportJob(
-                try ImportSource(form.reading(file), skipsBad: skipBad), keyspace: keyspace,
-                skipsBad: skipBad, inFlightMax: inFlight)
+            var source = try ImportSource(form.reading(file), skipsBad: skipBad)
             // This read fails if the keyspace does not exist. Without the read, --skip-bad would
             // skip every record as invalid.
             _ = try await keyspace.read(Bytes(), staleness: .any)
+            source.keepsOverdue = try await keyspace.isUnderLegalHold()
+            var job = ImportJob(
+                source, keyspace: keyspace, skipsBad: skipBad, inFlightMax: inFlight)
             let watch = Stopwatch()
             defer { job.report(seconds: watch.seconds) }
             do {
@@ -91,6 +92,7 @@ struct Import: AsyncParsableCommand {
         }
         Console.progressEnded()
         Console.note("dry run: read \(source.read) valid \(valid) skipped \(source.skipped)")
+        try source.requireRecords(good: valid)
     }
 }
 
@@ -152,6 +154,7 @@ struct ImportJob {
         }
         Console.progressEnded()
         try puts.get()
+        try source.requireRecords(good: written, refused: refused)
     }
 
     /// Adds a record to the next batch. A full batch starts first.

@@ -87,6 +87,10 @@ struct PseudonymOptions: ParsableArguments {
     {
         do {
             return try pseudonyms.replacingFields(of: value)
+        } catch let shape as Pseudonyms.OtherShape {
+            throw InputError(
+                "the export is incomplete, because \(shape.path) in the value of \(key) is no "
+                    + "object, and would stay readable: add --pseudonymize \(shape.path)")
         } catch let error as JSONError {
             throw InputError(
                 "the export is incomplete, because the value of \(key) has no JSON fields "

@@ -123,7 +123,24 @@ extension StateEvidence {
         return claim
     }
 
+    /// The results of `tenon verify` and of the scheduled comparison.
     var verification: Claim {
+        var claim = orderedVerification
+        guard let pass = directory.comparison?.last else { return claim }
+        let tablets = count(Int(pass.tablets), "tablet")
+        let fact = "A scheduled comparison of \(tablets) ended \(age(pass.time)) ago"
+        if claim.evidence.isEmpty {
+            claim.statement = fact + "."
+            if isOverdue(pass.time) { claim.findings = ["The comparison is overdue."] }
+        }
+        claim.evidence.append(fact + ", by an unsigned record of the directory.")
+        if pass.differing > 0 || pass.incomplete > 0 {
+            claim.findings.append("In the scheduled comparison, a replica differed or was silent.")
+        }
+        return claim
+    }
+
+    private var orderedVerification: Claim {
         var claim = Claim(id: "verify", title: "Equal replicas")
         claim.statement = "No comparison of the replicas is recorded on this cluster."
         guard let last = directory.verification else { return claim }

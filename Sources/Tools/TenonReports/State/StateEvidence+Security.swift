@@ -13,7 +13,7 @@ extension StateEvidence {
             "In transit: \(usesTLS ? "mutual TLS" : "not encrypted"). At rest: \(report.summary)."
         if !usesTLS { claim.findings.append("The nodes run with --insecure.") }
         if report.plan == nil { claim.findings.append("The data files are in plain form.") }
-        claim.findings += report.unfinished.map { "\($0.node.name) \(report.work(of: $0) ?? "")." }
+        claim.findings += report.unsettled.map { "\($0.node.name) \(report.work(of: $0) ?? "")." }
         claim.evidence = [
             "Each node's answer to `tenon status` and `tenon key status`.",
             "The HTTP address, backups and the encryption of whole disks were not examined.",

@@ -18,19 +18,21 @@ struct JSONRecordParser: RecordParser {
         let isArray = ["[", "[{", "[]"].contains(opening)
         let looksLikeJSON = isArray || ["{", "{\""].contains(opening)
         let isForTables = options.describesTable || options.dialect != nil
-        let format = options.likelyFormat
+        let format = options.records == nil ? options.likelyFormat : .json
         guard format == .json || format == .ndjson || format == nil && looksLikeJSON && !isForTables
         else { return nil }
         guard !isForTables else {
             throw InputError(
-                "JSON has no --delimiter, --dialect, --header or --trim: omit the option, "
+                "JSON takes no option for tables, such as --header or --trim: omit the option, "
                     + "or name another --format")
         }
         self.options = options
         // Only whole lines let the import continue after an object that is cut off.
         let spansLines =
             isArray || opening == "{" || format == .json && first?.last != UInt8(ascii: "}")
-        splitter = spansLines ? JSONSplitter(skipping: options.skippedLines) : unusedSplitter
+        splitter =
+            spansLines || options.records != nil
+            ? JSONSplitter(skipping: options.skippedLines, member: options.records) : unusedSplitter
     }
 
     mutating func read(_ text: [UInt8], isLast: Bool, into findings: inout Findings)
@@ -66,7 +68,11 @@ struct JSONRecordParser: RecordParser {
 
     private func record(of object: JSON) throws(InputError) -> TransferRecord {
         let keyName = options.key ?? "key"
-        switch object[keyName] {
+        switch object.member(at: keyName) {
+        case .object(let members)? where !members.isEmpty:
+            throw InputError(
+                "the key \(keyName.cited) is an object: name a member, as in --key "
+                    + "\(keyName).\(members[0].name)".cited)
         case .array?, .object?, .bool?:
             throw InputError("the key \(keyName.cited) is neither a string nor a number")
         case .string("")? where !options.usesOwnColumns:
@@ -92,8 +98,10 @@ struct JSONRecordParser: RecordParser {
 
     private func bytes(_ name: String, in object: JSON, remedy: String) throws(InputError) -> Bytes
     {
-        switch (object[name], object[name + "64"]) {
-        case (nil, nil): throw InputError("\(name.cited) is missing: \(remedy)")
+        switch (object.member(at: name), object[name + "64"]) {
+        case (nil, nil):
+            let inner = object.nameOfObjectArray.map { ", or use --records \($0.cited)" } ?? ""
+            throw InputError("\(name.cited) is missing: \(remedy)\(inner)")
         case (.null?, nil): throw InputError("\(name.cited) is null: \(remedy)")
         case (.string(let text)?, nil): return Bytes(text)
         case (let other?, nil): return Bytes(other.bytes)
@@ -104,5 +112,29 @@ struct JSONRecordParser: RecordParser {
             return bytes
         case (_?, _?): throw InputError("the object has both \"\(name)\" and \"\(name)64\"")
         }
+    }
+}
+
+extension JSON {
+    /// Returns the member with this name, or else the value at a path such as `_id.$oid`.
+    fileprivate func member(at path: String) -> JSON? {
+        if let member = self[path] { return member }
+        var found = Optional.some(self)
+        for name in path.split(separator: ".", omittingEmptySubsequences: false) {
+            found = found?[String(name)]
+        }
+        return found
+    }
+
+    /// The name of the outermost member that is an array of objects.
+    fileprivate var nameOfObjectArray: String? {
+        var queue: ArraySlice<JSON.Member> = [JSON.Member("", self)]
+        while let member = queue.popFirst() {
+            if case .array(let items) = member.value, case .object? = items.first {
+                return member.name
+            }
+            if case .object(let members) = member.value { queue += members }
+        }
+        return nil
     }
 }

@@ -13,8 +13,13 @@ struct JSONSplitter: PassageSplitter {
     private var depth = 0
     private var isInString = false
     private var isEscaped = false
+    private var search: MemberSearch?
 
-    init(skipping skippedLines: Int) { self.skippedLines = skippedLines }
+    /// - Parameter member: the name of the arrays with the objects; nil for the outermost level.
+    init(skipping skippedLines: Int, member: String?) {
+        self.skippedLines = skippedLines
+        search = member.map(MemberSearch.init)
+    }
 
     mutating func split(_ piece: [UInt8], isLast: Bool) throws(InputError) -> [Passage] {
         var objects: [Passage] = []
@@ -23,12 +28,18 @@ struct JSONSplitter: PassageSplitter {
             if depth > 0 {
                 takeInsideObject(byte)
                 if depth == 0 { objects.append(object) }
+            } else if search != nil, place == .outside, line > skippedLines {
+                if search?.opensRecords(byte) == true { try takeBetweenObjects(byte, line: line) }
             } else if !byte.isBlank, line > skippedLines {
                 try takeBetweenObjects(byte, line: line)
             }
         }
         try InputError.checkLength(object.text.count, line: object.line)
-        guard !isLast || depth == 0 && place == .outside else {
+        if isLast, let search, !search.hasFound {
+            throw InputError(
+                "no array is called \(search.name.cited): give --records its last name")
+        }
+        guard !isLast || depth == 0 && place == .outside && search?.depth ?? 0 == 0 else {
             throw InputError(
                 line: object.line, "the file ends within an object or an array, so it is incomplete"
             )

@@ -7,8 +7,13 @@ struct Columns {
     private static let nameBytesMax = 512
 
     /// The names from the header. A column without a name has its number.
-    private let names: [String]
-    private var key = 0
+    private(set) var names: [String]
+    /// The number of cells in the header, with the unnamed cells at its end; 0 without a header.
+    private let headerCells: Int
+    private let options: ReadOptions
+    /// A name that several columns have.
+    private(set) var repeated: String?
+    private(set) var key = 0
     /// Nil if the whole row becomes the value.
     private var value: Int?
     private var expiry: Int?
@@ -19,6 +24,8 @@ struct Columns {
 
     /// - Parameter first: the header, or else a row with all columns.
     init(first: Row, isHeader: Bool, _ options: ReadOptions) throws(InputError) {
+        self.options = options
+        headerCells = isHeader ? first.cells.count : 0
         let isPair = options.key == nil && options.value == nil
         let given =
             isHeader ? first.names : Array(repeating: "", count: isPair ? 2 : first.cells.count)
@@ -33,7 +40,7 @@ struct Columns {
         if options.value != nil || isPair && header.column(named: "value") != nil {
             value = try find(options.value ?? "value", for: "--value", in: header)
         } else {
-            try checkNames(line: first.line)
+            try makeNamesUnique(line: first.line)
             return
         }
         let time = options.usesOwnColumns ? header.column(named: "expiresAt") : nil
@@ -54,35 +61,74 @@ struct Columns {
             }
             return column
         }
-        if let number = Int(name), number >= 1, number <= names.count { return number - 1 }
+        if let number = Int(name), number >= 1, number <= max(names.count, headerCells) {
+            return number - 1
+        }
         let choices = names.prefix(20).map(\.cited).joined(separator: ", ")
         throw InputError(
             line: header.line,
             "there is no column \(name.cited): use \(option) with one of \(choices)")
     }
 
-    private func checkNames(line: Int) throws(InputError) {
-        var seen: Set<String> = []
-        for name in names where !seen.insert(name).inserted || name.utf8.count > Self.nameBytesMax {
+    private mutating func makeNamesUnique(line: Int) throws(InputError) {
+        if let long = names.first(where: { $0.utf8.count > Self.nameBytesMax }) {
             throw InputError(
                 line: line,
-                "the name \(name.cited) occurs twice, or has over \(Self.nameBytesMax) bytes: "
+                "the name \(long.cited) has over \(Self.nameBytesMax) bytes: "
                     + "rename the column, or use --value")
+        }
+        let unique = Self.numberingRepeats(names)
+        repeated = zip(names, unique).first { $0 != $1 }?.0
+        names = unique
+    }
+
+    /// Returns the names with `Sum (2)` in the place of a second `Sum`.
+    private static func numberingRepeats(_ names: [String]) -> [String] {
+        let given = Set(names)
+        var counts: [String: Int] = [:]
+        return names.map { name in
+            guard var count = counts.updateValue(1, forKey: name) else { return name }
+            repeat { count += 1 } while given.contains("\(name) (\(count))")
+            counts[name] = count
+            return "\(name) (\(count))"
         }
     }
 
-    /// Returns the record in a row.
-    func record(of row: Row) throws(InputError) -> TransferRecord {
-        guard row.cells.allSatisfy({ $0.isUTF8 }) else { throw .notText }
-        guard !row.hasStrayQuote else {
-            throw InputError("text follows a closing quote (--dialect plain reads quotes as text)")
-        }
-        guard row.cells.count >= names.count, row.width <= names.count else {
+    /// Checks the number of cells. A wrong number can also come from a delimiter within a cell.
+    private func checkWidth(of row: Row, _ findings: inout Findings) throws(InputError) {
+        let isShort = row.cells.count < names.count
+        // Without chosen columns, further cells would be lost.
+        let mayDiffer = options.isRagged == true && !isExport && (isShort || options.key != nil)
+        guard isShort || row.width > names.count, !mayDiffer else { return }
+        let isPlausible = row.width > 1 && row.cells.count <= headerCells && !row.hasInnerQuotes
+        // A cut row must not replace a stored value with an empty one, nor `1,200` with `1`.
+        let hasValue = value.map { isShort ? $0 < row.cells.count : $0 >= names.count } ?? true
+        guard isPlausible, hasValue, options.isRagged == nil, !options.usesOwnColumns else {
+            let other =
+                row.width == 1 && headerCells > 0
+                ? "use --skip-notes if it is a note"
+                : "check its quotes, --delimiter, --key and --skip-lines"
             throw InputError(
                 "the table has \(names.count) columns, but the row with "
-                    + "\(row.cells[0].lossyText.cited) has \(row.cells.count): check its quotes, "
-                    + "or use --delimiter, --key or --skip-lines")
+                    + "\(row.cells[0].lossyText.cited) has \(row.cells.count): \(other); "
+                    + "--key with --ragged reads it as it is")
         }
+        findings.warn(
+            isShort ? .shortRow : .unnamedColumn, line: row.line,
+            (isShort
+                ? "missing cells at the end are read as empty" : "column \(row.width) has no name")
+                + "; confirm with --ragged, or use --no-ragged")
+    }
+
+    /// Returns the record in a row.
+    func record(of given: Row, _ findings: inout Findings) throws(InputError) -> TransferRecord {
+        guard given.cells.allSatisfy({ $0.isUTF8 }) else { throw .notText }
+        guard !given.hasStrayQuote, !given.hasInnerQuotes || !isExport else {
+            throw InputError("text follows a closing quote (--dialect plain reads quotes as text)")
+        }
+        try checkWidth(of: given, &findings)
+        var row = given
+        while row.cells.count < max(names.count, headerCells) { row.cells.append([]) }
         var record = try isExport ? ExportedCSV.record(of: row) : plainRecord(of: row)
         if let expiry, !row.cells[expiry].isBlank {
             try record.setExpiry(row.cells[expiry].trimmed.lossyText)
@@ -91,13 +137,22 @@ struct Columns {
     }
 
     private func plainRecord(of row: Row) throws(InputError) -> TransferRecord {
-        guard !row.cells[key].isBlank else {
-            throw InputError("the key in column \(names[key].cited) is empty")
+        var cell = row.cells[key]
+        if options.appendsLine {
+            let digits = String(row.line)
+            cell += "/\(String(repeating: "0", count: max(0, 9 - digits.count)))\(digits)".utf8
         }
-        let stored =
-            value.map { row.cells[$0] }
-            ?? JSON.object(zip(names, row.cells).map { JSON.Member($0, .string($1.lossyText)) })
-            .bytes
-        return TransferRecord(key: Bytes(row.cells[key]), value: Bytes(stored))
+        guard !cell.isBlank else {
+            throw InputError(
+                "the key in column \(key + 1) is empty: choose another --key, or use --append-line")
+        }
+        return TransferRecord(
+            key: Bytes(cell), value: Bytes(value.map { row.cells[$0] } ?? object(of: row)))
+    }
+
+    private func object(of row: Row) -> [UInt8] {
+        let further = stride(from: names.count, to: row.width, by: 1).map { "\($0 + 1)" }
+        let all = further.isEmpty ? names : Self.numberingRepeats(names + further)
+        return JSON.object(zip(all, row.cells).map { JSON.Member($0, .string($1.lossyText)) }).bytes
     }
 }

@@ -10,11 +10,15 @@ struct Row {
     var hasPaddedCell = false
     /// Whether text follows the closing quote of a cell.
     var hasStrayQuote = false
+    /// Whether a cell in quotes contains further quotes that are not doubled.
+    var hasInnerQuotes = false
+    /// Whether a mark of ``CellGuards`` was removed.
+    var hadGuard = false
 
     /// The number of cells, without the blank cells at the end.
     var width: Int { cells.lastIndex { !$0.isBlank }.map { $0 + 1 } ?? 0 }
     /// The cells as names of columns.
-    var names: [String] { cells.prefix(width).map(\.trimmed.lossyText) }
+    var names: [String] { cells.prefix(width).map { ($0.textOfFormula ?? $0.trimmed).lossyText } }
 
     /// Returns the index of the cell with this name. The letter case counts only if it decides.
     func column(named name: String) -> Int? {
@@ -30,12 +34,13 @@ struct RowSplitter {
     private static let cellsMax = 16_384
 
     private enum Place {
-        /// The cell has only spaces so far.
+        /// The cell has only spaces and tabs so far.
         case cellStart
         case unquoted
         case quoted
         /// The last quote either closes the cell, or is the first of a pair.
         case afterQuote
+        /// The cell continues behind a quote. ``tail`` has this part.
         case closed
     }
 
@@ -44,6 +49,7 @@ struct RowSplitter {
     private var counter = LineCounter()
     private var place = Place.cellStart
     private var cell: [UInt8] = []
+    private var tail: [UInt8] = []
     private var row = Row()
     private var rowBytes = 0
 
@@ -88,11 +94,11 @@ struct RowSplitter {
             cell.append(byte)
             place = .quoted
         case .afterQuote, .closed:
-            if byte != .space { row.hasStrayQuote = true }
+            tail.append(byte)
             place = .closed
         default:
             cell.append(byte)
-            if byte != .space { place = .unquoted }
+            if !byte.isBlank { place = .unquoted }
         }
     }
 
@@ -101,12 +107,28 @@ struct RowSplitter {
             throw InputError(
                 line: row.line, "the row has over \(Self.cellsMax) cells: name the --format")
         }
-        if place == .cellStart || place == .unquoted, cell.first == .space || cell.last == .space {
+        if place == .closed { endTail() }
+        if place == .cellStart || place == .unquoted { trimCell() }
+        row.cells.append(exchange(&cell, with: []))
+        place = .cellStart
+    }
+
+    private mutating func trimCell() {
+        if cell.hasTabAtEdge, options.trims != false {
+            (cell, row.hadGuard) = (Array(cell.trimmed), true)
+        } else if cell.first == .space || cell.last == .space {
             row.hasPaddedCell = true
             if options.trims == true { cell = Array(cell.trimmed) }
         }
-        row.cells.append(exchange(&cell, with: []))
-        place = .cellStart
+    }
+
+    /// Some banks put quotes around a text without doubling its own quotes.
+    private mutating func endTail() {
+        let rest = exchange(&tail, with: [])
+        guard let end = rest.lastIndex(where: { !$0.isBlank }) else { return }
+        guard rest[end] == .quote else { return row.hasStrayQuote = true }
+        cell += [.quote] + rest[..<end]
+        row.hasInnerQuotes = true
     }
 
     private mutating func endRow() throws(InputError) -> Row {

@@ -3,10 +3,6 @@ internal import TenonText
 
 /// Reads the CSV and the TSV of people, spreadsheets and databases.
 struct TableParser: RecordParser {
-    private static let totals: Set<String> = [
-        "total", "totals", "total:", "subtotal", "grand total", "sum", "summe", "合计", "总计", "合計",
-    ]
-
     private let options: ReadOptions
     private var splitter: RowSplitter
     private let header: Row?
@@ -14,6 +10,8 @@ struct TableParser: RecordParser {
     private let columns: Columns?
     /// Whether quotes and backslashes can have another meaning, because TSV has no standard.
     private let doubtsDialect: Bool
+    private let guards: CellGuards
+    private var notes: NoteRows
     private var keys = KeyReview()
 
     init(sample text: [UInt8], _ given: ReadOptions, _ findings: inout Findings) throws(InputError)
@@ -47,13 +45,16 @@ struct TableParser: RecordParser {
         self.header = header
         splitter = RowSplitter(delimiter: sample.delimiter, options)
         doubtsDialect = sample.delimiter == .tab && options.dialect == nil
+        let body = sample.rows.filter { $0.line > header?.line ?? 0 }
+        guards = CellGuards(body: body, options)
+        notes = NoteRows(body: body, columns, options)
         review(sample, &findings)
     }
 
     mutating func read(_ text: [UInt8], isLast: Bool, into findings: inout Findings)
         throws(InputError)
     {
-        for row in try splitter.split(text, isLast: isLast) where row.line > header?.line ?? 0 {
+        for var row in try splitter.split(text, isLast: isLast) where row.line > header?.line ?? 0 {
             guard row.width > 0 || row.hasStrayQuote else { continue }
             guard let columns else {
                 throw InputError(
@@ -65,8 +66,12 @@ struct TableParser: RecordParser {
                 findings.warn(.repeatedHeader, line: row.line, "the repeated header is skipped")
                 continue
             }
+            if !columns.isExport {
+                guards.remove(from: &row, &findings)
+                if notes.skips(row, &findings) { continue }
+            }
             findings.add(line: row.line) { findings in
-                let record = try columns.record(of: row)
+                let record = try columns.record(of: row, &findings)
                 guard !columns.isExport else { return record }
                 review(row, &findings)
                 keys.review(record.key, line: row.line, &findings)
@@ -87,6 +92,11 @@ struct TableParser: RecordParser {
                     + "confirm with --skip-lines \(header.line - 1), or use --no-header")
         }
         if let name = columns?.unused { findings.warnOfUnused(name, line: header.line) }
+        if let name = columns?.repeated {
+            findings.warn(
+                .repeatedName, line: header.line,
+                "the name \(name.cited) occurs twice, so later columns get a number behind it")
+        }
         let body = TableSample(rows: sample.rows.filter { $0.line > header.line })
         if body.rows.count > 2, body.beginsWithLabels, options.hasHeader == nil,
             columns?.isExport == false
@@ -103,10 +113,10 @@ struct TableParser: RecordParser {
             findings.warn(
                 .spaces, line: row.line, "spaces around a cell are kept; use --trim or --no-trim")
         }
-        if Self.totals.contains(row.cells[0].prefix(16).lossyText.lowercased()) {
+        if row.hasInnerQuotes, options.dialect == nil {
             findings.warn(
-                .total, line: row.line,
-                "the row is stored, but looks like a total; if it is one, remove it")
+                .innerQuotes, line: row.line,
+                "quotes within a cell are read as text; confirm with --dialect quoted")
         }
         guard doubtsDialect else { return }
         if row.hasQuotedCell {

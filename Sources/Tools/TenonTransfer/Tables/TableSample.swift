@@ -4,7 +4,7 @@ internal import TenonText
 struct TableSample {
     /// The largest number of rows in a sample.
     static let rowsMax = 100
-    /// The number of rows among which the header is searched.
+    /// The number of rows among which a title can end.
     private static let headRowsMax = 20
     private static let delimiters = Array("\t,;|".utf8)
 
@@ -20,10 +20,15 @@ struct TableSample {
     /// Splits `text` at the delimiter that reveals the header, or else gives the most even rows.
     init(_ text: [UInt8], _ options: ReadOptions) throws(InputError) {
         let named = options.delimiter ?? (options.format == .tsv ? .tab : nil)
-        let all = (named.map { [$0] } ?? Self.delimiters).map { delimiter in
+        var all = (named.map { [$0] } ?? Self.delimiters).map { delimiter in
             var splitter = RowSplitter(delimiter: delimiter, options)
             let rows = try? splitter.split(text + [.lineFeed], isLast: false, rowsMax: Self.rowsMax)
             return TableSample(rows: rows ?? [], delimiter: delimiter)
+        }
+        if options.likelyFormat != .tsv,
+            all.dropFirst().contains(where: { $0.explains(tabs: all[0]) })
+        {
+            all.removeFirst()
         }
         let headed = all.filter { $0.namedHeader(options)?.width ?? 0 > 1 }
         let candidates = headed.isEmpty ? all : headed
@@ -47,7 +52,17 @@ struct TableSample {
         self = best[0]
     }
 
-    private var splitRows: [Row] { rows.filter { !$0.hasStrayQuote && $0.cells.count > 1 } }
+    /// Whether all tabs only pad the cells of this sample.
+    private func explains(tabs: TableSample) -> Bool {
+        tabs.evenRows > 0 && evenRows >= tabs.evenRows
+            && !rows.contains {
+                $0.hasStrayQuote || $0.cells.contains { $0.trimmed.contains(.tab) }
+            }
+    }
+
+    private var splitRows: [Row] {
+        rows.filter { !$0.hasStrayQuote && !$0.hasInnerQuotes && $0.cells.count > 1 }
+    }
 
     /// The largest number of rows that have the same number of cells, which is at least two.
     private var evenRows: Int {
@@ -62,7 +77,8 @@ struct TableSample {
             Int($0) == nil
         }
         guard !names.isEmpty else { return nil }
-        let naming = rows.prefix(Self.headRowsMax).filter { row in
+        let naming = rows.prefix(options.key == nil ? Self.headRowsMax : Self.rowsMax).filter {
+            row in
             // In a list of pairs, "key" alone can be data.
             names.allSatisfy { row.column(named: $0) != nil }
                 && (options.key != nil || options.value != nil || row.width > 2
@@ -81,7 +97,9 @@ struct TableSample {
             $0.map { Int($0) == nil } ?? false
         }
         let needsKey = options.key == nil && first.width > 2
-        if options.hasHeader == true || needsNames || needsKey { return first }
+        if options.hasHeader == true { return first }
+        // The error then lists the columns, and not the cells of a title.
+        if needsNames || needsKey { return rows.first { $0.width > 2 * first.width } ?? first }
         if first.cells.contains(where: \.isNumeric) || delimiter == .tab && options.key == nil {
             return nil
         }
@@ -102,17 +120,22 @@ struct TableSample {
         }
     }
 
-    /// Whether a row has only words and years, as a header has.
-    private static func hasOnlyLabels(_ row: Row) -> Bool {
-        row.names.allSatisfy { name in
-            !name.contains(where: \.isNumber) || (1900...2100).contains(Int(name) ?? 0)
+    /// Whether the first of several rows has only words and years, as a header has. A word such as
+    /// `sha256` counts, unless the next row has the same word with other digits.
+    private var hasOnlyLabels: Bool {
+        let stems = rows[1].names.map { $0.filter { !$0.isNumber } }
+        return rows[0].names.allSatisfy { name in
+            let stem = name.filter { !$0.isNumber }
+            return stem == name || (1900...2100).contains(Int(name) ?? 0)
+                || name.first?.isLetter == true && name.count - stem.count <= 4
+                    && !stems.contains(stem)
         }
     }
 
     /// Warns if the first rows, which are read as records, look like a header or a title.
     func reviewWithoutHeader(_ findings: inout Findings) {
         guard let first = rows.first, rows.count > 1 else { return }
-        if beginsWithLabels || Self.hasOnlyLabels(first) {
+        if beginsWithLabels || hasOnlyLabels {
             findings.warn(
                 .header, line: first.line,
                 "the row with \(first.names[0].cited) is stored, but can be a header; "

@@ -30,13 +30,15 @@ struct BackupLocation: ParsableArguments {
     @Option(help: ArgumentHelp("The backup: a folder, or s3://BUCKET/PATH.", valueName: "location"))
     var from: String
     @Option(
+        parsing: .singleValue,
         help: ArgumentHelp(
-            "The file from `tenon key export`, if the backup is encrypted.", valueName: "file"))
-    var keys: String?
+            "The recovery key or a key export, if the backup is encrypted. May be repeated.",
+            valueName: "file"))
+    var keys: [String] = []
 
-    func target() async throws -> any BackupTarget {
-        let records = try keys.map { try KeyExport.read($0) } ?? []
-        return try await BackupLocation.target(at: from).unlocked(with: records) {
+    /// - Parameter stored: the content of ``keys``, if the caller has read it.
+    func target(_ stored: StoredKeys? = nil) async throws -> any BackupTarget {
+        try await BackupLocation.target(at: from).unlocked(by: stored ?? StoredKeys(paths: keys)) {
             Console.note("warning: " + $0)
         }
     }
@@ -56,6 +58,7 @@ struct BackupLocation: ParsableArguments {
         try await reportingErrors(isOrder: false) {
             let target = try await target()
             var catalog = try await Catalog.existing(detail, in: target)
+            try await catalog.learnKeys(from: target)
             try await body(&catalog, target)
         }
     }
@@ -78,7 +81,7 @@ extension BackupCommand {
                     catalog.windows(of: name).map { (name, $0) }
                 }
                 for name in catalog.damaged {
-                    Console.note("warning: \(name) is damaged or missing")
+                    Console.note("warning: " + catalog.problem(with: name))
                 }
                 print(json ? self.json(catalog, windows).text : text(catalog, windows))
             }
@@ -89,9 +92,10 @@ extension BackupCommand {
                 [$0.keyspace ?? "(all)", $0.versions.lowerBound.text, $0.versions.upperBound.text]
             }
             let table = TextTable(header: ["keyspace", "from", "through"], rows: rows)
-            return "cluster \(catalog.cluster ?? .none): \(catalog.rounds) rounds, "
+            let rounds = BackupCommand.text(ofRounds: catalog.rounds)
+            return "cluster \(catalog.cluster ?? .none): \(rounds), "
                 + "\(ByteSize.rounded(UInt64(catalog.bytes)))\n\n"
-                + (rows.isEmpty ? "the first full backup is not complete yet" : table.description)
+                + (rows.isEmpty ? catalog.reasonForNoWindow : table.description)
         }
 
         private func json(_ catalog: Catalog, _ windows: [Window]) -> JSON {
@@ -112,6 +116,10 @@ extension BackupCommand {
         }
     }
 
+    private static func text(ofRounds count: Int) -> String {
+        count == 1 ? "1 round" : "\(count) rounds"
+    }
+
     struct Verify: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Read all files of a backup, and check their digests.",
@@ -130,7 +138,7 @@ extension BackupCommand {
             try await location.withCatalog(.files) { catalog, target in
                 let rounds = catalog.rounds
                 let problems = try await catalog.verify(in: target) {
-                    Console.progress("\($0) of \(rounds) rounds")
+                    Console.progress("\($0) of \(BackupCommand.text(ofRounds: rounds))")
                 }
                 Console.progressEnded()
                 if json {
@@ -148,7 +156,13 @@ extension BackupCommand {
     struct Prune: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Remove the rounds that only old times need.",
-            discussion: "EXAMPLE\n  tenon backup prune --from /srv/backup --keep 30d --dry-run")
+            discussion: """
+                A legal hold forbids this, and the two-person rule can. The command asks the \
+                cluster if one is named, and otherwise follows the last round of the backup.
+
+                EXAMPLE
+                  tenon backup prune --from /srv/backup --keep 30d --dry-run
+                """)
 
         @OptionGroup var location: BackupLocation
         @Option(
@@ -156,14 +170,41 @@ extension BackupCommand {
                 "The time before the end of the backup that stays restorable.", valueName: "time"))
         var keep: TimeOption
         @Flag(help: "Only count the rounds.") var dryRun = false
+        @OptionGroup var connection: ConnectionOptions
+
+        /// Returns the directory of the named cluster, if this client sees all its safeguards.
+        private func presentDirectory() async -> Directory? {
+            guard connection.hasEndpoints,
+                let client = try? TenonClient(
+                    endpoints: connection.parsedEndpoints(), configuration: connection.identity)
+            else { return nil }
+            let directory = try? await client.describeAtLeader()
+            let hasDuty = directory?.keyspace(.audit) != nil || directory?.isClipped == false
+            await client.shutdown()
+            return hasDuty || directory?.backups.isEmpty == false ? directory : nil
+        }
 
         func run() async throws {
             try await location.withCatalog { catalog, target in
                 let (count, all) = (
                     catalog.obsoleteRounds(keeping: keep.span), catalog.rounds
                 )
+                if count > 0 {
+                    let present = await presentDirectory()
+                    guard present != nil || connection.endpoints == nil else {
+                        throw InputError(
+                            "the cluster does not show its holds: see `tenon status`, or omit --endpoints"
+                        )
+                    }
+                    try await catalog.requireLeave(toKeep: keep.span, in: target, by: present)
+                    if present?.cluster != catalog.cluster {
+                        Console.note(
+                            "note: without its cluster, holds after the last round are unknown")
+                    }
+                }
                 if !dryRun, count > 0 { try await catalog.remove(rounds: count, from: target) }
-                print("\(dryRun ? "would remove" : "removed") \(count) of \(all) rounds")
+                let rounds = BackupCommand.text(ofRounds: all)
+                print("\(dryRun ? "would remove" : "removed") \(count) of \(rounds)")
             }
         }
     }

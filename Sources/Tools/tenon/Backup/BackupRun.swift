@@ -119,11 +119,14 @@ extension BackupCommand {
                     "time": .string(report.through.text),
                     "version": .integer(report.through.rawValue), "bytes": .integer(report.bytes),
                     "complete": .bool(report.isComplete), "problems": .strings(report.problems),
+                    "keysStored": .bool(report.keyWarning == nil),
                 ]
-                let state = report.isComplete ? "can be restored" : "is not complete"
+                let success = report.keyWarning == nil ? "can be restored" : "needs a stored key"
+                let state = report.isComplete ? success : "is not complete"
                 let size = ByteSize.rounded(UInt64(report.bytes))
                 print(json ? fields.text : "\(report.through.text) \(state); copied \(size)")
                 _ = PrintedText.flush()
+                if let warning = report.keyWarning { Console.note("warning: " + warning) }
                 for problem in report.problems.prefix(10) { Console.error(problem) }
             }
         }

@@ -1,6 +1,7 @@
 import ArgumentParser
 import TenonBackup
 import TenonClient
+import TenonKeys
 import TenonSecurity
 import TenonTerminal
 import TenonText
@@ -19,7 +20,7 @@ struct RestoreCommand: AsyncParsableCommand {
 
             EXAMPLES
               tenon restore --from /srv/backup
-              tenon restore --from s3://bank/tenon --keys backup.keys
+              tenon restore --from s3://bank/tenon --keys recovery.key
               tenon restore --from /srv/backup --at 2026-11-23T09:14:59Z \\
                 --keyspace accounts --into accounts-before
             """)
@@ -91,8 +92,12 @@ struct RestoreCommand: AsyncParsableCommand {
         try await connection.withClient(defaultTimeout: .seconds(60)) { client in
             defer { Console.progressEnded() }
             let watch = Stopwatch()
+            let stored = try StoredKeys(paths: location.keys)
+            let target = try await location.target(stored)
+            var options = try options()
+            options.recipient = try await target.newestRecipient(among: stored)
             let restore = try await Restore(
-                from: location.target(), to: client, options(), progress: Console.progress)
+                from: target, to: client, options, progress: Console.progress)
             guard !dryRun else {
                 let notes = try await restore.runDry(progress: Console.progress)
                 show([], of: restore, seconds: watch.seconds)
@@ -106,11 +111,18 @@ struct RestoreCommand: AsyncParsableCommand {
             } catch {
                 Console.progressEnded()
                 Console.error("\(error)")
+                let name = into ?? keyspace ?? "NAME"
+                if keyspace != nil, (error as? TenonError)?.kind == .denied {
+                    Console.note(
+                        "a restore needs the verbs write and scan for all keys of \(name): the role "
+                            + "security can give them with `tenon access grant PRINCIPAL all-data`")
+                }
                 Console.note(
                     "the restore is incomplete: repeat it with --resume --at \(restore.version)")
                 Console.note(
-                    "a keyspace that is being restored refuses clients; to give up, drop it, or "
-                        + "run `tenon keyspace alter NAME --end-restore`")
+                    "a keyspace that is being restored refuses clients; to give up, run "
+                        + "`tenon keyspace drop \(name) --yes`, or keep its incomplete data with "
+                        + "`tenon keyspace alter \(name) --end-restore`")
                 throw Exit.unknown
             }
         }

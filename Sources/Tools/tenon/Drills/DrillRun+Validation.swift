@@ -77,7 +77,7 @@ extension DrillRun {
     }
 
     private var hasOwnLoad: Bool {
-        [DrillPlan.restore, .hotRange, .burst, .everything].map(\.name).contains(drill)
+        [DrillPlan.restore, .hotRange, .burst, .everything, .repair].map(\.name).contains(drill)
     }
 
     /// Whether the drill never uses a running cluster. Neither an upgrade nor encryption can be

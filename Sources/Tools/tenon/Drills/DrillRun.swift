@@ -188,6 +188,7 @@ struct DrillRun: AsyncParsableCommand {
             switch plan.name {
             case DrillPlan.restore.name: outcome = try await runRestore(plan)
             case DrillPlan.hotRange.name: outcome = try await runHotRange(plan)
+            case DrillPlan.repair.name: outcome = try await runRepair(plan)
             case DrillPlan.burst.name: outcome = try await runBurst(plan)
             case DrillPlan.everything.name: outcome = try await runEverything(plan)
             default: outcome = try await runRounds(plan)
@@ -234,6 +235,14 @@ struct DrillRun: AsyncParsableCommand {
     private func runHotRange(_ plan: DrillPlan) async throws -> Outcome {
         let drill = HotRangeDrill(try setup(for: plan))
         var result = try await drill.run(seconds: minutes.map { $0 * 60 } ?? seconds)
+        result.negativeControl = negativeControl ? plan.control : nil
+        return try await conclude(result, result.verdict, result.failures, text: result.text)
+    }
+
+    /// Runs the drill `repair`. It destroys nodes, so it never uses the cluster of `--dir`.
+    private func runRepair(_ plan: DrillPlan) async throws -> Outcome {
+        let drill = RepairDrill(try setup(for: plan), seconds: minutes.map { $0 * 60 } ?? seconds)
+        var result = try await drill.run()
         result.negativeControl = negativeControl ? plan.control : nil
         return try await conclude(result, result.verdict, result.failures, text: result.text)
     }

@@ -1,4 +1,7 @@
+import ArgumentParser
+import Foundation
 import TenonAudit
+import TenonBackup
 import TenonClient
 import TenonCore
 import TenonOperations
@@ -13,9 +16,14 @@ struct Certifier {
     private let report: EncryptionReport
     /// Nil for a cluster without certificates.
     private let officer: Credentials?
+    /// The locations of backups that are the same here as on the hosts of their agents.
+    private let reachable: [String]
 
-    init(_ connection: ConnectionOptions, _ client: TenonClient, _ report: EncryptionReport) throws
-    {
+    init(
+        _ connection: ConnectionOptions, _ client: TenonClient, _ report: EncryptionReport,
+        reachable: [String]
+    ) throws {
+        self.reachable = reachable
         (self.client, self.report) = (client, report)
         officer = try connection.foundCertificates?.load()
     }
@@ -29,14 +37,25 @@ struct Certifier {
         guard let deed = namesakes.last(where: { $0.keyspace == id ?? $0.keyspace }) else {
             throw InputError("the cluster remembers no destruction of \(name)")
         }
-        let directory = try await client.describe()
-        let keys = try await client.keys(.list).filter { $0.keyspace == deed.keyspace }
+        var directory = try await client.describeAtLeader()
+        if directory.isClipped, let all = try? await client.accessReport().keyspaces {
+            directory.keyspaces = all
+        }
+        let keys = try await client.keys(.list)
+        let copies = RemainingCopies(of: deed.keyspace, named: name, in: directory, keys: keys)
+        var removals: [BackupPlace: RemainingCopies.Removal] = [:]
+        let further = Set(reachable).subtracting(copies.placesToClear.map(\.location)).map {
+            BackupPlace(host: ProcessInfo.processInfo.hostName, location: $0)
+        }
+        for place in copies.placesToClear + further {
+            removals[place] = await removeKeys(
+                of: deed.keyspace, in: directory.cluster, from: place)
+        }
         var certificate = DestructionCertificate(of: deed, cluster: "\(directory.cluster)")
-        certificate.backupKeys = keys.map { "\($0.id)" }
+        certificate.backupKeys = keys.filter { $0.keyspace == deed.keyspace }.map { "\($0.id)" }
         for node in report.nodes { certificate.nodes.append(await evidence(of: node, deed)) }
         certificate.mayRemain =
-            copiesOnDisks(certificate) + copiesInBackups(keys, deed, directory)
-            + copiesOfAgents(keys, deed) + Self.otherCopies
+            copiesOnDisks(certificate) + copies.sentences(after: removals) + Self.otherCopies
         let content = try certificate.file(signedBy: officer).text
         try file.write(Bytes(content + "\n"))
         let kind = officer == nil ? "unsigned (--insecure)" : "signed"
@@ -73,30 +92,19 @@ struct Certifier {
         ]
     }
 
-    private func copiesInBackups(
-        _ keys: [KeyRecord], _ deed: EncryptionPlan.Deed, _ directory: Directory
-    ) -> [String] {
-        guard let oldest = keys.map(\.generation).min() else { return [] }
-        // An export also gets the keys that are created in the minute after its order.
-        let exports = (report.plan?.exports ?? []).filter {
-            $0.time.later(by: .seconds(60)).milliseconds >= oldest
-                && $0.generation < deed.generation
-        }
-        let backups = directory.backups.map { "the backup \($0.name) by \($0.agent)" }
-        return (backups + ["ended backups"]).map {
-            "encrypted files in \($0): only the key of an export or an agent opens them"
-        }
-            + (keys.contains(where: \.isExported) ? exports : []).map {
-                "keys of its backups in the export by \($0.name) at \($0.time.secondsText): "
-                    + "delete the lines of \(deed.name)"
-            }
-    }
-
-    private func copiesOfAgents(_ keys: [KeyRecord], _ deed: EncryptionPlan.Deed) -> [String] {
-        guard !keys.isEmpty, let agents = report.plan?.agents else { return [] }
-        return agents.filter { $0.generation < deed.generation }.map {
-            "keys of its backups with the agent \($0.name), since \($0.time.secondsText): "
-                + "`tenon backup run` keeps them only in memory, so restart it"
+    /// Removes the wrapped keys of a keyspace from a backup, if this machine reaches the backup.
+    private func removeKeys(of keyspace: KeyspaceID, in cluster: ClusterID, from place: BackupPlace)
+        async -> RemainingCopies.Removal
+    {
+        // On another host, the same path or bucket can be another copy of the backup.
+        guard place.host == ProcessInfo.processInfo.hostName || reachable.contains(place.location)
+        else { return .failed(reason: "its agent ran on another host, and no --backup names it") }
+        do {
+            try await BackupLocation.target(at: place.location).removeWrappedKeys(
+                of: keyspace, in: cluster)
+            return .done
+        } catch {
+            return .failed(reason: "\(error)")
         }
     }
 
@@ -106,4 +114,24 @@ struct Certifier {
         "encrypted in the cluster: audit records, prefixes in roles, and the borders of its "
             + "tablets until the directory's daily purge",
     ]
+}
+
+/// The backups from which a destruction removes wrapped keys, besides those of this host.
+struct ReachableBackups: ParsableArguments {
+    @Option(
+        parsing: .singleValue,
+        help: ArgumentHelp(
+            "Also remove the keyspace's wrapped keys from this backup. May be repeated.",
+            valueName: "location"))
+    var backup: [String] = []
+
+    /// Returns the locations as agents record them. Throws unless each has a backup of the cluster.
+    func locations(of cluster: ClusterID) async throws -> [String] {
+        let targets = try backup.map { try BackupLocation.target(at: $0) }
+        for target in targets where try await target.wrappedKeys(of: .directory, in: cluster) == nil
+        {
+            throw InputError("--backup: \(target) has no backup of this cluster")
+        }
+        return targets.map(\.description)
+    }
 }

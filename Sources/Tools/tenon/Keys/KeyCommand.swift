@@ -17,10 +17,17 @@ struct KeyCommand: AsyncParsableCommand {
 
             EXAMPLE
               tenon key enable
-              tenon key export --out backup.keys
+              tenon key recovery create --out recovery.key
               tenon key rotate
             """,
-        subcommands: [Enable.self, Rotate.self, Rewrap.self, Export.self, Status.self])
+        subcommands: [
+            Enable.self, Rotate.self, Rewrap.self, RecoveryKeyCommand.self, Export.self,
+            Status.self,
+        ])
+
+    private static func lateness(of node: String) -> String {
+        "the master key of \(node) gives no answer: keep the node running, and check its key service"
+    }
 
     struct Enable: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
@@ -39,7 +46,7 @@ struct KeyCommand: AsyncParsableCommand {
         @OptionGroup var change: KeyChangeOptions
         @Option(help: "aes-256-gcm or sm4-gcm (default: the present cipher, or aes-256-gcm).")
         var cipher: String?
-        @Flag(help: "Go on although nodes are down. They need --master-key when they return.")
+        @Flag(help: "Go on although nodes are down. They end if they return without a key.")
         var allowDown = false
 
         private var chosen: Cipher? { Cipher.allCases.first { $0.name == cipher?.lowercased() } }
@@ -58,12 +65,12 @@ struct KeyCommand: AsyncParsableCommand {
                         "the cluster cannot encrypt yet: upgrade all nodes, and run "
                             + "`tenon upgrade finish`")
                 }
-                let report = try await StatusReport(asking: client).encryption
+                let (report, late) = try await client.checkMasterKeys()
                 let cipher = chosen ?? report.plan?.cipher ?? .aes256GCM
                 let down = report.nodes.filter { $0.status == nil && !allowDown }.map {
                     "\($0.node.name) does not answer: start it, or add --allow-down"
                 }
-                let obstacles = report.obstacles(to: cipher) + down
+                let obstacles = report.obstacles(to: cipher) + down + late.map(KeyCommand.lateness)
                 guard obstacles.isEmpty else {
                     throw InputError("nothing was changed: " + obstacles.joined(separator: "; "))
                 }
@@ -81,7 +88,7 @@ struct KeyCommand: AsyncParsableCommand {
             abstract: "Replace the data keys, and rewrite the files that use the old keys.",
             discussion: """
                 Each node deletes an old key as soon as none of its files needs the key. Backups \
-                get new keys, too: run `tenon key export` afterwards.
+                get new keys, too. The recovery key opens them, but an earlier export does not.
 
                 \(KeyChangeOptions.exitCodes)
 
@@ -103,6 +110,14 @@ struct KeyCommand: AsyncParsableCommand {
                         "rewrite \(keyspace.map { "the tables of \($0)" } ?? "all files") with "
                             + "new keys on \(directory.nodes.count) nodes")
                 }
+                if directory.custody.recipient == nil,
+                    directory.encryption?.exports.isEmpty == false
+                {
+                    Console.note(
+                        "warning: your exports do not open later backups: run `tenon key recovery "
+                            + "create --out FILE` once, or `tenon key export --out FILE` "
+                            + "after each rotation")
+                }
                 try change.conclude(with: await change.follow(.rotate(keyspace: keyspace), client))
             }
         }
@@ -113,7 +128,9 @@ struct KeyCommand: AsyncParsableCommand {
             abstract: "Protect the data keys with the present master key. No data is rewritten.",
             discussion: """
                 First add the new master key as the first line of each node's key file, or rotate \
-                it in the key service. Destroy the old key only after all nodes have finished.
+                it in the key service. Destroy the old key only after all nodes have finished. \
+                The command also rescues running nodes whose master key is lost. With --dry-run, \
+                each node tries its present master key.
 
                 \(KeyChangeOptions.exitCodes) The exit code is also 1 if a node's key file still \
                 begins with the same key.
@@ -126,8 +143,17 @@ struct KeyCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await change.connection.withClient { client in
-                let count = try await client.encryptedDirectory().nodes.count
+                let plan = try await client.encryptedDirectory().requireEncryption()
                 guard !change.dryRun else {
+                    let (report, late) = try await client.checkMasterKeys()
+                    let obstacles =
+                        report.obstacles(to: plan.cipher) + late.map(KeyCommand.lateness)
+                    guard obstacles.isEmpty else {
+                        Console.error(
+                            "a rewrap would not end: " + obstacles.joined(separator: "; "))
+                        throw Exit.negative
+                    }
+                    let count = report.nodes.count
                     return change.showIntention("let \(count) nodes ask for their master key again")
                 }
                 let before = try await StatusReport(asking: client).nodes.compactMap(\.status)
@@ -136,8 +162,9 @@ struct KeyCommand: AsyncParsableCommand {
                 let same = report.nodes.compactMap(\.status).filter { status in
                     let old = before.first { $0.node == status.node }?.encryption?.masterKey
                     return old == status.encryption?.masterKey
-                        && old?.hasPrefix(MasterKeys.fileKeyPrefix) == true
+                        && old?.hasPrefix(WrappedKey.fileKeyPrefix) == true
                 }
+                if same.isEmpty, !report.unsettled.isEmpty { throw Exit.negative }
                 guard !same.isEmpty else { return }
                 Console.error(
                     "the master key of \(same.map(\.name).joined(separator: ", ")) is the same as "
@@ -153,7 +180,7 @@ struct KeyCommand: AsyncParsableCommand {
             discussion: """
                 The file opens backups without the cluster and without the master key. It opens no \
                 disk of a node. Keep it secret, and apart from the backups. Export again after \
-                each rotation and each new keyspace.
+                each rotation and each new keyspace, or use `tenon key recovery` instead.
 
                 EXAMPLE
                   tenon key export --out backup.keys
@@ -172,11 +199,36 @@ struct KeyCommand: AsyncParsableCommand {
                     return try await connection.rehearse(GuardedAction(.exportKey), client)
                 }
                 try await client.direct(.key(.export))
-                let keys = try await client.keys(.export)
-                try file.write(KeyExport.text(of: keys, cluster: directory.cluster).revealed)
-                print(
-                    "\(keys.count) keys are in \(out): keep it secret, and apart from the backups")
+                let count = try await save(to: file, directory, client)
+                print("\(count) keys are in \(out): keep it secret, and apart from the backups")
+                guard directory.epoch > .first else { return }
+                Console.note(
+                    "note: keep the exports from before the recovery, because the cluster may have "
+                        + "lost keys; give --keys once for each file")
             }
+        }
+
+        /// The most attempts while the directory's leader or the keys change.
+        private static let attemptsMax = 3
+
+        /// Writes the keys, and only then lets them count as exported. Returns their number.
+        private func save(to file: PrivateFile, _ directory: Directory, _ client: TenonClient)
+            async throws -> Int
+        {
+            let canConfirm = directory.logic.inForce >= .combining
+            if !canConfirm {
+                // Such nodes count the keys at once, so a trial must find an unwritable file.
+                try file.write(KeyExport.text(of: [], cluster: directory.cluster).revealed)
+                try file.remove()
+            }
+            for _ in 0..<Self.attemptsMax {
+                let keys = try await client.keys(canConfirm ? .beginExport : .export)
+                try file.write(KeyExport.text(of: keys, cluster: directory.cluster).revealed)
+                let confirmed = canConfirm ? try await client.keys(.confirmExport) : keys
+                if confirmed.map(\.id) == keys.map(\.id) { return keys.count }
+            }
+            throw TenonError(
+                .unavailable, .unknown, "the cluster has not confirmed \(out): export again")
         }
     }
 
@@ -184,7 +236,9 @@ struct KeyCommand: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show how far each node has encrypted its files.",
             discussion: """
-                The exit code is 1 if the cluster is not encrypted, or if a node has not finished.
+                Each node first tries its master key. The exit code is 1 if the cluster is not \
+                encrypted, or if a node has not finished, could not start again, or needs an old \
+                master key.
 
                 EXAMPLE
                   tenon key status --json
@@ -195,9 +249,12 @@ struct KeyCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await connection.withClient(isOrder: false) { client in
-                let report = try await StatusReport(asking: client).encryption
+                let (report, late) = try await client.checkMasterKeys()
                 print(json ? report.json.text : report.text)
-                guard report.plan != nil, report.unfinished.isEmpty else { throw Exit.negative }
+                for node in late { Console.error(KeyCommand.lateness(of: node)) }
+                guard report.plan != nil, report.unsettled.isEmpty, late.isEmpty else {
+                    throw Exit.negative
+                }
             }
         }
     }

@@ -1,4 +1,5 @@
 import ArgumentParser
+import TenonAudit
 import TenonClient
 import TenonCore
 import TenonOperations
@@ -17,6 +18,9 @@ extension KeyspaceCommand {
                 command needs an encrypted cluster, and the role security. It also destroys the \
                 keys of a keyspace that was dropped earlier.
 
+                The command removes the keyspace's wrapped keys from the backups of this host. The \
+                certificate names each other backup, and each restored copy of the keyspace.
+
                 The exit code is 1 if a node has not finished. That node continues by itself, and \
                 `tenon purge certify` then writes a complete certificate.
 
@@ -26,6 +30,7 @@ extension KeyspaceCommand {
                 """)
 
         @OptionGroup var change: KeyChangeOptions
+        @OptionGroup var backups: ReachableBackups
         @Flag(help: "Confirm that the keyspace and its backups become unreadable.") var yes = false
         @Option(
             help: ArgumentHelp(
@@ -45,12 +50,19 @@ extension KeyspaceCommand {
 
         func run() async throws {
             try await change.connection.withClient { client in
-                let id = try await find(in: client.encryptedDirectory(), client)
+                let directory = try await client.encryptedDirectory()
+                let keys = try await client.keys(.list)
+                let id = try await find(in: directory, keys, client)
+                let reachable = try await backups.locations(of: directory.cluster)
                 let file = try PrivateFile(new: out ?? "\(name).destroyed.json")
-                guard !change.dryRun else { return try await rehearse(id, client) }
+                guard !change.dryRun else {
+                    let copies = RemainingCopies(of: id, named: name, in: directory, keys: keys)
+                    for copy in copies.otherKeyspaces { Console.note("would remain: " + copy) }
+                    return try await rehearse(id, client)
+                }
                 let report = try await change.follow(.destroy(keyspace: name, id), client)
                 do {
-                    try await Certifier(change.connection, client, report)
+                    try await Certifier(change.connection, client, report, reachable: reachable)
                         .issue(for: name, id, to: file, asJSON: change.json)
                 } catch let error where !(error is ExitCode) {
                     Console.error(
@@ -78,18 +90,22 @@ extension KeyspaceCommand {
             guard verdict.isAllowed else { throw Exit.negative }
         }
 
-        private func find(in directory: Directory, _ client: TenonClient) async throws -> KeyspaceID
+        private func find(in directory: Directory, _ keys: [KeyRecord], _ client: TenonClient)
+            async throws -> KeyspaceID
         {
             let plan = try directory.requireEncryption()
-            let former = try await client.keys(.list).filter { $0.name == name }.map(\.keyspace)
-            let found = Set(former + directory.keyspaces.filter { $0.name == name }.map(\.id))
-                .filter { !$0.isSystem && !plan.isDestroyed($0) }
-                .filter { $0.rawValue == number ?? $0.rawValue }.sorted()
+            let found = directory.everyKeyspace(named: name, keys: keys)
+                .filter { !plan.isDestroyed($0) && $0.rawValue == number ?? $0.rawValue }
             guard let id = found.first else {
+                if let id = try await forgotten(in: directory, keys, client) {
+                    Console.note("warning: the cluster no longer knows the name of keyspace \(id)")
+                    return id
+                }
                 throw InputError(
                     plan.destructions.contains { $0.name == name }
                         ? "\(name) is destroyed already: see `tenon purge certify \(name)`"
-                        : "there is no such keyspace of users: see `tenon keyspace list`")
+                        : "there is no such keyspace of users: see `tenon keyspace list`, "
+                            + "or give the --number of a keyspace that was dropped long ago")
             }
             guard found.count == 1 else {
                 throw InputError(
@@ -97,6 +113,17 @@ extension KeyspaceCommand {
                         + "choose one with --number")
             }
             return id
+        }
+
+        /// Returns `--number` if it belongs to a dropped keyspace whose name the cluster has lost.
+        private func forgotten(in directory: Directory, _ keys: [KeyRecord], _ client: TenonClient)
+            async throws -> KeyspaceID?
+        {
+            guard let id = number.map({ KeyspaceID($0) }), !id.isSystem else { return nil }
+            let deeds = directory.custody.dropped + (directory.encryption?.destructions ?? [])
+            let known = directory.keyspaces.map(\.id) + keys.map(\.keyspace) + deeds.map(\.keyspace)
+            let last = max(try await client.accessReport().rules.lastKeyspace, .default)
+            return id <= last && !known.contains(id) ? id : nil
         }
     }
 }

@@ -1,5 +1,6 @@
 import ArgumentParser
 import TenonAudit
+import TenonBackup
 import TenonClient
 import TenonCore
 import TenonDrillSuite
@@ -23,13 +24,15 @@ struct PurgeCommand: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Write a new certificate for a keyspace that was destroyed earlier.",
             discussion: """
-                The exit code is 1 if a node has not finished.
+                The command first removes the keyspace's wrapped keys from the backups that it \
+                reaches. The exit code is 1 if a node has not finished.
 
                 EXAMPLE
                   tenon purge certify accounts --out accounts.final.json
                 """)
 
         @OptionGroup var connection: ConnectionOptions
+        @OptionGroup var backups: ReachableBackups
         @Option(help: ArgumentHelp("The new file.", valueName: "file")) var out: String
         @Option(help: "The number of the keyspace (default: the last one with this name).")
         var number: UInt32?
@@ -39,7 +42,8 @@ struct PurgeCommand: AsyncParsableCommand {
         func run() async throws {
             try await connection.withClient(isOrder: false) { client in
                 let report = try await StatusReport(asking: client).encryption
-                try await Certifier(connection, client, report).issue(
+                let reachable = try await backups.locations(of: client.describe().cluster)
+                try await Certifier(connection, client, report, reachable: reachable).issue(
                     for: name, number.map { KeyspaceID($0) }, to: PrivateFile(new: out),
                     asJSON: json)
             }
@@ -52,7 +56,9 @@ struct PurgeCommand: AsyncParsableCommand {
             discussion: """
                 The command needs no cluster, and changes no file. In the folder of a node, it \
                 looks for keys of the keyspace, which needs the master key. In all folders, it \
-                searches for the canary, also in the compressed parts of logs, tables and backups.
+                searches for the canary, also in the compressed parts of logs, tables and backups. \
+                It decrypts with the keys of the given nodes, and names the files that stay closed. \
+                In a backup, it also looks for the keyspace's wrapped keys.
 
                 The exit code is 1 if a signature is invalid, a node has not finished, or \
                 something is found.
@@ -84,15 +90,20 @@ struct PurgeCommand: AsyncParsableCommand {
         func run() async throws {
             try await reportingErrors(isOrder: false) {
                 let (checked, officer) = try check()
-                let findings = try data.flatMap { try remains(of: checked, in: $0) }
+                let (findings, closed) = try await remains(of: checked)
                 let answer: JSON = [
                     "certificate": checked.json, "signedBy": .string("\(officer)"),
                     "searched": .strings(data), "found": .strings(findings),
+                    "notSearched": .strings(closed),
                 ]
                 let isClean = findings.isEmpty && !data.isEmpty
+                let subject = canary == nil ? "no key of the keyspace" : "nothing"
+                let places =
+                    (closed.isEmpty ? "" : "the other files of ") + data.joined(separator: ", ")
+                let gaps = closed.map { "NOT SEARCHED: \($0) has parts that no key at hand opens" }
                 let lines =
                     [checked.text, "the signatures of \(officer) and of the nodes are valid"]
-                    + (isClean ? ["nothing is found in " + data.joined(separator: ", ")] : [])
+                    + gaps + (isClean ? ["\(subject) is found in \(places)"] : [])
                 print(json ? answer.text : (lines + findings).joined(separator: "\n"))
                 guard checked.isComplete, findings.isEmpty else { throw Exit.negative }
             }
@@ -110,19 +121,48 @@ struct PurgeCommand: AsyncParsableCommand {
             }
         }
 
-        private func remains(of checked: DestructionCertificate, in folder: String) throws
-            -> [String]
+        /// Returns nil unless the folder has a backup with wrapped keys.
+        private func wrappedKeys(of checked: DestructionCertificate, in folder: String) async throws
+            -> [String]?
         {
-            let provider = try master.provider()
+            let target = try BackupLocation.target(at: folder)
+            guard try await target.hasWrappedKeys() else { return nil }
+            let (id, cluster) = (
+                checked.destruction.keyspace, ClusterID(hexadecimal: checked.cluster)
+            )
+            guard let files = try await target.wrappedKeys(of: id, in: cluster ?? .none) else {
+                throw InputError("\(folder) is a backup of another cluster")
+            }
+            return files
+        }
+
+        private func remains(of checked: DestructionCertificate) async throws
+            -> (findings: [String], closed: [String])
+        {
+            let provider = data.isEmpty ? nil : try master.provider()
+            var (findings, closed, keys) = ([String](), [String](), [KeyRecord]())
             do {
-                let ledger = try FolderKeys.read(from: folder, PosixFileSystem(), provider)?.ledger
-                guard ledger != nil || canary != nil else {
-                    throw InputError("\(folder) has no keys of a node: search it with --canary")
+                for folder in data {
+                    if let wrapped = try await wrappedKeys(of: checked, in: folder) {
+                        findings += wrapped.map { "FOUND: the wrapped key \(folder)/\($0)" }
+                        continue
+                    }
+                    let found = try FolderKeys.read(from: folder, PosixFileSystem(), provider)
+                    guard let ledger = found?.ledger else {
+                        if canary != nil { continue }
+                        throw InputError("\(folder) has no keys of a node: search it with --canary")
+                    }
+                    keys += ledger.logKeys + ledger.storeKeys + ledger.backupKeys
+                    findings += ledger.keys(thatMayOpen: checked.destruction).map {
+                        "FOUND: key \($0) in \(folder)"
+                    }
                 }
-                let keys = ledger?.keys(thatMayOpen: checked.destruction) ?? []
-                let files = try canary.map { try CanarySearch($0).files(in: folder) } ?? []
-                return keys.map { "FOUND: key \($0) in \(folder)" }
-                    + files.map { "FOUND: the canary in \($0)" }
+                guard let canary else { return (findings, []) }
+                for result in try data.map(CanarySearch(canary, keys: keys).search) {
+                    findings += result.found.map { "FOUND: the canary in \($0)" }
+                    closed += result.closed
+                }
+                return (findings, closed)
             } catch {
                 throw InputError("\(error)")
             }

@@ -72,11 +72,13 @@ extension KeyspaceCommand {
             discussion: """
                 Settings without an option stay as they are. --home and --then replace all \
                 earlier homes and cities. Tenon then moves the replicas one at a time; \
-                `tenon explain` shows the progress.
+                `tenon explain` shows the progress. With --ack, the command waits until all \
+                tablets have the rule. Exit code 1: they do not have it yet.
 
                 EXAMPLES
                   tenon keyspace alter accounts --survive city
                   tenon keyspace alter accounts --no-homes
+                  tenon keyspace alter ledger --ack majority --force
                   tenon keyspace alter sessions --split-by-load on
                   tenon keyspace alter reports --max-rate 5000 --max-bytes 10GiB --weight 2
                 """)
@@ -87,10 +89,18 @@ extension KeyspaceCommand {
         var noHomes = false
         @Flag(help: "Remove the order of cities.")
         var noThen = false
+        @Flag(help: "Allow replicas in all cities again.")
+        var noOnlyIn = false
         @Flag(help: "Remove the copies that exist only for local reads.")
         var noLocalReads = false
         @Flag(help: "Give up an interrupted restore, and let clients use the incomplete data.")
         var endRestore = false
+        @Flag(
+            help: ArgumentHelp(
+                "With --ack majority: lift the rule without the other site, until the next --ack. "
+                    + "Meanwhile, the loss of one site can lose acknowledged writes."))
+        var force = false
+        @OptionGroup var wait: WaitOptions
         @Argument(help: "The name of the keyspace.")
         var name: String
 
@@ -98,8 +108,11 @@ extension KeyspaceCommand {
             guard settings != KeyspaceSettings() else {
                 throw ValidationError("Name a setting to change, for example --survive city.")
             }
+            guard !force || settings == KeyspaceSettings(acknowledgement: .majority) else {
+                throw ValidationError("--force needs --ack majority, and no other setting.")
+            }
             guard !noHomes || options.home.isEmpty, !noThen || options.failover == nil,
-                !noLocalReads || options.localReadsWithin == nil
+                !noOnlyIn || options.onlyIn == nil, !noLocalReads || options.localReadsWithin == nil
             else {
                 throw ValidationError("Use either the option with a new value, or its --no- form.")
             }
@@ -108,6 +121,7 @@ extension KeyspaceCommand {
         private var settings: KeyspaceSettings {
             var settings = options.settings
             if noHomes { settings.homes = [] }
+            if noOnlyIn { settings.options.onlyIn = [] }
             if noThen { settings.failover = [] }
             if noLocalReads { settings.localReadsWithin = .zero }
             if endRestore { settings.options.setRestoring(false) }
@@ -116,9 +130,14 @@ extension KeyspaceCommand {
 
         func run() async throws {
             try await connection.withClient { client in
-                try await client.direct(.alterKeyspace(name: name, settings))
+                try await client.direct(.alterKeyspace(name: name, force ? .lift : settings))
+                print("the policy is changed; `tenon explain \(name)` shows the progress")
+                guard let rule = settings.acknowledgement else { return }
+                // A plain majority needs no copying, so only a lost site delays it for long.
+                let isQuick = rule == .majority && wait.wait == nil && !wait.noWait
+                try await RuleChange(name: name, rule: force ? nil : rule)
+                    .confirm(with: client, isQuick ? .short : wait)
             }
-            print("the policy is changed; `tenon explain \(name)` shows the progress")
         }
     }
 
@@ -171,7 +190,7 @@ extension KeyspaceCommand {
                     print(
                         "\(keyspace.name): \(keyspace.replicas) replicas, retention "
                             + "\(row.retention), split above \(row.splitAbove), \(row.state)\n"
-                            + keyspace.policy.text)
+                            + keyspace.policyText)
                     print("split by load: \(keyspace.allowsLoadSplits ? "on" : "off")")
                     print("quota: \(keyspace.quota.text)")
                     if let line = directory.safeguards[keyspace.id].text { print(line) }
@@ -281,7 +300,7 @@ private struct KeyspaceRow {
                 .init("splitAboveBytes", .integer(keyspace.splitAboveBytes)),
                 .init("splitByLoad", .bool(keyspace.allowsLoadSplits)),
                 .init("quota", keyspace.quota.json),
-            ] + keyspace.policy.json + [
+            ] + keyspace.policyJSON + [
                 .init("state", .string(state)), .init("tablets", .integer(tablets)),
             ])
     }

@@ -56,7 +56,9 @@ extension NodeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Move leadership off a node, for example before maintenance.",
             discussion: """
-                The command returns when the node leads no tablet. Replicas stay on the node.
+                The command returns when the node leads no tablet, and may stop. It waits while a \
+                tablet needs the node, because another copy is down, full or behind. Replicas \
+                stay on the node, and no repair replaces them.
 
                 EXAMPLE
                   tenon node drain n2
@@ -70,13 +72,22 @@ extension NodeCommand {
         func run() async throws {
             try await connection.withClient { client in
                 try await client.direct(.drain(node: node))
+                for warning in (try? await client.describeAtLeader())?.drainWarnings ?? [] {
+                    Console.note("warning: \(warning)")
+                }
                 try await wait.wait(
-                    "\(node) still leads tablets", success: "\(node) leads no tablet", client,
+                    "\(node) must not stop yet", success: "\(node) leads no tablet", client,
                     needsLeaders: true
                 ) { directory in
                     guard let own = directory.node(named: node) else { return nil }
                     let led = directory.tablets.count { $0.leader == own.id }
-                    return led == 0 ? nil : "\(led) tablets still have to change their leader"
+                    guard led == 0 else {
+                        return "\(led) tablets still have to change their leader"
+                    }
+                    guard let status = try? await StatusReport(asking: client) else {
+                        return "no node reports its status"
+                    }
+                    return TopologyCheck(directory, as: status).obstacle(toStopping: own.id)
                 }
             }
         }

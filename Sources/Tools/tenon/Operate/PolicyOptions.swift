@@ -20,14 +20,19 @@ struct PolicyOptions: ParsableArguments {
     var survive: FailureLevel?
     @Option(
         help: ArgumentHelp(
-            "The city that leads the keys with this prefix. An empty prefix means all keys. The "
-                + "option may be repeated.", valueName: "prefix=city"))
+            "The city or datacenter (shanghai/sh1) that leads the keys with this prefix. An empty "
+                + "prefix means all keys. The option may be repeated.", valueName: "prefix=city"))
     var home: [HomeOption] = []
     @Option(
         name: .customLong("then"),
         help: ArgumentHelp(
             "The cities that take over if a home is lost, in this order.", valueName: "city,…"))
     var failover: CityList?
+    @Option(
+        help: ArgumentHelp(
+            "Keep every replica in these cities, including learners and witnesses.",
+            valueName: "city,…"))
+    var onlyIn: CityList?
     @Option(
         help: ArgumentHelp(
             "quorum: each read asks a majority. lease: the leader answers alone, and after its loss "
@@ -70,6 +75,7 @@ struct PolicyOptions: ParsableArguments {
             splitAboveBytes: splitAbove?.bytes)
         settings.options = quota.changes
         settings.options.splitsByLoad = splitByLoad.map { $0 == .on }
+        settings.options.onlyIn = onlyIn?.cities
         return settings
     }
 

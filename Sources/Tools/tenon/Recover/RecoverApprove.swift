@@ -28,10 +28,16 @@ struct RecoverApprove: AsyncParsableCommand {
     var certs: String
 
     func run() async throws {
+        try await Self.sign(plan) { try CertificateFolder(certs, of: .client).load() }
+    }
+
+    /// Shows the plan in a file, and prints its approval.
+    static func sign(_ path: String, reason: String? = nil, as signer: () throws -> Credentials)
+        async throws
+    {
         try await reportingErrors(isOrder: false) {
-            let plan = try RecoveryFile.plan(at: plan)
-            let approval = try RecoveryConsent(to: plan).approval(
-                by: CertificateFolder(certs, of: .client).load())
+            let plan = try RecoveryFile.plan(at: path)
+            let approval = try RecoveryConsent(to: plan).approval(by: signer(), reason: reason)
             Console.note(plan.text)
             print(approval)
         }

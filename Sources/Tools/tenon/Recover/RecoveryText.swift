@@ -79,16 +79,37 @@ extension RecoveryPlan {
                     + "other tablets lose, and that no log names any more. After the recovery, "
                     + "check the rules that span tablets.")
         }
-        if let lossStart {
+        lines += completeLines
+        if let lossStart = tablets.filter({ !complete.contains($0.tablet) }).map(\.lossStart).min()
+        {
             lines.append(
                 "Acknowledged writes from \(lossStart.windowStart) until \(lossEnd.text) may be "
                     + "lost. The table shows the start for each tablet. Nobody can count the lost "
                     + "writes from the survivors.")
+            lines.append(
+                "Legal holds of this time may be lost, too. Start the survivors with --assume-hold "
+                    + "KEYSPACE until you have placed them again.")
         }
+        if !tablets.isEmpty { lines.append(Self.suspendedRule) }
         lines.append(
             "Your confirmation states that \(names(lost)) are destroyed or disconnected for ever. "
                 + "If they still run somewhere, this command cannot stop them.")
         return lines.joined(separator: "\n")
+    }
+
+    private static let suspendedRule =
+        "Recovered tablets suspend `--ack city` and `--ack dc`: one site acknowledges writes "
+        + "alone, until voters in a second site have caught up."
+
+    private var completeLines: [String] {
+        guard let start = tablets.filter({ complete.contains($0.tablet) }).map(\.lossStart).min()
+        else { return [] }
+        return [
+            "NONE, UNLESS LIFTED: by their --ack rule, these tablets have every acknowledged write. "
+                + "The survivors cannot know whether somebody ran `tenon keyspace alter --ack "
+                + "majority --force` in the lost site. Ask its operators: in that case, writes "
+                + "from \(start.windowStart) until \(lossEnd.text) may be lost."
+        ]
     }
 
     private var unlistedLines: [String] {
@@ -124,11 +145,14 @@ extension RecoveryPlan {
                 "\(tablet.tablet)", name(of: tablet.chosen.node),
                 "\(tablet.lastIndex) of term \(tablet.lastTerm)",
                 tablet.voters.map { name(of: $0) }.joined(separator: ","),
-                tablet.lossStart.windowStart,
-                lossEnd.text,
-            ]
+            ] + window(of: tablet)
         }
         return TextTable(header: header, rows: rows).description
+    }
+
+    private func window(of tablet: Tablet) -> [String] {
+        complete.contains(tablet.tablet)
+            ? ["none, unless lifted", ""] : [tablet.lossStart.windowStart, lossEnd.text]
     }
 
     /// The entries that the recovery cuts, and the copies that cannot be used.
@@ -175,6 +199,7 @@ extension RecoveryPlan {
             "lossStartVersion": .string("\(tablet.lossStart)"),
             "lossEnd": .string(lossEnd.text),
             "lastWriteAt": .string(tablet.lastVersion.text),
+            "completeUnlessLifted": .bool(complete.contains(tablet.tablet)),
             "outdated": .bool(tablet.isOutdated),
             "copies": .array(tablet.copies.map { json(of: $0) }),
         ]

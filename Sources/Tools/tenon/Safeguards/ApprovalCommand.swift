@@ -13,14 +13,18 @@ struct ApprovalCommand: AsyncParsableCommand {
         discussion: """
             One person approves, and another person acts. The rule covers `keyspace drop`, \
             `keyspace destroy`, `keyspace release`, `audit trim`, `key export`, `approval off` and \
-            `recover`. Each of them has --dry-run. The agent of an encrypted backup needs two approvals.
+            `recover`. Each of them has --dry-run. It also covers `keyspace alter --ack majority \
+            --force`. The agent of an encrypted backup needs two approvals.
 
             EXAMPLES
               tenon approval on alice bob carol
               tenon approval give drop accounts --certs ./bob
               tenon keyspace drop accounts --yes --certs ./alice
             """,
-        subcommands: [On.self, Off.self, Give.self, Withdraw.self, List.self])
+        subcommands: [
+            On.self, Off.self, CoverCommand.self, Give.self, Withdraw.self, List.self,
+            BreakGlassCommand.self,
+        ])
 }
 
 extension ApprovalCommand {
@@ -68,13 +72,17 @@ extension ApprovalCommand {
         @Flag(help: "Print the effect, and change nothing.") var dryRun = false
 
         func run() async throws {
-            guard dryRun else {
-                return try await change.carryOut(
-                    .safeguard(.setPersons([])), saying: "the two-person rule is off")
-            }
-            print("this lets one person act alone, and deletes all approvals")
-            try await change.connection.withClient {
-                try await change.connection.rehearse(GuardedAction(.switchOff), $0)
+            try await change.connection.withClient { client in
+                let (all, keyspaces) = try await client.safeguards()
+                for cover in all.covers(of: keyspaces) {
+                    Console.note("note: a new rule needs `tenon approval cover \(cover)` again")
+                }
+                guard dryRun else {
+                    return try await change.carryOut(
+                        .safeguard(.setPersons([])), client, saying: "the two-person rule is off")
+                }
+                print("this lets one person act alone, and deletes all approvals")
+                try await change.connection.rehearse(GuardedAction(.switchOff), client)
             }
         }
     }
@@ -84,7 +92,8 @@ extension ApprovalCommand {
             abstract: "Let another person take an action once.",
             discussion: """
                 If two persons approve `backup PRINCIPAL`, that agent gets the keys of backups until \
-                a person withdraws the approval. For a recovery, see `tenon recover approve`.
+                a person withdraws the approval. The same holds for exempt and prune. An approval of \
+                delete-range or export counts until its time ends. For a recovery, see `tenon recover approve`.
 
                 EXAMPLES
                   tenon approval give drop accounts
@@ -105,12 +114,12 @@ extension ApprovalCommand {
             try await connection.withClient { client in
                 try await requireTrueName(in: action, client)
                 let version = try await client.direct(.access(.safeguard(.approve(action, span))))
-                guard action.kind == .backup else {
+                guard action.kind.isStanding else {
                     return print("approved for \(span.text): \(action)")
                 }
                 let known = try await client.describe(notBefore: version).safeguards.approvals
                 print(
-                    known.contains { $0.action == action && $0.isStanding }
+                    known.contains { action.covers($0.action) && $0.isStanding }
                         ? "approved until withdrawn: \(action)"
                         : "a second person must approve within \(span.text): \(action)")
             }
@@ -138,7 +147,13 @@ extension ApprovalCommand {
             let action = try words.parsed()
             try await connection.withClient { client in
                 let known = try await client.safeguards().all.approvals
-                try await client.direct(.access(.safeguard(.withdraw(action))))
+                let order = AccessOrder.safeguard(.withdraw(action))
+                if !action.kind.concernsData {
+                    try await client.direct(.access(order))
+                } else if try await client.changeAccess(order)?.tabletsBehind.isEmpty == false {
+                    Console.error("some tablets may still allow it: see `tenon status`")
+                    throw Exit.negative
+                }
                 guard known.contains(where: { action.covers($0.action) }) else {
                     throw InputError("\"\(action)\" had no approval: see `tenon approval list`")
                 }
@@ -156,10 +171,13 @@ extension ApprovalCommand {
         @Flag(help: "Print JSON.") var json = false
 
         func run() async throws {
-            try await connection.withClient { present(try await $0.safeguards().all) }
+            try await connection.withClient { client in
+                let (all, keyspaces) = try await client.safeguards()
+                present(all, covering: all.covers(of: keyspaces))
+            }
         }
 
-        private func present(_ safeguards: Safeguards) {
+        private func present(_ safeguards: Safeguards, covering covers: [String]) {
             let header = ["action", "person", "until"]
             let rows: [[String]] = safeguards.approvals.filter { $0.until > .now }.map {
                 ["\($0.action)", $0.person, $0.isStanding ? "withdrawn" : $0.until.secondsText]
@@ -170,11 +188,13 @@ extension ApprovalCommand {
                 }
                 let answer: JSON = [
                     "persons": .strings(safeguards.persons), "approvals": .array(approvals),
+                    "covers": .strings(covers),
                 ]
                 return print(answer.text)
             }
             guard !safeguards.persons.isEmpty else { return print("the two-person rule is off") }
             print("the two-person rule is on: \(safeguards.persons.joined(separator: ", "))")
+            if !covers.isEmpty { print("it also covers: \(covers.joined(separator: ", "))") }
             if !rows.isEmpty { print(TextTable(header: header, rows: rows)) }
         }
     }
@@ -195,8 +215,14 @@ struct ActionArguments: ParsableArguments {
         guard let kind = GuardedAction.Kind.allCases.first(where: { $0.name == action.first }),
             action.count == 1 + kind.parameters.count
         else { throw ValidationError("Name one of these actions: \(Self.forms).") }
-        guard number == nil || kind.endsKeyspace else {
-            throw ValidationError("--number is only for drop and destroy.")
+        guard number == nil || kind.isNumbered else {
+            throw ValidationError("--number does not fit \(kind.name).")
+        }
+        if kind == .prune {
+            guard let keep = TimeSpan(text: action[1]) else {
+                throw ValidationError("Give the time of --keep with its unit, such as 30d.")
+            }
+            return GuardedAction(pruningAfter: keep)
         }
         guard kind == .trim else {
             return GuardedAction(kind, arguments: Array(action.dropFirst())).bound(

@@ -24,26 +24,33 @@ extension KeyspaceCommand {
 
         func validate() throws {
             // A plain number could mean days, and would delete the values after seconds.
-            guard lifetime == "none" || TimeSpan(text: lifetime) != nil else {
+            guard lifetime == "none" || TimeSpan(text: lifetime, atMost: Limits.lifetimeMax) != nil
+            else {
                 throw ValidationError("Give a time with its unit from 1ms to 11574d, or none.")
             }
         }
 
         func run() async throws {
-            let span = TimeSpan(text: lifetime)
-            try await change.carryOut(
-                .safeguard(.setDefaultLifetime(keyspace: name, span)),
-                saying: span.map { "new values of \(name) expire after \($0.text)" }
-                    ?? "\(name) has no default lifetime")
+            let span = TimeSpan(text: lifetime, atMost: Limits.lifetimeMax)
+            try await change.connection.withClient { client in
+                if span != nil {
+                    try await client.requireNoGateway(in: name, "use the leases of etcd")
+                }
+                try await change.carryOut(
+                    .safeguard(.setDefaultLifetime(keyspace: name, span)), client,
+                    saying: span.map { "new values of \(name) expire after \($0.text)" }
+                        ?? "\(name) has no default lifetime")
+            }
         }
     }
 
     struct Hold: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Place a legal hold: stop expiry, deletes, drop and destroy.",
+            abstract: "Place a legal hold: keep all values of a keyspace, and its backups.",
             discussion: """
-                Puts continue, and may replace values. A keyspace can have several holds. The \
-                command needs the role security.
+                Expiry, deletes, drop, destroy and the pruning of backups stop. Puts continue, and \
+                the replaced values stay on disk for `tenon history` and `tenon export --at`. A \
+                keyspace can have several holds. The command needs the role security.
 
                 EXAMPLE
                   tenon keyspace hold accounts case-17
@@ -54,11 +61,15 @@ extension KeyspaceCommand {
         @Argument(help: "The name of the hold: letters, digits, - and _.") var hold: NameArgument
 
         func run() async throws {
-            try await change.carryOut(
-                .safeguard(.hold(keyspace: name, name: "\(hold)")),
-                saying: "\(name) is under the legal hold \(hold)\n"
-                    + "puts can still replace values: a backup without --keep preserves the old ones"
-            )
+            try await change.connection.withClient { client in
+                try await client.requireNoGateway(in: name, "keep a backup without --keep instead")
+                try await change.carryOut(
+                    .safeguard(.hold(keyspace: name, name: "\(hold)")), client,
+                    saying: "\(name) is under the legal hold \(hold)")
+                guard let since = try? await client.safeguards(of: name).heldSince, since != .zero
+                else { return }
+                print("all values since version \(since) stay: see `tenon history`")
+            }
         }
     }
 
@@ -66,7 +77,7 @@ extension KeyspaceCommand {
         static let configuration = CommandConfiguration(
             abstract: "End a legal hold.",
             discussion: """
-                After the last hold, all values whose lifetime has ended are deleted at once. The \
+                After the last hold, replaced and overdue values are deleted at once. The \
                 command needs the role security.
 
                 EXAMPLE
@@ -178,6 +189,7 @@ extension KeyspaceSafeguards {
             ),
             JSON.Member("signatures", .bool(requiresSignatures)),
             JSON.Member("holds", .strings(holds)),
+            JSON.Member("heldSince", heldSince == .zero ? .null : .string("\(heldSince)")),
         ]
     }
 }

@@ -93,7 +93,8 @@ extension ProofCommand {
         static let configuration = CommandConfiguration(
             abstract: "Check a proof, without a cluster.",
             discussion: """
-                The exit code is 1 if the proof fails.
+                The exit code is 1 if the proof fails. For a transaction over tablets, the proof \
+                shows only the signature, and the JSON has provesCommit: false.
 
                 EXAMPLE
                   tenon proof verify proof.json --authorities ca.pem
@@ -140,16 +141,19 @@ extension ProofCommand {
                 JSON.Member("head", .string(found.head.text)),
             ]
             guard !json else {
-                return print(JSON.object([JSON.Member("valid", true)] + facts).text)
+                let effect = JSON.Member("provesCommit", .bool(found.version != nil))
+                return print(JSON.object([JSON.Member("valid", true), effect] + facts).text)
             }
-            print("the proof is valid: \(found.event.principal) has signed this value")
+            let verdict =
+                found.version == nil ? "only the signature is proved" : "the proof is valid"
+            print("\(verdict): \(found.event.principal) has signed this value")
             // As JSON, a value cannot forge a line.
             for fact in facts where fact.value != .null {
                 print("  \(fact.name): \(fact.value.text)")
             }
             if found.version == nil {
                 print(
-                    "it is part of a transaction over tablets: the proof does not show the commit")
+                    "it is part of a transaction over tablets: it may never have been committed")
             }
         }
     }

@@ -52,6 +52,21 @@ extension TenonClient {
         return (directory.safeguards, keyspaces.filter { !$0.id.isSystem })
     }
 
+    /// Refuses a safeguard that would stop a gateway, also one that does not run now.
+    func requireNoGateway(in name: String, _ remedy: String) async throws {
+        guard try await describeAtLeader().keyspace(named: name)?.suitsGateway == true else {
+            return
+        }
+        do throws(TenonError) {
+            guard try await keyspace(name).read(GatewayMark.ownerKey).value != nil else { return }
+        } catch {
+            guard error.kind == .denied else { throw error }
+            // Older nodes show the row only to readers of the keyspace.
+            return Console.note("warning: this client cannot check whether a gateway uses \(name)")
+        }
+        throw InputError("\(name) belongs to a gateway for etcd, which this would stop: \(remedy)")
+    }
+
     /// Returns the safeguards of a keyspace.
     func safeguards(of name: String) async throws -> KeyspaceSafeguards {
         let (all, keyspaces) = try await safeguards()
@@ -59,5 +74,40 @@ extension TenonClient {
             throw InputError("there is no keyspace \(name): see `tenon keyspace safeguards`")
         }
         return all[keyspace.id]
+    }
+}
+
+extension AccessReport {
+    /// Warns if an order leaves too few persons, or if a hold is weaker than it should be.
+    func warnOfSafeguards(after order: AccessOrder, _ client: TenonClient) async {
+        switch order {
+        case .revoke, .revokeCertificates, .grant, .safeguard(.setPersons):
+            var all = rules
+            all.safeguards = (try? await client.describeAtLeader())?.safeguards ?? Safeguards()
+            // Before logic version 5, the cluster keeps no such list.
+            if case .revokeCertificates(let revocation) = order,
+                case .client(let name) = revocation.holder
+            {
+                all.safeguards.revokedPersons.append(name)
+            }
+            if let warning = all.lockoutWarning(at: time) {
+                Console.note("warning: \(warning)")
+            } else if case .safeguard = order, all.safeguards.persons.count == 2 {
+                Console.note("warning: if one of two persons leaves, only the CA can end the rule")
+            }
+        case .safeguard(.hold):
+            let absent = (nodesBehind + nodesSilent).joined(separator: ", ")
+            if !absent.isEmpty {
+                Console.note(
+                    "warning: a recovery from \(absent) alone would lose the hold: see `tenon serve "
+                        + "--assume-hold`")
+            }
+            if let logic = (try? await client.describeAtLeader())?.logic, logic.inForce < .combining
+            {
+                Console.note(
+                    "warning: older nodes drop replaced values: run `tenon upgrade finish`")
+            }
+        default: break
+        }
     }
 }

@@ -58,7 +58,7 @@ extension CertCommand.CA {
 
         func run() async throws {
             try await options.withOffice { office, _ in try await office.rotate() }
-            print("next: run `tenon cert client` for each client, then `tenon cert ca finish`")
+            print("next: run `tenon cert client NAME` for each client, then `tenon cert ca finish`")
         }
     }
 

@@ -145,7 +145,7 @@ extension NodeCommand {
             abstract: "Print the token with which a new node joins.",
             discussion: """
                 The token is valid for 24 hours and one data folder. It contains a private key, so \
-                run `tenon cert renew` when the node has joined.
+                run `tenon cert renew NODE` when the node has joined.
 
                 With --replace, the new node takes the name of a member whose disk is lost, and may \
                 take its address. The old member leaves as soon as the new node joins. This also \

@@ -78,6 +78,7 @@ struct AccessChangeOptions: ParsableArguments {
                     + "follow: repeat the command as another principal with the role security")
             throw Exit.unknown
         }
+        await report.warnOfSafeguards(after: order, client)
         try present(report)
         if let success { print(success) }
     }

@@ -19,17 +19,34 @@ struct Explain: AsyncParsableCommand {
             The exit code is 1 if the keyspace is AT RISK: it would not survive a loss that its \
             policy names.
 
-            EXAMPLE
+            With --topology, the command needs no cluster. It compares the policies that the nodes \
+            in the file could keep, by survival, latency, copies and bandwidth.
+
+            EXAMPLES
               tenon explain accounts --json
+              tenon explain --topology deploy/topologies/two-cities.json --write-rate 5MiB
             """)
 
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Print JSON.")
     var json = false
     @Argument(help: "The name of the keyspace.")
-    var keyspace: String
+    var keyspace: String?
+    @OptionGroup(title: "Without a cluster") var plan: PlanOptions
+
+    func validate() throws {
+        guard (keyspace == nil) != (plan.topology == nil) else {
+            throw ValidationError("Give either the name of a keyspace, or --topology FILE.")
+        }
+    }
 
     func run() async throws {
+        guard let keyspace else {
+            return try await reportingClusterErrors {
+                let comparison = try plan.compare()
+                print(json ? comparison.json.text : comparison.text)
+            }
+        }
         try await connection.withClient(defaultTimeout: .seconds(3)) { client in
             let directory = try await client.describe()
             guard let keyspace = directory.keyspace(named: keyspace) else {

@@ -24,7 +24,8 @@ extension TopologyCommand {
                 "Show for each keyspace whether it survives the loss of a node, datacenter or city.",
             discussion: """
                 The result follows from the current places of the voters (`serve --locality`). \
-                Nodes that do not answer count as lost. Each cell shows the worst tablet and the \
+                Silent nodes, and full or lagging copies, count as lost. \
+                Each cell shows the worst tablet and the \
                 worst loss of that kind.
 
                   by itself            a majority is left: the keyspace keeps serving

@@ -1,11 +1,11 @@
-import TenonCore
+package import TenonCore
 
 /// A page in the text format of Prometheus, version 0.0.4.
 package struct PrometheusText {
     /// The labels of a series, in their order.
-    typealias Labels = KeyValuePairs<String, String>
+    package typealias Labels = KeyValuePairs<String, String>
 
-    enum Kind: String {
+    package enum Kind: String {
         case counter, gauge, histogram
     }
 
@@ -13,6 +13,8 @@ package struct PrometheusText {
     /// The name of the current metric.
     private var name = ""
 
+    /// The starts of the names that other programs have defined. All others get `tenon_`.
+    private static let foreignPrefixes = ["process_", "grpc_", "etcd_"]
     /// The values of the label `le`, which are exact in decimal notation.
     private static let bounds =
         (0..<DurationHistogram.boundCount).map { "\(Double(1 << $0) / 16_384)" } + ["+Inf"]
@@ -20,18 +22,20 @@ package struct PrometheusText {
     package init() {}
 
     /// Begins a metric. All its series must follow before the next metric.
-    mutating func begin(_ kind: Kind, _ name: String, _ help: String) {
-        self.name = name.hasPrefix("process_") ? name : "tenon_" + name
+    package mutating func begin(_ kind: Kind, _ name: String, _ help: String) {
+        self.name = Self.foreignPrefixes.contains { name.hasPrefix($0) } ? name : "tenon_" + name
         bytes += "# HELP \(self.name) \(help)\n# TYPE \(self.name) \(kind.rawValue)\n".utf8
     }
 
     /// Adds a series of the current counter or gauge.
-    mutating func add(_ value: some Numeric & CustomStringConvertible, _ labels: Labels = [:]) {
+    package mutating func add(
+        _ value: some Numeric & CustomStringConvertible, _ labels: Labels = [:]
+    ) {
         line(name, Self.text(of: labels), value.description)
     }
 
     /// Adds a series of the current histogram.
-    mutating func add(_ histogram: DurationHistogram, _ labels: Labels = [:]) {
+    package mutating func add(_ histogram: DurationHistogram, _ labels: Labels = [:]) {
         let text = Self.text(of: labels)
         var count: UInt64 = 0
         for (bucket, bound) in Self.bounds.enumerated() {
@@ -59,7 +63,8 @@ package struct PrometheusText {
     }
 
     /// Adds a histogram with a single series.
-    mutating func histogram(_ name: String, _ help: String, _ histogram: DurationHistogram) {
+    package mutating func histogram(_ name: String, _ help: String, _ histogram: DurationHistogram)
+    {
         begin(.histogram, name, help)
         add(histogram)
     }

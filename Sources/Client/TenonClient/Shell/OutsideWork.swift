@@ -1,8 +1,8 @@
 internal import TenonCore
 
-/// Counts the connections that are being opened. Their event loop must not stop before they end,
-/// because the look-up of a host name answers from another thread.
-final class ConnectionAttempts: Sendable {
+/// Counts work that reaches the event loop from another thread: connection attempts, which look up
+/// host names, and tasks that release the inbox. The event loop must not stop before they end.
+final class OutsideWork: Sendable {
     private struct State {
         var running = 0
         var waiter: CheckedContinuation<Void, Never>?
@@ -10,13 +10,13 @@ final class ConnectionAttempts: Sendable {
 
     private let state = Locked(State())
 
-    /// Counts a new attempt.
+    /// Counts new work.
     func begin() { state.withLock { $0.running += 1 } }
 
-    /// Counts the success or failure of an attempt.
+    /// Counts the success or failure of work.
     func end() { change { $0.running -= 1 } }
 
-    /// Returns when no attempt is running. Only the client's one shutdown calls this method.
+    /// Returns when no work is running. Only the client's one shutdown calls this method.
     func waitForAll() async {
         await withCheckedContinuation { waiter in change { $0.waiter = waiter } }
     }

@@ -1,0 +1,77 @@
+#if PLANTED_FAULTS
+    /// The faults that a drill or a test finds, and not a seed of the simulator.
+    extension PlantedFault {
+        /// Whether only a drill with real processes can detect the fault. The simulator detects
+        /// wrong answers, but not late answers.
+        package var isForDrills: Bool {
+            switch self {
+            case .acknowledgedInMemory, .transferTargetNotTold, .fullLogPassesForWritten,
+                .stalledLeaderStays, .isolatedLeaderServes, .silentLeaderKept,
+                .exposedLayoutAllowed, .leadersStayAway, .gatewayHeadUnchecked, .loadIgnored,
+                .rotationSkipsTables,
+                .deafLeaderStays, .everyTimeoutRaisesTerm, .slowestVoterCounts, .epochFenceOff,
+                .oldAuthorityTrusted, .deadClientAwaited, .newestLogicAtOnce, .backupSkipsPage,
+                .lastAddressForgotten, .logReaderAwaited:
+                true
+            default: false
+            }
+        }
+
+        /// Whether only a dedicated test creates the conditions for the fault. No simulation is
+        /// known to reach them within a few seeds (Docs/Concepts/Simulation.md).
+        package var isForTests: Bool {
+            switch self {
+            case .restartEndsAdoption, .mergeMissesLateLifetimes, .mergeRenewsPastLifetimes,
+                .frozenSourceSearches, .backupKeepsPosition, .mergedTabletCountsAsLost:
+                true
+            case .timersIgnoreDistance, .successionByChance: true
+            case .mergeKeepsForeignKeys, .frozenTabletServes, .thawedByTimeout,
+                .mergeForgetsSessions, .mergeWhileOpen, .mergedTabletSilent, .scanCrossesSeam,
+                .mergeEndsHistory, .sourceRemovedEarly:
+                true
+            case .batchSkipsRules, .batchSharesOutcome: true
+            case .sideRequestsUnbounded, .sessionsUnshared, .locksUnshared, .refusedPartAwaited,
+                .memoryExcessIgnored, .fullDiskRefusesTransactions, .comparisonLosesHistory:
+                true
+            case .admissionOff, .principalsShareQueue, .weightIgnored, .rateUndivided,
+                .remoteSizesIgnored, .snapshotsUnpaced:
+                true
+            case .passedEntriesRepeated, .relayTakesFullLink, .writesIgnoreLines: true
+            case .votersBeforeSurvival, .drainedMajorityStays, .residencyIgnored: true
+            case .loadIgnoresPolicy: true
+            case .deadNodeKeepsVoters, .repairLowersSurvival, .repairIgnoresDanger: true
+            case .repairCopiesLostCity, .repairIgnoresMaintenance, .placementIgnoresSpace: true
+            case .crashLoopLeads, .removalTrustsRecords: true
+            case .loadSplitsUnasked, .loadSplitsStay, .closedKeyspaceServes, .dropLeavesMajority:
+                true
+            case .approvalFitsNamesake, .agentApprovedByOne: true
+            case .heldHistoryEnds, .gatewayUnrecognised, .coverIgnored, .anybodyBreaksGlass: true
+            case .lostRulesGuessed: true
+            case .scanRestartsTablet, .oldReadersIgnored: true
+            case .timeNeedsMostClocks, .timeWaitsForClocks, .oneNodeMovesTime: true
+            case .copyRemovedEarly, .foundersNotSaved: true
+            case .liftEndsEarly, .liftRepeated, .unseenVoterIgnored: true
+            case .watchWaitsBeyondRetention: true
+            case .freeSpaceTrusted: true
+            case .snapshotStartsAgain, .snapshotSkipsLostChunks, .assignedReplicasIgnored: true
+            case .newLifeUnasked, .outdatedFolderRuns, .bootsForgotten, .refusalNotSaved,
+                .rivalConcealed, .joinedMemberIgnored, .newestHeaderOverwritten:
+                true
+            case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
+                true
+            case .mergeKeepsOwnOutcome: true
+            case .waitingAmountsNotFlushed, .readInsidePool, .lostVoteCountsAsNo: true
+            case .recoveryKeyUnguarded, .laterKeysNotWrapped, .pruningIgnoresExports: true
+            case .exportCountsAtOnce, .wrappedKeysOutliveDestruction: true
+            case .witnessEntriesCut, .savedDirectoryIgnored, .unrecordedSplitIgnored: true
+            case .closedReplicaLosesKeys, .masterKeyUnchecked, .rewrapCheckedByOldKey: true
+            case .keylessNodeRuns, .noncesUnmasked: true
+            case .keyUsedBeforeSaved, .keyDeletedInUse, .destructionKeepsLogKey,
+                .backupKeyOnOneNode:
+                true
+            case .repeatedAppendRefused, .resetBeforeRecord, .identityMigratedFirst: true
+            default: false
+            }
+        }
+    }
+#endif

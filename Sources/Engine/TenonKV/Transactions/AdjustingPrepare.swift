@@ -1,0 +1,59 @@
+package import TenonCore
+
+/// A prepare whose steps only adjust numbers, like each part of a transfer (Rule S14).
+///
+/// Its shares stand for all its steps, so it needs neither an `Operation` nor a plan. The type is
+/// only a shortcut: for every other prepare, the caller decodes a `Prepare`.
+package struct AdjustingPrepare {
+    package let header: TransactionHeader
+    let shares: [Share]
+    /// The encoded places of the steps.
+    private let places: Bytes
+
+    package var locks: LockRequest { LockRequest(adjusting: shares) }
+
+    /// The results of the steps if all of them succeed.
+    var results: [Vote.Result] {
+        var reader = ByteReader(places)
+        var results: [Vote.Result] = []
+        while !reader.isAtEnd, let place = try? reader.uint16() {
+            results.append(Vote.Result(place: place, result: .written))
+        }
+        return results
+    }
+
+    /// Returns the facts for the proposal; nil without a step, or with a key outside `bounds`.
+    func check(_ command: CommandHeader, in bounds: KeyInterval) -> CheckedCommand? {
+        guard !shares.isEmpty, shares.allSatisfy({ bounds.contains($0.key) }) else { return nil }
+        return CheckedCommand(
+            session: command.session, keysRead: shares.map { KeyRead($0.key, for: .answer) },
+            participants: header.participants, logicVersion: .aging)
+    }
+
+    /// Decodes the unread bytes of `body`. Returns nil for any other command, and for damage.
+    package static func read(_ body: ByteReader, after header: CommandHeader) -> Self? {
+        guard header.kind == .prepare, let session = header.session else { return nil }
+        var reader = body
+        return try? read(from: &reader, session)
+    }
+
+    private static func read(from reader: inout ByteReader, _ session: Session)
+        throws(DecodingError) -> Self?
+    {
+        let age = try reader.identifier(Timestamp.self)
+        let participants = try [Participant](from: &reader)
+        // This number counts the conditions, or announces scanned ranges.
+        guard try reader.uint32() == 0 else { return nil }
+        let count = try reader.count("steps", itemBytes: 5, atMost: Limits.transactionOperationsMax)
+        var shares: [Share] = []
+        for _ in 0..<count {
+            guard try reader.uint8() == CommandKind.adjust.rawValue else { return nil }
+            shares.append(.of(try Addition(from: &reader, mayExpire: false)))
+        }
+        guard try reader.uint32() == 0, reader.remaining == 2 * count else { return nil }
+        Share.join(&shares)
+        return AdjustingPrepare(
+            header: TransactionHeader(session, age: age, participants: participants),
+            shares: shares, places: reader.rest())
+    }
+}

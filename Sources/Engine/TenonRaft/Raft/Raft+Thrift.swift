@@ -1,0 +1,74 @@
+internal import TenonCore
+
+/// Thrifty replication: a busy leader sends at once only to the followers of its last quorum.
+///
+/// The other followers are *spare*. They get the entries of ``Configuration/spareDelay`` in one
+/// append, and write them with one sync. If a member of the quorum is slow, a spare follower answers
+/// first and takes its place. No rule for quorums changes: the delay acts like a slower network.
+extension Raft {
+    /// The payload from which an entry is worth a message and a sync of its own.
+    private static let bulkBytes = 32 << 10
+
+    /// Whether the group consists of near voters with data, and nothing about it changes.
+    ///
+    /// A witness would win each race, and leave the leader with the only current data.
+    private var allowsThrift: Bool {
+        roundTrips.isEmpty && leadership.transfer == nil && history.isPlain
+    }
+
+    // MARK: Entries
+
+    mutating func countForThrift(_ kind: EntryKind, bytes: Int) {
+        leadership.entryThrift.count(now: clock, delay: configuration.spareDelay)
+        if kind != .commands || bytes >= Raft.bulkBytes { leadership.entryThrift.endStreak() }
+    }
+
+    /// Begins or continues a pause of the spare followers. Returns false if they get entries now.
+    mutating func pauseSpareFollowers() -> Bool {
+        let last = log.lastIndex
+        guard leadership.entryThrift.isDense, allowsThrift,
+            leadership.progress.contains(where: { $0.canWait && $0.next <= last })
+        else { return false }
+        return leadership.entryThrift.pause(now: clock, delay: configuration.spareDelay)
+    }
+
+    /// Whether the follower has every entry on disk or in flight, except those of a pause.
+    func isSupplied(_ progress: Progress) -> Bool {
+        progress.state == .replicate && progress.next > log.lastIndex
+            || progress.canWait && leadership.entryThrift.pauseEnd != nil
+    }
+
+    /// Notes which followers the last commit did not need.
+    mutating func noteSpareFollowers() {
+        for position in leadership.progress.indices {
+            leadership.progress[position].isSpare = leadership.progress[position].match < commit
+        }
+    }
+
+    /// Ends the pause, because a follower needs the newest entries for a read.
+    mutating func supplySpareFollowers() {
+        leadership.entryThrift.endStreak()
+        if leadership.entryThrift.pauseEnd != nil { output.isReplicationDue = true }
+    }
+
+    // MARK: Reads
+
+    /// Starts the heartbeat round that confirms the gathered reads.
+    mutating func startReadRound() {
+        let delay = configuration.spareDelay
+        leadership.readThrift.count(now: clock, delay: delay)
+        let isThrifty =
+            leadership.readThrift.pause(now: clock, delay: delay) && allowsThrift && !usesLeases
+        broadcastHeartbeat(omittingSpare: isThrifty)
+        // If this round finds no quorum, a round with all followers comes soon.
+        if isThrifty { leadership.heartbeatDeadline = clock + delay }
+    }
+
+    /// Notes which followers the confirmation of a round did not need.
+    mutating func noteSpareFollowers(ofRound round: UInt64) {
+        for position in leadership.progress.indices {
+            leadership.progress[position].isSpareForReads =
+                leadership.progress[position].answeredRound < round
+        }
+    }
+}

@@ -1,0 +1,41 @@
+package import TenonCore
+
+/// The answers to those requests of a ``RequestBatch`` that have succeeded together.
+///
+/// Layout: kind 1 · tablet 8 · version 8 · for each answer: id 8 · value, only for a get.
+/// All gets were read at the version. The puts were written at consecutive versions from it on.
+package struct AnswerBatch: Sendable {
+    private let kind: RequestBatch.Kind
+    private var point: ReadPoint
+    private var reader: ByteReader
+
+    /// Returns a writer with the fields before the answers, and space for `capacity` more bytes.
+    package static func begin(
+        _ kind: RequestBatch.Kind, of tablet: TabletID, at version: Timestamp, capacity: Int
+    ) -> ByteWriter {
+        var writer = ByteWriter(capacity: 17 + capacity)
+        writer.uint8(kind.rawValue)
+        writer.identifier(tablet)
+        writer.identifier(version)
+        return writer
+    }
+
+    package init(from body: Bytes) throws(DecodingError) {
+        var reader = ByteReader(body)
+        kind = try reader.choice("batch")
+        let tablet = try reader.identifier(TabletID.self)
+        point = ReadPoint(tablet: tablet, version: try reader.identifier(Timestamp.self))
+        self.reader = reader
+    }
+
+    /// Whether all answers are read.
+    package var isAtEnd: Bool { reader.isAtEnd }
+
+    /// Reads the next answer.
+    package mutating func next() throws(DecodingError) -> (id: RequestID, answer: Answer) {
+        let id = try reader.identifier(RequestID.self)
+        if kind == .gets { return (id, .value(try StoredValue?.decode(from: &reader), at: point)) }
+        defer { point.version = Timestamp(point.version.rawValue &+ 1) }
+        return (id, .outcome(.written(version: point.version), at: point))
+    }
+}

@@ -1,0 +1,125 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonOperations
+import TenonTerminal
+import TenonText
+import TenonWire
+
+/// `tenon repair`: shows and sets how the cluster replaces lost copies.
+struct RepairCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "repair",
+        abstract: "Show, set or pause the replacement of copies on dead or full nodes.",
+        discussion: """
+            After five minutes of silence, other nodes get a node's copies, within each policy. \
+            Drained nodes, and the nodes of a silent city, keep their copies.
+
+            EXAMPLES
+              tenon repair status
+              tenon repair on --after 15m
+              tenon repair pause --for 4h  # before maintenance
+            """,
+        subcommands: [Show.self, On.self, Off.self, Pause.self, Resume.self])
+
+    /// The options and the work that all subcommands share.
+    struct Options: ParsableArguments {
+        @OptionGroup var connection: ConnectionOptions
+        @Flag(help: "Print JSON.")
+        var json = false
+
+        /// Sends `order`, and prints the state afterwards.
+        func run(_ order: RepairOrder?) async throws {
+            try await connection.withClient { client in
+                var directory = try await client.describe()
+                if let order {
+                    let version = try await client.direct(.repair(order))
+                    try await WaitOptions.short.wait("the change is not visible", client) { _ in
+                        directory = try await client.describeAtLeader()
+                        return directory.version >= version ? nil : "the leader still reads it"
+                    }
+                } else {
+                    // This fails without a duty. Such a client would see only the defaults.
+                    _ = try await StatusReport(asking: client)
+                }
+                let report = RepairReport(directory)
+                let lines = [report.settings] + (order == nil ? report.progress : [])
+                print(json ? report.json.text : lines.joined(separator: "\n"))
+            }
+        }
+    }
+
+    struct Show: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            commandName: "status", abstract: "Show the settings, and the progress for each node.",
+            discussion: "EXAMPLE\n  tenon repair status --json")
+
+        @OptionGroup var options: Options
+
+        func run() async throws { try await options.run(nil) }
+    }
+
+    struct On: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Turn repair on, and set its delay.",
+            discussion: "EXAMPLE\n  tenon repair on --after 15m")
+
+        @OptionGroup var options: Options
+        @Option(
+            help: ArgumentHelp(
+                "The silence after which a node counts as dead (default: 5m).", valueName: "time"))
+        var after: TimeOption?
+
+        private var delay: TimeSpan { after?.span ?? RepairRecord().delay }
+
+        func validate() throws {
+            guard RepairRecord.delays.contains(delay) else {
+                throw ValidationError("--after: give a time from 1s to 30d.")
+            }
+        }
+
+        func run() async throws { try await options.run(.delay(delay)) }
+    }
+
+    struct Off: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Begin no repair until `tenon repair on`.",
+            discussion: "EXAMPLE\n  tenon repair off")
+
+        @OptionGroup var options: Options
+
+        func run() async throws { try await options.run(.delay(.zero)) }
+    }
+
+    struct Pause: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Announce maintenance: begin no repair for some time.",
+            discussion: """
+                Running copies continue. Restarts in this time do not count as crashes.
+
+                EXAMPLE
+                  tenon repair pause --for 4h
+                """)
+
+        @OptionGroup var options: Options
+        @Option(
+            name: .customLong("for"),
+            help: ArgumentHelp("The length of the pause, at most 7d.", valueName: "time"))
+        var length: TimeOption
+
+        func validate() throws {
+            guard length.span > .zero else { throw ValidationError("--for: give a time above 0.") }
+        }
+
+        func run() async throws { try await options.run(.pause(length.span)) }
+    }
+
+    struct Resume: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "End a pause early.", discussion: "EXAMPLE\n  tenon repair resume")
+
+        @OptionGroup var options: Options
+
+        func run() async throws { try await options.run(.pause(.zero)) }
+    }
+}

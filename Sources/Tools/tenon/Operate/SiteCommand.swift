@@ -1,0 +1,134 @@
+import ArgumentParser
+import TenonClient
+import TenonCore
+import TenonOperations
+import TenonTerminal
+import TenonText
+import TenonWire
+
+/// `tenon site`: drains and removes all nodes of a city or a datacenter together.
+struct SiteCommand: AsyncParsableCommand {
+    static let configuration = CommandConfiguration(
+        commandName: "site", abstract: "Drain, undrain and remove a city or a datacenter.",
+        discussion: """
+            EXAMPLES
+              tenon site drain shanghai --voters  # before the city is switched off
+              tenon site undrain shanghai
+              tenon site remove shanghai/sh2 --dry-run
+            """,
+        subcommands: [Drain.self, Undrain.self, Remove.self])
+
+    struct Drain: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Move leadership off a site, and with --voters also the majorities.",
+            discussion: """
+                The exit code is 1 if the site still leads a tablet. With --voters, it is 1 if a \
+                keyspace takes no writes without the site, for example because of --ack city. \
+                The site then stays drained, and the output names the next step.
+
+                EXAMPLE
+                  tenon site drain shanghai --voters --dry-run
+                """)
+
+        @OptionGroup var options: SiteOptions
+        @Flag(help: "Also move voters, until the site can be switched off. This copies data.")
+        var voters = false
+
+        func run() async throws { try await options.run(voters ? .drainVoters : .drain) }
+    }
+
+    struct Undrain: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Let a drained site serve again, or stop its unfinished removal.",
+            discussion: """
+                The command returns when the site's nodes answer, and the voters and leaders are \
+                where the policies want them.
+
+                EXAMPLE
+                  tenon site undrain shanghai
+                """)
+
+        @OptionGroup var options: SiteOptions
+
+        func run() async throws { try await options.run(.undrain) }
+    }
+
+    struct Remove: AsyncParsableCommand {
+        static let configuration = CommandConfiguration(
+            abstract: "Move a site's replicas to other nodes, then remove its nodes.",
+            discussion: """
+                The site may run, or be lost for good. If the other nodes cannot keep the copies \
+                and the policy of each keyspace, nothing changes.
+
+                EXAMPLE
+                  tenon site remove shanghai/sh2 --dry-run
+                """)
+
+        @OptionGroup var options: SiteOptions
+
+        func run() async throws { try await options.run(.remove) }
+    }
+}
+
+/// The options and the course that all commands for a site share.
+struct SiteOptions: ParsableArguments {
+    @OptionGroup var connection: ConnectionOptions
+    @OptionGroup var wait: WaitOptions
+    @Flag(help: "Print the effect, and change nothing.")
+    var dryRun = false
+    @Flag(help: "Print JSON.")
+    var json = false
+    @Argument(help: "A city, or a datacenter such as shanghai/sh1.")
+    var place: String
+
+    /// Gives or rehearses the order, and reports its effect.
+    func run(_ action: SiteOrder.Action) async throws {
+        let order = SiteOrder(action, place)
+        try await connection.withClient { client in
+            var report = try await rehearse(order, client)
+            if !json { print(report.planText) }
+            guard !dryRun else { return try finish(report, with: "nothing has changed") }
+            let version = try await client.direct(.site(order))
+            do {
+                try await wait.wait("\(action.verb) \(place) is not finished", client) { _ in
+                    guard let status = try? await StatusReport(asking: client),
+                        let directory = try? await client.describeAtLeader(),
+                        directory.version >= version
+                    else { return "the directory's leader does not answer" }
+                    let answers = status.nodes.compactMap(\.status)
+                    report = SiteReport(
+                        order, in: directory.led(as: answers), down: status.lost,
+                        missing: MissingReplicas(directory, answers))
+                    return report.pending
+                }
+            } catch {
+                if json { print(report.json(isDryRun: false).text) }
+                throw error
+            }
+            try finish(report, with: wait.noWait ? "repeat the command to wait" : report.effectText)
+        }
+    }
+
+    private func rehearse(_ order: SiteOrder, _ client: TenonClient) async throws -> SiteReport {
+        let directory = try await client.describeAtLeader()
+        guard !directory.isClipped else {
+            throw TenonError(
+                .denied, .notApplied, "sites need the role operator: see `tenon access grant`")
+        }
+        let status = try await StatusReport(asking: client)
+        do throws(Refusal) {
+            return try SiteReport(
+                rehearsing: order, in: directory.led(as: status.nodes.map(\.status)),
+                down: status.lost)
+        } catch {
+            throw TenonError(.invalid, .notApplied, error.message)
+        }
+    }
+
+    private func finish(_ report: SiteReport, with success: String) throws {
+        let isReady = report.obstacles.isEmpty
+        let lines = report.findingLines + (isReady || dryRun ? [success] : [])
+        print(json ? report.json(isDryRun: dryRun).text : lines.joined(separator: "\n"))
+        guard isReady else { throw Exit.negative }
+    }
+}

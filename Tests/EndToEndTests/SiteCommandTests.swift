@@ -1,0 +1,50 @@
+import Foundation
+import Testing
+
+@Suite("Sites with real nodes", .serialized, .clusterSlot, .hangLimit, .enabled(if: Binary.isThere))
+struct SiteCommandTests {
+    private let topology = URL(filePath: #filePath)
+        .deletingLastPathComponent().deletingLastPathComponent().deletingLastPathComponent()
+        .appending(path: "deploy/topologies/1x3.json").path
+
+    private func withCities(_ body: (TestCluster) async throws -> Void) async throws {
+        try await TestCluster.with(topology: topology) { cluster in
+            let isKnown = try await Eventually.holds {
+                try await cluster.succeed("node", "list").ranges(of: "city=").count == 3
+            }
+            try #require(isKnown)
+            try await body(cluster)
+        }
+    }
+
+    @Test func `a plan needs no cluster`() async throws {
+        let plan = try await Binary.run(["explain", "--topology", topology, "--json"])
+        #expect(plan.exitCode == 0 && plan.output.contains(#""directorySurvives":"city""#))
+    }
+
+    @Test func `a keyspace stays in its city through a drain and a restore`() async throws {
+        let backup = NSTemporaryDirectory() + "tenon-backup-\(UUID().uuidString)"
+        defer { try? FileManager.default.removeItem(atPath: backup) }
+        try await withCities { old in
+            try await old.succeed(
+                "keyspace", "alter", "default", "--replicas", "1", "--only-in", "beijing")
+            let dry = try await old.tenon("site", "drain", "beijing", "--voters", "--dry-run")
+            #expect(dry.exitCode == 1 && dry.output.contains("because of --only-in"), "\(dry)")
+            #expect(try await !old.succeed("node", "list").contains("draining"))
+            let drained = try await old.succeed("site", "drain", "shanghai", "--voters", "--json")
+            #expect(drained.contains(#""done":true"#))
+            try await old.succeed("site", "undrain", "shanghai")
+            try await old.succeed("put", "a", "1")
+            try await old.succeed("backup", "run", "--to", backup, "--once")
+        }
+        try await withCities { new in
+            #expect(
+                try await new.failure("restore", "--from", backup, "--without-policies").contains(
+                    "--only-in"))
+            try await new.succeed("restore", "--from", backup)
+            let explained = try await new.succeed("explain", "default")
+            #expect(explained.contains("--only-in beijing") && !explained.contains("shanghai"))
+            #expect(try await new.succeed("get", "a") == "1\n")
+        }
+    }
+}

@@ -1,0 +1,208 @@
+import TenonCore
+import TenonDispatch
+import TenonLog
+import TenonStore
+import TenonWire
+import Testing
+
+@testable import TenonNode
+@testable import TenonSimulator
+
+/// Calls that a client starts together have the results of single calls (Rule Q8).
+@Suite struct BatchRuleTests {
+    /// A client with many calls under way.
+    private final class Client {
+        let cluster: SimulatedCluster
+        let loop: SimulatedClientLoop
+        private(set) var ends: [CallEnd?] = []
+
+        init(_ cluster: SimulatedCluster, as credential: Credential = .insecure) {
+            self.cluster = cluster
+            loop = SimulatedClientLoop(cluster, isEager: false, hasBalancer: false, seed: 2)
+            loop.credential = credential
+            run(["!"])
+        }
+
+        /// Starts a put of `value` for each key, or a get.
+        func start(_ keys: [Bytes], putting value: ((Bytes) -> Bytes)? = nil) {
+            let calls = keys.map { key in
+                let put = value.map { Operation.put(key: key, value: $0(key), condition: .none) }
+                return Call(
+                    work: put.map { .write($0) } ?? .ask(.get(key: key, at: nil)),
+                    route: .key(keyspace: "default", key), deadline: cluster.now + .seconds(20))
+            }
+            ends = calls.map { _ in nil }
+            loop.submit(together: calls) { [weak self] in self?.ends[$0] = $1 }
+        }
+
+        /// Returns the value of each get, and the version of each put; nil for a failed call.
+        func finish() -> [StoredValue?] {
+            #expect(cluster.run(within: .seconds(21)) { self.loop.callID == nil })
+            return ends.map {
+                switch $0 {
+                case .success(.value(let value, _))?: value
+                case .success(.outcome(.written(let version), _))?:
+                    StoredValue(bytes: "", version: version)
+                default: nil
+                }
+            }
+        }
+
+        @discardableResult
+        func run(_ keys: [Bytes], putting value: ((Bytes) -> Bytes)? = nil) -> [StoredValue?] {
+            start(keys, putting: value)
+            return finish()
+        }
+    }
+
+    /// The keys alternate between two tablets.
+    private let keys = (0..<140).map { Bytes(($0 % 2 == 0 ? "!" : "~") + "\($0)") }
+
+    private func formed(_ adjust: (inout ClusterOptions) -> Void = { _ in }) throws
+        -> SimulatedCluster
+    {
+        var options = ClusterOptions(seed: 1)
+        (options.nodeCount, options.tabletCount, options.log) = (1, 2, LogConfiguration())
+        adjust(&options)
+        let cluster = SimulatedCluster(options)
+        for host in cluster.hosts { host.adjust = { $0.workerThreshold = 0 } }
+        try #require(cluster.form() && cluster.put("!", "v") != nil && cluster.put("~", "v") != nil)
+        return cluster
+    }
+
+    private func expectNothingWaits(in cluster: SimulatedCluster) {
+        for node in cluster.hosts.compactMap(\.node) {
+            var metrics = NodeMetrics()
+            node.admission.report(to: &metrics)
+            #expect(metrics.admissionRunning == 0)
+            #expect(node.clients.memory.requestCount == 0 && node.clients.memory.requestBytes == 0)
+        }
+    }
+
+    @Test(arguments: [1, 2])
+    func `each key has its own version, value and count`(threads: Int) throws {
+        let cluster = try formed { $0.threads = threads }
+        let (client, meter) = (Client(cluster), try #require(cluster.host(1).node).monitor.requests)
+        let before = meter.operations
+        let written = client.run(keys) { $0 }
+        let read = client.run(keys + ["!absent"])
+        #expect(read.map { $0?.bytes } == keys + [nil])
+        #expect(read.dropLast().map { $0?.version } == written.map { $0?.version })
+        #expect(client.loop.batchedAnswers == 281 && meter.operations == before + 281)
+        expectNothingWaits(in: cluster)
+    }
+
+    @Test(arguments: [(1, false), (2, false), (1, true), (2, true)])
+    func `gets leave a batch for the disk, and behind a large answer`(threads: Int, isCold: Bool)
+        throws
+    {
+        let cluster = try formed {
+            $0.threads = threads
+            ($0.store.memtableBytesMax, $0.blockCacheBytes) = (isCold ? 32 << 10 : 1 << 20, 4 << 10)
+        }
+        let client = Client(cluster)
+        let value = { (key: Bytes) in Bytes(key.array + [UInt8](repeating: 7, count: 1_500)) }
+        client.run(keys, putting: value)
+        cluster.run(for: .milliseconds(500))
+        client.run(Array(keys[4..<8]), putting: value)
+        let before = client.loop.batchedAnswers
+        #expect(client.run(keys).map { $0?.bytes } == keys.map(value))
+        #expect((4..<keys.count).contains(client.loop.batchedAnswers - before))
+        expectNothingWaits(in: cluster)
+    }
+
+    @Test func `a write that travels alone passes no batched put`() throws {
+        let versions = Client(try formed()).run(["!1", "!2", "!long", "!3", "!4"]) {
+            $0 == "!long" ? Bytes([UInt8](repeating: 7, count: 3_000)) : $0
+        }.compactMap { $0?.version }
+        #expect(versions.count == 5 && versions == versions.sorted())
+    }
+
+    @Test func `a get of a locked key waits alone`() throws {
+        let cluster = try formed()
+        let client = Client(cluster)
+        let prepare = Prepare(
+            age: Timestamp(1),
+            participants: [2, 3].map { Participant(tablet: TabletID($0), generation: .first) },
+            part: Transaction(conditions: [], then: [.delete(key: "!", condition: .none)]),
+            places: [0])
+        let locker = cluster.makeClient()
+        try #require(cluster.call(locker.write(.step(.prepare(prepare))), as: locker).isAnswered)
+        client.start(["!1", "!", "!2"])
+        cluster.run(for: .milliseconds(20))
+        #expect(client.ends.map { $0 != nil } == [true, false, true])
+        #expect(client.finish()[1]?.bytes == "v")
+        expectNothingWaits(in: cluster)
+    }
+
+    @Test func `a rate counts each key`() throws {
+        let cluster = try formed()
+        var settings = KeyspaceSettings()
+        settings.options[number: .rateMax] = 100
+        try #require(cluster.direct(.alterKeyspace(name: "default", settings)) == nil)
+        cluster.run(for: .milliseconds(600))
+        let (client, start) = (Client(cluster), cluster.now)
+        #expect(!client.run(keys) { $0 }.contains(nil))
+        #expect(cluster.now.since(start) > .milliseconds(300))
+    }
+
+    @Test func `a leader that steps down refuses each call, and the client repeats it`() throws {
+        let cluster = try formed { ($0.nodeCount, $0.tabletCount) = (3, 1) }
+        let (client, leader) = (Client(cluster), try #require(cluster.leader()))
+        for host in cluster.hosts {
+            cluster.cuts.insert(Way(from: host.id, to: cluster.host(leader).id))
+        }
+        let written = client.run(keys) { $0 }.compactMap { $0?.version }
+        #expect(written.count == keys.count && client.run(keys).map { $0?.version } == written)
+        expectNothingWaits(in: cluster)
+    }
+
+    /// Returns whether rights, and whether the audit log, treat each key alone.
+    private func rulesHold() throws -> [Bool] {
+        let cluster = try SimulatedCluster.secured(nodes: 1)
+        let credential = try cluster.principal("teller", may: .read, .write, under: "!").credential
+        let client = Client(cluster, as: credential)
+        #expect(cluster.put("~", "secret") != nil)
+        client.run(["!1", "!2"]) { $0 }
+        #expect(client.loop.batchedAnswers == 2)
+        let ends = client.run(["!1", "~", "!2"]) + client.run(["!1", "~"]) { $0 }
+        try cluster.change(.setAudit(keyspace: "default", .all))
+        cluster.recordEvents()
+        client.run(["!3", "!4"]) { $0 }
+        client.run(["!5", "!6"])
+        let recorded = cluster.recordEvents().flatMap(\.keys).sorted()
+        return [
+            ends.map { $0 != nil } == [true, false, true, true, false],
+            recorded == ["!3", "!4", "!5", "!6"],
+        ]
+    }
+
+    /// Returns whether puts whose answers were lost report the versions of their only run.
+    private func repetitionsKeepVersions() throws -> Bool {
+        let cluster = try formed()
+        let client = Client(cluster)
+        for connection in cluster.connections { connection.setReading(false) }
+        client.start(keys) { $0 }
+        cluster.run(for: .milliseconds(100))
+        let first = Client(cluster).run(keys).compactMap { $0?.version }
+        for connection in cluster.connections { connection.reset() }
+        return first.count == keys.count && client.finish().map { $0?.version } == first
+    }
+
+    @Test func `rights, audit events and sessions belong to each key`() throws {
+        #expect(try rulesHold() == [true, true])
+        #expect(try repetitionsKeepVersions())
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `these scenarios find the planted faults`() async {
+            await #expect(processExitsWith: .success) {
+                unsafe plantedFault = .batchSkipsRules
+                let rules = try BatchRuleTests().rulesHold()
+                unsafe plantedFault = .batchSharesOutcome
+                let versions = try BatchRuleTests().repetitionsKeepVersions()
+                precondition(rules == [false, false] && !versions, "\(rules), \(versions)")
+            }
+        }
+    #endif
+}
