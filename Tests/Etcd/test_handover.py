@@ -43,7 +43,7 @@ class Handover(ClusterTest):
             self.compare(seed, 3 if seed == 1 else 9)
 
     def test_a_rolling_restart_fails_no_put_and_no_quiet_waiter(self) -> None:
-        first, second = (Gateway(self, "--plaintext", "--history", "1s").ready() for _ in range(2))
+        first, second = (Gateway(self, "--plaintext", "--history", "10s").ready() for _ in range(2))
         lock = "etcdctl", "--endpoints", f"{first.url},{second.url}", "lock", "door"
         holder = Process(self, *lock)
         eventually("the lock is held", holder.output)

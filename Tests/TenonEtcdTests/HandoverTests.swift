@@ -87,6 +87,25 @@ struct HandoverTests {
         #expect(stream.watched.map(\.compactRevision) == [0])
     }
 
+    @Test(arguments: [false, true])
+    func `a quiet watch whose stream breaks has the time of the history to return`(isLate: Bool)
+        async throws
+    {
+        let gateway = try await MemoryGateway(history: .seconds(4))
+        let stream = try await gateway.call(watch("quiet", from: 2))
+        for _ in 0..<8 {
+            try await gateway.call(.set("other"))
+            try await gateway.pass(seconds: 1)
+        }
+        stream.hasLeft.withLock { $0 = true }
+        try await gateway.pass(seconds: 1)
+        for key in ["quiet", "other"] { try await gateway.call(.set(key)) }
+        try await gateway.pass(seconds: isLate ? 6 : 2)
+        let resumed = try await gateway.call(watch("quiet", from: 2))
+        #expect(try await gateway.events(of: resumed).map(\.kv.modRevision) == (isLate ? [] : [10]))
+        #expect(resumed.watched.last?.compactRevision == (isLate ? 11 : 0))
+    }
+
     @Test func `a planned stop answers all accepted calls, and reports progress`() async throws {
         let gateway = try await MemoryGateway()
         let asking = try await gateway.call(watch("a", from: 0, progress: true))

@@ -93,8 +93,9 @@ final class MemoryRows: RowStore {
 final class RecordingCaller: EtcdCaller {
     let answers = Locked<[Result<any Message, EtcdError>]>([])
     let lags = Locked(false)
+    let hasLeft = Locked(false)
 
-    var isGone: Bool { false }
+    var isGone: Bool { hasLeft.withLock { $0 } }
     var isCongested: Bool { lags.withLock { $0 } }
     var count: Int { answers.withLock { $0.count } }
 

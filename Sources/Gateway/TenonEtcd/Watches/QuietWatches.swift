@@ -1,7 +1,45 @@
 import TenonCore
 import TenonWire
 
-/// Bookmarks: the proof that open watches had no event in the revisions that `--history` has dropped.
+/// Revisions in which a watch has had no event.
+struct Silence {
+    let filter: EventFilter
+    let start: Int64
+    /// The first revision about which nothing is known.
+    let end: Int64
+
+    /// An estimate of the memory.
+    fileprivate var footprint: Int { 256 + filter.span.byteCount }
+}
+
+/// The silences of watches whose streams have broken.
+///
+/// They keep their bookmarks until a compaction passes the break. So a quiet watch has as much time
+/// to return as a busy one.
+struct AbsentWatches {
+    /// The memory beyond which the older half is forgotten.
+    private static let bytesMax = 16 << 20
+
+    private var silences: [Silence] = []
+    private var bytes = 0
+
+    var newestFirst: [Silence] { silences.reversed() }
+
+    mutating func add(_ silence: Silence) {
+        guard silence.start < silence.end else { return }
+        silences.append(silence)
+        bytes += silence.footprint
+        if bytes > Self.bytesMax { keep(silences.suffix(silences.count / 2)) }
+    }
+
+    mutating func forget(before revision: Int64) { keep(silences.filter { $0.end >= revision }) }
+
+    private mutating func keep(_ kept: [Silence]) {
+        (silences, bytes) = (kept, kept.reduce(0) { $0 + $1.footprint })
+    }
+}
+
+/// Bookmarks: the proof that watches had no event in the revisions that `--history` has dropped.
 ///
 /// A client resumes a watch after its last event, however old that is. With this row, every later
 /// gateway can continue such a watch. Any other compaction makes the row invalid.
@@ -16,14 +54,15 @@ struct QuietWatches: Hashable {
 
     init() {}
 
-    /// Takes watches that have got all their events before the revision `end`.
-    init(_ watchers: some Sequence<Watcher>, before end: Int64) {
+    /// Takes the silences that reach the revision `end`, the most important first.
+    init(_ silences: [Silence], before end: Int64) {
         self.end = end
         var bytes = 0
-        for watcher in watchers where watcher.quietFrom < end && bytes < Self.bytesMax {
-            let name = Self.name(of: watcher.filter)
+        for silence in silences
+        where silence.start < end && end <= silence.end && bytes < Self.bytesMax {
+            let name = Self.name(of: silence.filter)
             if starts[name] == nil { bytes += name.count + 12 }
-            starts[name] = min(starts[name] ?? end, watcher.quietFrom)
+            starts[name] = min(starts[name] ?? end, silence.start)
         }
     }
 

@@ -33,6 +33,7 @@ final class WatchHub {
     private var tail: LogTail
     private var reader = CatchUpReader()
     private var quiet: QuietWatches
+    private var absent = AbsentWatches()
     private var bytes = 0
     private(set) var count = 0
 
@@ -138,10 +139,16 @@ final class WatchHub {
     /// Stages the bookmarks for a compaction by age, which the same commit contains.
     func stageQuiet() {
         let (first, wasEmpty) = (store.head.firstWatchable, quiet.isEmpty)
-        let watchers = streams.values.flatMap(\.watchers.values)
-        quiet = QuietWatches(
-            watchers.filter { !behind.contains($0) || $0.next >= first }, before: first)
+        let open = streams.values.flatMap(\.watchers.values).map(silence)
+        absent.forget(before: first)
+        quiet = QuietWatches(open + absent.newestFirst, before: first)
         if !quiet.isEmpty || !wasEmpty { store.view.stage(RowKey.quiet.prefix, quiet.encoded()) }
+    }
+
+    private func silence(of watcher: Watcher) -> Silence {
+        Silence(
+            filter: watcher.filter, start: watcher.quietFrom,
+            end: behind.contains(watcher) ? watcher.next : store.head.revision + 1)
     }
 
     /// Whether a watch may get a progress report. One before its start would move the start back.
@@ -154,7 +161,10 @@ final class WatchHub {
         for (key, stream) in streams where stream.caller.isGone {
             streams[key] = nil
             awaitingProgress.remove(key)
-            for watcher in stream.watchers.values { remove(watcher) }
+            for watcher in stream.watchers.values {
+                absent.add(silence(of: watcher))
+                remove(watcher)
+            }
         }
     }
 
