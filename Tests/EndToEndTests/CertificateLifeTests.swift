@@ -82,6 +82,20 @@ struct CertificateLifeTests {
         }
     }
 
+    @Test func `links in both directions move to a new certificate before any revocation`()
+        async throws
+    {
+        try await TestCluster.with(nodes: 2) { cluster in
+            try await cluster.succeed("put", "a", "old")
+            try await cluster.succeed("cert", "node", "--cluster", "n1=a:1")
+            for (name, peer) in [("n1", 2), ("n2", 1)] {
+                let line = "the link to node \(peer) moves to a new certificate"
+                #expect(await Eventually.holds { cluster.log(of: name).contains(line) })
+            }
+            try await cluster.succeed("put", "a", "new")
+        }
+    }
+
     @Test func `a node keeps its certificate while its files are broken`() async throws {
         try await TestCluster.with { cluster in
             let certs = cluster.folder + "/certs"

@@ -264,6 +264,14 @@ final class NodeDriver: @unchecked Sendable {
         }
     }
 
+    var links: [PeerDialer] { Array(peerLinks.values) }
+
+    /// Sends further messages through the successor of a link.
+    func replaceLink(by dialer: PeerDialer) {
+        peerLinks[dialer.key] = dialer
+        linkDown(dialer.key, problem: "a certificate is being renewed", isReset: false)
+    }
+
     /// The other nodes in this node's copy of the directory.
     var otherNodes: [(node: NodeID, address: String)] { node.cluster.addresses.wanted }
 

@@ -15,6 +15,8 @@ import TenonWire
 /// If a connection stalls, the dialer opens a second one. The second replaces the first only if it
 /// gets through while the first is still silent, as after a firewall has lost its table.
 ///
+/// If one end has a new certificate, a second dialer connects while the first still sends.
+///
 /// `@unchecked Sendable`: only the driver's event loop uses the variables.
 final class PeerDialer: SocketOwner, @unchecked Sendable {
     private static let connectTimeout = TimeAmount.seconds(1)
@@ -64,6 +66,10 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
     private var nextAttempt: Scheduled<Void>?
     /// Whether the hello is still to be sent, because an injected fault cuts the link.
     private var owesHello = false
+    /// The dialer that takes over when it is welcomed, or when this connection ends.
+    private var successor: PeerDialer?
+    /// The dialer that still carries the link. Meanwhile, the node gets no events from this one.
+    private weak var predecessor: PeerDialer?
 
     init(key: PeerLinkKey, address: NetworkAddress, driver: NodeDriver) {
         self.key = key
@@ -79,6 +85,26 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         shaper?.change(to: fault, now: driver.now)
         if let due = shaper?.nextDue { deliver(at: due) }
         if owesHello { sayHello() }
+        successor?.setFault(fault)
+    }
+
+    /// Moves a working link to a connection with the current certificates of both ends.
+    func renew() {
+        guard isUp, successor == nil else { return }
+        let next = PeerDialer(key: key, address: address, driver: driver)
+        (successor, next.predecessor) = (next, self)
+        next.attempts = addresses.firstIndex(of: dialled) ?? 0
+        if let faults = driver.faults { next.setFault(faults.fault(ofLinkTo: key.node)) }
+        next.connect()
+    }
+
+    /// The peer closes this connection when it welcomes the successor, so the end is no reset.
+    private func handOver(to next: PeerDialer) {
+        (isStopped, next.predecessor) = (true, nil)
+        driver.replaceLink(by: next)
+        next.connectNow()
+        guard key.stream == .consensus else { return }
+        driver.logger.info("the link to node \(key.node) moves to a new certificate")
     }
 
     /// Ends the pause and connects, for example because the peer has just connected to this node.
@@ -145,6 +171,7 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
     /// Ends the link. The node gets no further events, because another dialer may replace this one.
     func stop() {
         isStopped = true
+        successor.take()?.stop()
         socket?.close()
     }
 
@@ -191,7 +218,7 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         case .frame(let frame):
             do { try received(frame) } catch { refuse(socket, because: "\(error)") }
         case .malformed(let error): refuse(socket, because: "\(error)")
-        case .sent: driver.linkHolds(key, unwrittenBytes: unsentBytes)
+        case .sent: if predecessor == nil { driver.linkHolds(key, unwrittenBytes: unsentBytes) }
         case .failed(let error): noteFailure(error)
         case .stalled(let isStalled):
             self.isStalled = isStalled
@@ -241,6 +268,7 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
                     setting: "cluster",
                     problem: "at \(dialled) answers node \(hello.identity.node), not \(key.node)")
             }
+            predecessor?.socket?.close()
             if let refusal = driver.peerHeard(hello, isAnswer: true) {
                 throw SettingError(setting: "node \(key.node)", problem: refusal)
             }
@@ -279,7 +307,8 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         guard key.stream == .consensus, driver.noteRefusal("link: " + problem, of: key.node) else {
             return
         }
-        driver.logger.warning("no link to node \(key.node) at \(dialled): \(problem)")
+        let link = predecessor == nil ? "link" : "link with the new certificate"
+        driver.logger.warning("no \(link) to node \(key.node) at \(dialled): \(problem)")
     }
 
     /// Handles a closed connection: the peer's process ended, or one end refused the other.
@@ -296,6 +325,8 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         shaper?.reset()
         driver.security?.forget(self)
         guard !isStopped else { return }
+        if let next = successor.take() { return handOver(to: next) }
+        guard predecessor == nil else { return again() }
         driver.linkDown(
             key, problem: lastProblem.isEmpty ? "the connection was closed" : lastProblem,
             isReset: isReset)
@@ -305,7 +336,7 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
     private func failed(_ error: any Error) {
         isConnecting = false
         // The failure of a second connection says nothing about the first.
-        guard !isStopped, socket == nil else { return again() }
+        guard !isStopped, socket == nil, predecessor == nil else { return again() }
         // Only a refused connection proves that the peer's process is gone. A peer that does not
         // answer may still run (Rule C1).
         let isRefused = PeerDialer.isRefusal(error)

@@ -34,6 +34,7 @@ final class NodeSecurity: @unchecked Sendable {
     private unowned let driver: NodeDriver
     private var connections:
         [ObjectIdentifier: (connection: any SecuredConnection, peer: TLSPeer)] = [:]
+    private let outdatedLinks = OutdatedLinks()
     private var sightings = ClientSightings()
     /// The address from which each node has last presented its certificate.
     private var nodeAddresses: [NodeID: String] = [:]
@@ -130,14 +131,18 @@ final class NodeSecurity: @unchecked Sendable {
         }
         connections[ObjectIdentifier(connection)] = (connection, peer)
         sightings.note(peer, at: time)
-        if case .node(let id) = peer.credential.holder, !peer.credential.address.isEmpty {
-            nodeAddresses[id] = peer.credential.address
+        guard case .node(let id) = peer.credential.holder else { return nil }
+        if !peer.credential.address.isEmpty { nodeAddresses[id] = peer.credential.address }
+        for link in driver.links where link.key.node == id {
+            let known = connections[ObjectIdentifier(link)]?.peer ?? peer
+            if known.credential.issuedAt < peer.credential.issuedAt { link.renew() }
         }
         return nil
     }
 
     func forget(_ connection: any SecuredConnection) {
         connections[ObjectIdentifier(connection)] = nil
+        outdatedLinks.remove(connection)
     }
 
     /// Closes the connections whose certificates are revoked, or whose authority is gone.
@@ -188,8 +193,17 @@ final class NodeSecurity: @unchecked Sendable {
         let detail = "certificate \(current.certificate.serial), trusting \(trusted)"
         driver.logger.info("new certificates are in use: \(detail)")
         record("cert load", detail: detail)
+        if current.certificate.bytes != checkedWith.certificate.bytes { renewLinks() }
         checkConnections()
         updateWarnings(at: time)
+    }
+
+    /// Moves the own links to the new certificate. A peer that sees it moves its links, too.
+    private func renewLinks() {
+        for (connection, _) in connections.values where connection.outlivesCertificate {
+            outdatedLinks.insert(connection)
+        }
+        for link in driver.links { link.renew() }
     }
 
     private func preferMembers() {
@@ -277,11 +291,18 @@ final class NodeSecurity: @unchecked Sendable {
                         retryAfterMilliseconds: 50)))
         }
         isChanging = true
+        let deadline = NIODeadline.now() + OutdatedLinks.waitMax
         certificates.perform(change, at: time) { [driver] answer in
             driver.loop.execute {
                 self.isChanging = false
-                reply(answer)
-                self.noteNewCertificates()
+                if case .certificate = change {
+                    self.noteNewCertificates()
+                    self.outdatedLinks.whenGone(by: deadline, on: driver.loop) { reply(answer) }
+                } else {
+                    // New authorities can close the connection that asks.
+                    reply(answer)
+                    self.noteNewCertificates()
+                }
             }
         }
     }
