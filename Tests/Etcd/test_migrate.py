@@ -4,6 +4,7 @@ import contextlib
 import json
 import os
 import random
+import signal
 import threading
 
 from servers import (
@@ -18,6 +19,8 @@ from servers import (
 )
 
 KEYS = int(os.environ.get("KEYS", "3000"))
+# By default, a login must end within 2 s, although it waits for etcd's disk.
+ETCDCTL = "etcdctl", "--dial-timeout", "60s", "--command-timeout", "60s"
 
 
 class MigrationTest(ClusterTest):
@@ -85,6 +88,7 @@ class Drill(MigrationTest):
             self.interrupt("copy", "copied")
             self.migrate("copy")
             follower = Process(self, *self.words("copy", "--follow"), env=self.environment)
+            eventually("the copy is complete", lambda: "follows" in follower.output())
             revision = self.etcd.revision() + 50
             eventually("the copy follows", lambda: self.status()["revision"] > revision)
             self.assertEqual(json.loads(self.migrate("compare", "--json").stdout)["differences"], 0)
@@ -166,9 +170,11 @@ class Guards(MigrationTest):
         self.migrate("copy")
         self.assertRegex(self.migrate("compare").stderr, "large.*--max-request-bytes.*--max-txn-ops")
         self.refused("--max-txn-ops", "cut-over", "--quiet", "1s", *limits[:2])
-        self.etcd.call("lease/grant", ID=7, TTL=6)
+        # A renewal that is late by a quarter of the lifetime makes the lease look idle.
+        self.etcd.call("lease/grant", ID=7, TTL=20)
         self.etcd.call("kv/put", key=b"leader", lease=7)
-        holder = Process(self, "etcdctl", "--endpoints", self.etcd.url, "lease", "keep-alive", 7)
+        holder = Process(self, *ETCDCTL, "--endpoints", self.etcd.url, "lease", "keep-alive", 7)
+        eventually("the holder renews", holder.output)
         self.refused("still renews the lease 7", "cut-over", "--quiet", "1s", *limits)
         holder.kill()
         self.migrate("cut-over", "--quiet", "1s", *limits)
@@ -179,14 +185,16 @@ class Guards(MigrationTest):
         self.environment["TENON_ETCD_PASSWORD"] = "word"
 
         def control(command):
-            run("etcdctl", "--endpoints", self.etcd.url, "--user", "root:word", *command.split())
+            run(*ETCDCTL, "--endpoints", self.etcd.url, "--user", "root:word", *command.split())
         control("user add root:word")
         control("auth enable")
         follower = Process(self, *self.words("copy", "--follow", "--etcd-user", "root"), env=self.environment)
         eventually("the copy follows", lambda: "follows" in follower.output())
-        # This ends all tokens.
+        # This ends all tokens. In between, etcd refuses logins, and a second refusal would be final.
+        follower.process.send_signal(signal.SIGSTOP)
         control("auth disable")
         control("auth enable")
+        follower.process.send_signal(signal.SIGCONT)
         control("put a 1")
         eventually("the first put arrives", lambda: self.status()["revision"] == 2 or follower.process.poll())
         self.etcd.kill()

@@ -90,7 +90,9 @@ class Operators(ClusterTest):
         self.assertIn("give exempt etcd nightly", etcdctl(url, *nightly, *save, status=None))
         self.assertFalse(save[-1].exists())
         exempt("nightly")
-        etcdctl(url, *nightly, *save)
+        eventually("the exemption is in force",
+                   lambda: "give exempt" not in etcdctl(url, *nightly, *save, status=None))
+        self.assertTrue(save[-1].exists())
 
     def test_clients_of_another_authority_have_the_rights_of_their_common_names(self) -> None:
         ca = Authority(self.folder / "pki")
@@ -156,7 +158,7 @@ class Operators(ClusterTest):
             return curl(version, f"{gateway.url}/{path}", "-d", body, *words)
 
         self.assertIn('"3.6.5","etcdcluster":"3.6.0"', curl(version, f"{gateway.url}/version"))
-        self.assertIn('"health":"true"', curl(version, f"{gateway.url}/health"))
+        eventually("the gateway is healthy", lambda: '"health":"true"' in curl(version, f"{gateway.url}/health"))
         for body, answer in [
             ('{"compare":[{"key":"YQ==","result":"not_equal"}]}', "not_equal.*NOT_EQUAL.*\n 400"),
             ('{"compare":[{"key":"YQ==","reslut":"NOT_EQUAL"}]}', "reslut.*result.*\n 400"),
@@ -170,6 +172,8 @@ class Operators(ClusterTest):
         self.assertIn(" 415", curl(version, "-X", "POST", f"{gateway.url}/etcdserverpb.KV/Range"))
         self.assertIn(" 403", curl(version, "-X", "POST", "-H", "Origin: null", f"{gateway.url}/v3/kv/txn"))
         self.assertIn(" 504", post("v3/lock/lock", '{"name":"YQ==","lease":2}', "-H", "Grpc-Timeout: 50m"))
+        # A later call that finds this key and then times out would keep it.
+        eventually("the waiter has left", lambda: len(gateway.rows()) == 1)
         self.assertRegex(post("v3/maintenance/snapshot", "{}"), r'^{"result":{"blob":"\S+"}}\n 200$')
 
     def check_grpc(self, gateway: Gateway) -> None:

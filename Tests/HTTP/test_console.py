@@ -1,7 +1,10 @@
 """The console in a real browser."""
 
+import re
+
 from browser import LOOKS, SCREENS, Browser
 from cluster import ROOT, ClusterTest
+from commands import eventually
 
 
 class ConsoleTest(ClusterTest):
@@ -74,7 +77,8 @@ class RoutineChecks(ConsoleTest):
     def test_the_comparison_and_the_missing_backup_are_visible(self) -> None:
         self.browser.open(self.link(), "no backup")
         self.browser.expect("replicas equal")
-        self.assertRegex(self.cluster.tenon("status"), r"comparison of replicas: \d of \d tablets equal")
+        # The command may ask a node whose directory is older than that of n1.
+        eventually(lambda: re.search(r"comparison of replicas: \d of \d tablets equal", self.cluster.tenon("status")))
         self.assertIn(b"\ntenon_backups 0\n", self.ask("GET", "/metrics").body)
         self.cluster.control("kill", "n3")
         self.browser.expect("tablets not compared")
