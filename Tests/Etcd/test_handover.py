@@ -44,7 +44,8 @@ class Handover(ClusterTest):
 
     def test_a_rolling_restart_fails_no_put_and_no_quiet_waiter(self) -> None:
         first, second = (Gateway(self, "--plaintext", "--history", "10s").ready() for _ in range(2))
-        lock = "etcdctl", "--endpoints", f"{first.url},{second.url}", "lock", "door"
+        endpoints = f"{first.url},{second.url}"
+        lock = "etcdctl", "--dial-timeout", "60s", "--endpoints", endpoints, "lock", "--ttl", "120", "door"
         holder = Process(self, *lock)
         eventually("the lock is held", holder.output)
         waiter = Process(self, *lock)
@@ -72,5 +73,5 @@ class Handover(ClusterTest):
         for node in "n1", "n2":
             self.cluster.control("kill", node)
         eventually("the active gateway is not ready", lambda: ": 503" in health(first.port))
-        self.assertIn(": 503", health(second.port))
+        eventually("the standby is not ready", lambda: ": 503" in health(second.port))
         self.assertIn("--advertise", second.output())

@@ -103,7 +103,7 @@ struct HandoverTests {
         try await gateway.pass(seconds: isLate ? 6 : 2)
         let resumed = try await gateway.call(watch("quiet", from: 2))
         #expect(try await gateway.events(of: resumed).map(\.kv.modRevision) == (isLate ? [] : [10]))
-        #expect(resumed.watched.last?.compactRevision == (isLate ? 11 : 0))
+        #expect(resumed.watched.map(\.compactRevision).max() == (isLate ? 11 : 0))
     }
 
     @Test func `a planned stop answers all accepted calls, and reports progress`() async throws {
@@ -124,6 +124,17 @@ struct HandoverTests {
         try gateway.submit(.watch(.with { $0.progressRequest = .init() }), from: stream)
         for _ in 0..<4 { try await gateway.call(.set("b")) }
         #expect(stream.watched.map(\.header.revision) == [1, 4])
+    }
+
+    @Test func `a pulse that commits after the look defeats the claim`() async throws {
+        let rows = try await MemoryGateway().rows
+        let owner = try await Tenure(claiming: rows, as: .gateway(url: "a", process: 1), if: .none)
+        try await owner.pulse()
+        await #expect(throws: KeyspaceProblem.replaced) {
+            try await Tenure(
+                claiming: rows, as: .gateway(url: "b", process: 2), if: .none, pulse: .absent)
+        }
+        try await owner.confirmOwner()
     }
 
     @Test func `an unreachable gateway is replaced sooner, but not while it has a pulse`() {

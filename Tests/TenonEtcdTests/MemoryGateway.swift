@@ -96,7 +96,7 @@ final class RecordingCaller: EtcdCaller {
     let hasLeft = Locked(false)
 
     var isGone: Bool { hasLeft.withLock { $0 } }
-    var isCongested: Bool { lags.withLock { $0 } }
+    var isCongested: Bool { isGone || lags.withLock { $0 } }
     var count: Int { answers.withLock { $0.count } }
 
     var watched: [EtcdWatchResponse] {

@@ -41,7 +41,9 @@ struct SnapshotCalls: Sendable {
 
     /// Under the two-person rule, nodes leave `export` out of the permit of an unapproved client.
     private func requireRight(_ permit: Permit) async throws {
-        let directory = try await client.describe()
+        // For a client without a name, only the directory tells of the rule, so it must be new.
+        let directory =
+            try await permit.principal.isEmpty ? client.describeAtLeader() : client.describe()
         guard let id = directory.keyspace(named: keyspace)?.id else { throw EtcdError.timedOut }
         let (isGuarded, name) = (directory.safeguards[id].guardsExports, permit.principal)
         if permit.mayExportAll, !(isGuarded && name.isEmpty) { return }

@@ -24,9 +24,18 @@ struct Tenure: Sendable {
     private var headVersion: Timestamp?
 
     /// Takes the keyspace if the row `owner` meets `condition`, and completes a committed journal.
-    init(claiming rows: any RowStore, as owner: OwnerRow, if condition: Condition) async throws {
+    ///
+    /// - Parameter pulse: the condition for the row `pulse`. A paused disk delays the owner's
+    ///   pulse, but the claim even longer, so such a pause deposes nobody.
+    init(
+        claiming rows: any RowStore, as owner: OwnerRow, if condition: Condition,
+        pulse: Condition = .none
+    ) async throws {
         let key = RowKey.owner.prefix
-        let conditions = condition == .none ? [] : [KeyCondition(key: key, condition: condition)]
+        let conditions = [
+            KeyCondition(key: key, condition: condition),
+            KeyCondition(key: RowKey.pulse.prefix, condition: pulse),
+        ].filter { $0.condition != .none }
         guard let claimed = try await rows.write([Self.step(key, owner.encoded())], if: conditions)
         else { throw KeyspaceProblem.replaced }
         (self.rows, ownerVersion, version) = (rows, claimed, claimed)

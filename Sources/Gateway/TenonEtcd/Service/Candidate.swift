@@ -141,7 +141,20 @@ package final class Candidate: Sendable {
         }
         if let role { return front.adopt(role) }
         guard state.withLock({ $0.mayClaim }) else { return }
-        try await serve(if: found[0].map { .version($0.version) } ?? .absent)
+        if let tenure = try await claim(after: found) { try await serve(tenure) }
+    }
+
+    /// Returns nil if `owner` or `pulse` has changed since the look. A standby then keeps its relays.
+    private func claim(after found: [StoredValue?]) async throws -> Tenure? {
+        let same: [Condition] = found.map { $0.map { .version($0.version) } ?? .absent }
+        do {
+            return try await Tenure(
+                claiming: rows, as: .gateway(url: url, process: process), if: same[0],
+                pulse: same[1])
+        } catch {
+            guard error as? KeyspaceProblem == .replaced else { throw error }
+            return nil
+        }
     }
 
     private func probe() async {
@@ -150,9 +163,7 @@ package final class Candidate: Sendable {
         state.withLock { $0.lastProbe = (url, isReachable) }
     }
 
-    private func serve(if condition: Condition) async throws {
-        let tenure = try await Tenure(
-            claiming: rows, as: .gateway(url: url, process: process), if: condition)
+    private func serve(_ tenure: Tenure) async throws {
         let service = EtcdService()
         state.withLock { state in
             state.service = service
