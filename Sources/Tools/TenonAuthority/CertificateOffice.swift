@@ -69,7 +69,10 @@ package struct CertificateOffice: Sendable {
             pem: await asking(node) { try await client.ask(.createKey, of: node.id) })
         let chain = try authority.issue(to: .node(node.id), key: key, hosts: hosts ?? old.hosts)
         let pem = try chain.pem()
-        _ = try await asking(node) { try await client.ask(.installCertificate(pem), of: node.id) }
+        // The node answers when its links use the new certificate, which can take seconds.
+        _ = try await asking(node, seconds: 15) {
+            try await client.ask(.installCertificate(pem), of: node.id)
+        }
         let earlier = Revocation(
             .node(node.id),
             issuedThrough: WallTime(milliseconds: chain[0].issuedAt.milliseconds - 1))
@@ -92,10 +95,12 @@ package struct CertificateOffice: Sendable {
 
     /// Sends a request to a node, and repeats it for a moment, because each new certificate closes
     /// connections.
-    private func asking<Value>(_ node: Directory.Node, _ request: () async throws -> Value)
+    private func asking<Value>(
+        _ node: Directory.Node, seconds: Int = 2, _ request: () async throws -> Value
+    )
         async throws -> Value
     {
-        let deadline = ContinuousClock.now + .seconds(2)
+        let deadline = ContinuousClock.now + .seconds(seconds)
         while true {
             do {
                 return try await request()
@@ -115,7 +120,7 @@ package struct CertificateOffice: Sendable {
 
     /// Creates a new CA, lets all nodes trust both CAs, and renews the nodes.
     package func rotate() async throws {
-        let nodes = try await client.describe().nodes
+        let nodes = try await client.describeAtLeader().nodes
         let both = try authority.prepareNext()
         try await install(both + authority.bridge(), on: nodes)
         try authority.promoteNext()
@@ -132,7 +137,7 @@ package struct CertificateOffice: Sendable {
         guard trusted.count > 1 else {
             throw SecurityError("no rotation is under way: see `tenon cert ca rotate`")
         }
-        let (nodes, new) = (try await client.describe().nodes, trusted[0])
+        let (nodes, new) = (try await client.describeAtLeader().nodes, trusted[0])
         var reports: [CertificateReport] = []
         for node in nodes {
             let report = try await asking(node) { try await client.certificateReport(of: node.id) }

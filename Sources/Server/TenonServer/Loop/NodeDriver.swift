@@ -267,9 +267,9 @@ final class NodeDriver: @unchecked Sendable {
     var links: [PeerDialer] { Array(peerLinks.values) }
 
     /// Sends further messages through the successor of a link.
-    func replaceLink(by dialer: PeerDialer) {
+    func replaceLink(by dialer: PeerDialer, isReset: Bool) {
         peerLinks[dialer.key] = dialer
-        linkDown(dialer.key, problem: "a certificate is being renewed", isReset: false)
+        linkDown(dialer.key, problem: "a certificate is being renewed", isReset: isReset)
     }
 
     /// The other nodes in this node's copy of the directory.

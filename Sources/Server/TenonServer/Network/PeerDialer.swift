@@ -98,12 +98,13 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         next.connect()
     }
 
-    /// The peer closes this connection when it welcomes the successor, so the end is no reset.
-    private func handOver(to next: PeerDialer) {
+    private func handOver(to next: PeerDialer, isReset: Bool) {
+        // The peer closes this connection when it welcomes the successor, which is no reset.
+        let mayBeWelcomed = next.socket != nil
         (isStopped, next.predecessor) = (true, nil)
-        driver.replaceLink(by: next)
+        driver.replaceLink(by: next, isReset: isReset && !mayBeWelcomed)
         next.connectNow()
-        guard key.stream == .consensus else { return }
+        guard mayBeWelcomed, key.stream == .consensus else { return }
         driver.logger.info("the link to node \(key.node) moves to a new certificate")
     }
 
@@ -325,7 +326,7 @@ final class PeerDialer: SocketOwner, @unchecked Sendable {
         shaper?.reset()
         driver.security?.forget(self)
         guard !isStopped else { return }
-        if let next = successor.take() { return handOver(to: next) }
+        if let next = successor.take() { return handOver(to: next, isReset: isReset) }
         guard predecessor == nil else { return again() }
         driver.linkDown(
             key, problem: lastProblem.isEmpty ? "the connection was closed" : lastProblem,

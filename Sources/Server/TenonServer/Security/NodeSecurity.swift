@@ -291,13 +291,12 @@ final class NodeSecurity: @unchecked Sendable {
                         retryAfterMilliseconds: 50)))
         }
         isChanging = true
-        let deadline = NIODeadline.now() + OutdatedLinks.waitMax
         certificates.perform(change, at: time) { [driver] answer in
             driver.loop.execute {
                 self.isChanging = false
                 if case .certificate = change {
                     self.noteNewCertificates()
-                    self.outdatedLinks.whenGone(by: deadline, on: driver.loop) { reply(answer) }
+                    self.outdatedLinks.whenGone(on: driver.loop) { reply(answer) }
                 } else {
                     // New authorities can close the connection that asks.
                     reply(answer)

@@ -7,20 +7,24 @@ internal import NIOCore
 /// `@unchecked Sendable`: only the node's event loop uses the variables.
 final class OutdatedLinks: @unchecked Sendable {
     /// The longest wait, within a client's usual timeout. Silent and older peers move no link.
-    static let waitMax = TimeAmount.seconds(3)
+    private static let waitMax = TimeAmount.seconds(3)
 
     private var links: Set<ObjectIdentifier> = []
+    /// A repeated request does not prolong the wait.
+    private var deadline = NIODeadline.distantPast
     private var waiting: (action: () -> Void, timer: Scheduled<Void>)?
 
-    func insert(_ link: any SecuredConnection) { links.insert(ObjectIdentifier(link)) }
+    func insert(_ link: any SecuredConnection) {
+        links.insert(ObjectIdentifier(link))
+        deadline = .now() + Self.waitMax
+    }
 
     func remove(_ link: any SecuredConnection) {
         if links.remove(ObjectIdentifier(link)) != nil, links.isEmpty { endWait() }
     }
 
     /// Runs `action` when no link is left, at the deadline, or when another action begins to wait.
-    func whenGone(by deadline: NIODeadline, on loop: any EventLoop, _ action: @escaping () -> Void)
-    {
+    func whenGone(on loop: any EventLoop, _ action: @escaping () -> Void) {
         endWait()
         guard !links.isEmpty else { return action() }
         waiting = (action, loop.scheduleTask(deadline: deadline) { self.endWait() })

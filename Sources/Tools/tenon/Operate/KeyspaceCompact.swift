@@ -14,7 +14,7 @@ extension KeyspaceCommand {
             discussion: """
                 Nodes remove most garbage by themselves. This command reads all tables of the \
                 keyspace, and removes even the smallest rest. The cluster keeps serving meanwhile. \
-                Old versions stay while the retention, a scan or a backup needs them.
+                Old versions stay while the retention, a scan, a backup or a legal hold needs them.
 
                 The exit code is 1 if a node does not answer, a replica is damaged, or the wait \
                 ends early. The other replicas continue.

@@ -76,7 +76,7 @@ extension CertCommand {
 
         func run() async throws {
             try await options.withOffice { office, client in
-                let directory = try await client.describe()
+                let directory = try await client.describeAtLeader()
                 for node in all ? directory.nodes : try names.map(directory.member) {
                     try await office.renew(node, hosts: hosts.isEmpty ? nil : hosts)
                 }
