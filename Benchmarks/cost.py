@@ -20,7 +20,10 @@ RECORDED = Path(__file__).with_suffix(".tsv")
 NODES = ["n1", "n2", "n3"]
 ALLOCATORS = {"malloc", "calloc", "realloc", "posix_memalign", "aligned_alloc"}
 # The tables have about ten times the size of the cache, which holds the warm keys.
-STORED_KEYS, WARM_KEYS, CACHE = 150_000, 2_000, "2MiB"
+STORED_KEYS, WARM_KEYS, CACHE = 180_000, 2_000, "2MiB"
+# A block is compressed only if this saves an eighth. Values of 100 bytes lie at this threshold,
+# where the versions of the keys would decide. With smaller values, every block is compressed.
+STORED_VALUE_BYTES = 80
 
 
 class Load(NamedTuple):
@@ -138,6 +141,8 @@ class Callgrind:
         options = [word for name, value in load._asdict().items() for word in (f"--{name}", value)]
         # The warm keys lie together, so that they need few blocks.
         prefix = "w" if load.keys == WARM_KEYS else "c"
+        if load.keys == STORED_KEYS:
+            options += ["--value-size", STORED_VALUE_BYTES]
         return [TENON, "bench", "--json", "--key-prefix", prefix, *options]
 
     def measure(self, name: str, profiles: Path | None) -> Table:
