@@ -49,8 +49,12 @@ struct AuditLogTests {
             let data = cluster.data(of: "n1")
             try await cluster.cluster("stop")
             _ = await Binary.shell("cp -a \(data)/cell-0 \(data)/old")
+            func savedHead() async -> String { await Binary.shell("cat \(data)/audit-head") }
+            let oldHead = await savedHead()
             try await cluster.cluster("start")
             #expect(try await cluster.comesToShow("boot 2", "audit", "list"))
+            // The node remembers its record only after it has read the answer to the write.
+            #expect(await Eventually.holds { await savedHead() != oldHead })
             try await cluster.cluster("stop")
             _ = await Binary.shell("rm -r \(data)/cell-0; mv \(data)/old \(data)/cell-0")
             try await cluster.cluster("start")

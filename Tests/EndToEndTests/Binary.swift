@@ -116,6 +116,7 @@ final class RunningProcess: Sendable {
     }
 
     var pid: pid_t { process.processIdentifier }
+    var isRunning: Bool { process.isRunning }
 
     func write(_ text: String) {
         // Or a pipe without a reader would end the tests, too.

@@ -27,7 +27,9 @@ struct CertificateLifeTests {
                         await Eventually.holds {
                             await problem()?.contains("the certificate expired on") == true
                         })
-                    #expect(cluster.log(of: "n1").contains("client/payments expires within a day"))
+                    // The node looks for warnings once per second, and only until the date.
+                    let warning = "client/payments expires within a day"
+                    guard cluster.log(of: "n1").contains(warning) else { return false }
                     try await cluster.succeed("cert", "client", "payments")
                     #expect(await Eventually.holds { await problem() == nil })
                     return true
@@ -68,15 +70,15 @@ struct CertificateLifeTests {
                 }
                 guard isConnected else { return false }
             }
-            #expect(await Eventually.holds { cluster.log(of: "n1").contains("node/1 has expired") })
+            #expect(await cluster.comesToLog("node/1 has expired", on: "n1"))
+            var advice = ""
             let isRefused = try await Eventually.holds {
-                try await cluster.failure("node", "list", "--timeout", "5s").contains(
-                    "certificate has expired")
+                advice = try await cluster.failure("node", "list", "--timeout", "5s")
+                return advice.contains("certificate has expired")
             }
             #expect(isRefused)
             try await client.keyspace("default").put("a", "kept", timeout: Patience.time)
             #expect(cluster.log(of: "n1").contains("tenon cert node --number 1"))
-            let advice = try await cluster.failure("node", "list", "--timeout", "5s")
             #expect(advice.contains("cert node --number") && !advice.contains("cert renew"))
             return true
         }
@@ -90,7 +92,7 @@ struct CertificateLifeTests {
             try await cluster.succeed("cert", "node", "--cluster", "n1=a:1")
             for (name, peer) in [("n1", 2), ("n2", 1)] {
                 let line = "the link to node \(peer) moves to a new certificate"
-                #expect(await Eventually.holds { cluster.log(of: name).contains(line) })
+                #expect(await cluster.comesToLog(line, on: name))
             }
             try await cluster.succeed("put", "a", "new")
         }

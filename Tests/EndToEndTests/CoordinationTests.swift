@@ -9,7 +9,8 @@ struct CoordinationTests {
     private func withKeys(nodes: Int = 3, _ body: (TestCluster, Keyspace) async throws -> Void)
         async throws
     {
-        try await TestCluster.with(nodes: nodes, tablets: 3) { cluster in
+        try await TestCluster.with(nodes: nodes, tablets: 3, options: [Patience.retention]) {
+            cluster in
             try await withTenonClient(
                 endpoints: cluster.endpoints.split(separator: ",").map(String.init),
                 certificates: cluster.certificates, configuration: Patience.client
@@ -189,17 +190,25 @@ struct CoordinationTests {
             ], environment: cluster.environment)
         defer { holder.kill() }
         var words: [String] = []
-        let isHeld = await Eventually.holds {
+        let isDecided = await Eventually.holds {
             let text = try? String(contentsOfFile: file, encoding: .utf8)
             words = (text ?? "").split(whereSeparator: \.isWhitespace).map(String.init)
-            return words.count == 3
+            return words.count == 3 || !holder.isRunning
         }
-        try #require(isHeld)
+        try #require(isDecided)
+        func expectEarlyLoss() async {
+            let early = await holder.finish()
+            #expect(early.errors.contains("lockLost"), "\(early.errors)")
+        }
+        // The lease counts from the request, so it can end before the job begins.
+        guard words.count == 3 else {
+            await expectEarlyLoss()
+            return false
+        }
         // The holder renews its lock for longer than the lease.
         do {
             try await keys.withLock("!lock", waitingAtMost: .seconds(leaseSeconds + 1)) { _ in }
-            let early = await holder.finish()
-            #expect(early.errors.contains("lockLost"), "\(early.errors)")
+            await expectEarlyLoss()
             return false
         } catch let error as TenonError {
             #expect(error.kind == .conflict)

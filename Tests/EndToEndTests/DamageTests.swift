@@ -11,7 +11,7 @@ struct DamageTests {
             try await cluster.cluster("kill", "n1")
             try LogFiles(of: "n1", in: cluster).tearTail()
             try await cluster.restart("n1")
-            #expect(cluster.log(of: "n1").contains("torn tail"), "\(cluster.log(of: "n1"))")
+            #expect(await cluster.comesToLog("torn tail", on: "n1"), "\(cluster.log(of: "n1"))")
             // It is needed, and it has all: the write that it had acknowledged, too.
             try await cluster.cluster("kill", "n2")
             #expect(try await cluster.tenon("put", "b", "2").exitCode == 0)
@@ -61,19 +61,20 @@ struct DamageTests {
                 try await cluster.report()["n1"]?.firstData?.bytesOnDisk ?? 0 > 500_000
             }
             #expect(hasTables)
+            // Otherwise, the largest file can be an unfinished table, which a restart deletes.
+            try await cluster.succeed("keyspace", "compact", "default")
             try await cluster.cluster("kill", "n1")
             try TableFiles.changeByte(under: cluster.data(of: "n1"))
             try await cluster.restart("n1")
             let verified = try await cluster.tenon("verify", "--json")
             // The node finds the damage when it reads the table, and may be whole again by now.
             #expect(
-                verified.exitCode == 1 || cluster.log(of: "n1").contains("damage"),
-                "\(verified.output)\(verified.errors)")
+                await cluster.comesToLog("damage", on: "n1"), "\(verified.output)\(verified.errors)"
+            )
             let report = try await cluster.report()
             let others = ["n2", "n3"].compactMap { report[$0]?.firstData }
             #expect(others.allSatisfy { $0.health == "whole" })
             #expect(Set(others.map(\.contentDigest)).count == 1)
-            #expect(cluster.log(of: "n1").contains("damage"))
             // How soon it is rebuilt nobody says: by now, perhaps.
             let isWhole = try await Eventually.holds {
                 try await cluster.report()["n1"]?.firstData?.health == "whole"

@@ -97,7 +97,8 @@ extension DocumentedSession.Step {
     fileprivate var patience: Duration {
         let looks = [
             "explain", "node list", "tablet list", "topology", "cluster status", "get", "status",
-            "audit list", "backup list", "upgrade check", "restore",
+            "audit list", "backup list", "upgrade check", "restore", "keyspace describe",
+            "keyspace safeguards",
         ]
         return looks.contains { command.hasPrefix("tenon " + $0) } ? Patience.time : .zero
     }

@@ -35,8 +35,12 @@ struct GarbageTests {
                 let isClosed = connection.isClosedByPeer()
                 #expect(isClosed, "\(bytes.prefix(24))")
             }
-            let lines = cluster.log(of: node).split(separator: "\n")
-                .filter { $0.contains("closing the connection") }
+            var lines: [Substring] = []
+            _ = await Eventually.holds {
+                lines = cluster.log(of: node).split(separator: "\n")
+                    .filter { $0.contains("closing the connection") }
+                return lines.count >= GarbageTests.garbage.count
+            }
             #expect(lines.count == GarbageTests.garbage.count, "\(lines.joined(separator: "\n"))")
             // A close after the timeout for a hello is no warning.
             #expect(lines.allSatisfy { $0.contains("warning") })

@@ -7,7 +7,8 @@ struct GuardCommandTests {
     @Test func `old rounds stay under a hold, and until two persons agree`() async throws {
         try await TestCluster.with(nodes: 1) { cluster in
             let backup = cluster.folder + "/backup"
-            let run = ["backup", "run", "--to", backup, "--once", "--full-every", "1ms"]
+            let run = Patience.added(
+                to: ["backup", "run", "--to", backup, "--once", "--full-every", "1ms"])
             let prune = ["backup", "prune", "--from", backup, "--keep", "1ms"]
             let named = [
                 "--endpoints", cluster.endpoint(of: "n1"), "--certs", cluster.certificates,

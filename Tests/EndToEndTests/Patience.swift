@@ -7,6 +7,9 @@ enum Patience {
     static let seconds = 120
     static let time = Duration.seconds(seconds)
 
+    /// The option of a node whose old versions must stay readable until the end of a test.
+    static let retention = "retention=1h"
+
     /// The settings of a client whose calls must succeed.
     static var client: TenonClient.Configuration {
         var configuration = TenonClient.Configuration()
@@ -16,10 +19,11 @@ enum Patience {
 
     /// The commands that accept `--timeout`, and end as soon as they have their answers.
     private static let commands = [
-        "access", "add", "audit", "cert renew", "cert revoke", "console", "debug", "delete",
-        "drill clear", "drill inject", "explain", "export", "get", "import", "keyspace", "node",
-        "approval", "proof default", "put", "scan", "slow", "status", "tablet", "topology",
-        "verify",
+        "access", "add", "approval", "audit", "backup end", "backup run", "cert ca finish",
+        "cert ca rotate", "cert renew", "cert revoke", "cert show", "console", "debug", "delete",
+        "drill clear", "drill inject", "explain", "export", "get", "history", "import", "key",
+        "keyspace", "node", "proof default", "purge", "put", "report", "scan", "site", "slow",
+        "status", "tablet", "topology", "verify", "watch",
     ].map { $0.split(separator: " ").map(String.init) }
 
     /// Returns the arguments of a command with this patience, unless they have a timeout.

@@ -35,8 +35,9 @@ final class RawConnection {
         while true {
             let count = unsafe recv(descriptor, &buffer, buffer.count, 0)
             if count == 0 { return true }
-            // A close with bytes unread is a reset; EAGAIN is the timeout.
-            if count < 0 { return errno == ECONNRESET }
+            // A close with bytes unread is a reset; EAGAIN is the timeout. The kernel does not
+            // repeat a call with a timeout after a signal, such as that of an ended child.
+            if count < 0, errno != EINTR { return errno == ECONNRESET }
         }
     }
 }

@@ -108,19 +108,24 @@ struct RecoveryTests {
             let value = Letters.random(60_000, seed: 5)
             let count = 2_400
             let lines = (0..<count).map { "aa\($0 % 40)\t\($0)\(value)\n" }
+            let reserve = UInt64(TestCluster.segmentBytes * segments)
             // A log of this size may be full for a moment on a slow disk.
             var problem = ""
             let isImported = try await Eventually.holds {
                 let imported = try await cluster.tenon(
                     "import", "-", "--format", "tsv", "--in-flight", "8", input: lines.joined())
                 problem = imported.errors
-                return imported.exitCode == 0
+                guard imported.exitCode == 0 else { return false }
+                // A follower that falls behind gets a snapshot, which bypasses its log.
+                let written = try await cluster.report().nodes.map {
+                    $0.counters?["logBytesWritten"] ?? 0
+                }
+                problem = "the logs have written only \(written) B"
+                return written.allSatisfy { $0 > reserve }
             }
             try #require(isImported, "\(problem)")
-            let reserve = UInt64(TestCluster.segmentBytes * segments)
             for node in try await cluster.report().nodes {
                 let counters = try #require(node.counters)
-                #expect(counters["logBytesWritten"] ?? 0 > reserve)
                 #expect(counters["logBytesReserved"] ?? .max <= reserve)
             }
             for node in ["n1", "n2", "n3"] { try await cluster.cluster("kill", node) }

@@ -13,6 +13,7 @@ struct RemovalTests {
             // So that a node can be spared.
             let altered = try await cluster.tenon("keyspace", "alter", "default", "--replicas", "3")
             #expect(altered.exitCode == 0, "\(altered.errors)")
+            try await cluster.awaitDirectory()
             let keeper = try await holder(of: "single", in: cluster)
             let leaving = keeper == "n3" ? "n4" : "n3"
             try await cluster.cluster("kill", keeper)
@@ -25,7 +26,7 @@ struct RemovalTests {
                 return reason.contains("must confirm this")
             }
             #expect(isExplained, "\(reason)")
-            #expect(try await cluster.tenon("node", "list").output.contains("leaving"))
+            #expect(try await cluster.comesToShow("leaving", "node", "list"))
             try await cluster.cluster("restart", keeper)
             // The removal ends by itself, so a second order may find no such node.
             #expect(

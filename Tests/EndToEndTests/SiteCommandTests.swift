@@ -13,6 +13,7 @@ struct SiteCommandTests {
                 try await cluster.succeed("node", "list").ranges(of: "city=").count == 3
             }
             try #require(isKnown)
+            try await cluster.awaitDirectory()
             try await body(cluster)
         }
     }
@@ -42,6 +43,7 @@ struct SiteCommandTests {
                 try await new.failure("restore", "--from", backup, "--without-policies").contains(
                     "--only-in"))
             try await new.succeed("restore", "--from", backup)
+            try await new.awaitDirectory()
             let explained = try await new.succeed("explain", "default")
             #expect(explained.contains("--only-in beijing") && !explained.contains("shanghai"))
             #expect(try await new.succeed("get", "a") == "1\n")

@@ -28,6 +28,7 @@ struct SplitTests {
             let lines = answers.output.split(separator: "\n")
             #expect(lines.count == 2_000)
             #expect(lines.allSatisfy { $0.contains("\"ok\":true") })
+            try await cluster.awaitDirectory()
             let list = try await cluster.tenon("tablet", "list", "--json").output
             #expect(list.contains("\"from\":\"w0100\",\"to\":\"w0200\""), "\(list)")
             let showsLoad = try await Eventually.holds {
@@ -54,6 +55,7 @@ struct SplitTests {
             let made = try await cluster.tenon(
                 "keyspace", "create", "big", "--split-above", "2MiB")
             #expect(made.exitCode == 0, "\(made.errors)")
+            try await cluster.awaitDirectory()
             func described() async throws -> Described {
                 let told = try await cluster.tenon("keyspace", "describe", "big", "--json").output
                 return try JSONDecoder().decode(Described.self, from: Data(told.utf8))

@@ -74,6 +74,7 @@ struct StaleReadTests {
                 ).exitCode == 0
             }
             #expect(isMade)
+            try await cluster.awaitDirectory()
             func explained() async throws -> Explained {
                 let told = try await cluster.tenon("explain", "prices", "--json").output
                 return try JSONDecoder().decode(Explained.self, from: Data(told.utf8))
@@ -85,6 +86,7 @@ struct StaleReadTests {
                     && proof.parts.first?.leader != nil
                     && Set(reads.compactMap(\.copy)) == ["leader", "learner"] && reads.count == 3
             }
+            try await cluster.awaitDirectory()
             let text = try await cluster.tenon("explain", "prices").output
             #expect(hasCopies, "\(text)")
             #expect(text.contains("--local-reads-within 2s"), "\(text)")

@@ -19,7 +19,7 @@ struct TabletMergeTests {
     @Test func `a stored position continues after a merge, and a range goes as one event`()
         async throws
     {
-        try await TestCluster.with(nodes: 1, tablets: 1) { cluster in
+        try await TestCluster.with(nodes: 1, options: [Patience.retention]) { cluster in
             for key in ["m", "x"] {
                 try await cluster.succeed("tablet", "split", "default", "--at", key)
             }

@@ -1,4 +1,7 @@
 import Foundation
+import TenonClient
+import TenonCore
+import TenonWire
 import Testing
 
 /// A cluster of real processes in a folder of its own, stopped at the end of the test.
@@ -113,6 +116,11 @@ struct TestCluster: Sendable {
         try await Eventually.holds { try await tenon(arguments: arguments).output.contains(text) }
     }
 
+    /// Whether the log of a node contains `text`, now or within ``Patience``.
+    func comesToLog(_ text: String, on node: String) async -> Bool {
+        await Eventually.holds { log(of: node).contains(text) }
+    }
+
     /// Creates a certificate with roles, and returns the cluster as this client sees it.
     func client(_ name: String, roles: String...) async throws -> TestCluster {
         try await succeed("cert", "client", name)
@@ -139,12 +147,29 @@ struct TestCluster: Sendable {
         try #require(isUp, "\(node) does not answer: \(log(of: node))")
     }
 
+    /// Waits until all nodes have the leader's present directory. Commands such as `explain` and
+    /// `tablet list` ask any node, which may not know of an acknowledged change yet.
+    func awaitDirectory() async throws {
+        try await withTenonClient(
+            endpoints: endpoints.components(separatedBy: ","), certificates: certificates,
+            configuration: Patience.client
+        ) { client in
+            let newest = try await client.describeAtLeader()
+            let isSpread = await Eventually.holds {
+                await client.awaitDirectory(newest.version, on: newest.nodes).isEmpty
+            }
+            try #require(isSpread)
+        }
+    }
+
     /// Waits until all three nodes have applied each acknowledged write, and not only a majority.
     func awaitLevelReplicas() async throws {
         let areLevel = try await Eventually.holds {
-            try await report().replicas.values.allSatisfy {
-                $0.count == 3 && Set($0.map(\.applied)).count == 1
-            }
+            let report = try await report()
+            return report.nodes.allSatisfy(\.hasAuditReplica)
+                && report.replicas.values.allSatisfy {
+                    $0.count == 3 && Set($0.map(\.applied)).count == 1
+                }
         }
         try #require(areLevel)
     }
@@ -155,7 +180,8 @@ struct TestCluster: Sendable {
         return String(said.prefix { $0 != " " })
     }
 
-    /// The first lines of standard error of a node, up to now.
+    /// Standard error of a node, up to now. A thread of its own writes the lines, so a line can
+    /// follow long after its event: see ``comesToLog(_:on:)``.
     func log(of node: String) -> String {
         (try? String(contentsOfFile: "\(folder)/\(node)/log", encoding: .utf8)) ?? ""
     }
@@ -206,6 +232,11 @@ struct ClusterReport: Decodable, Sendable {
 
         /// Its replica of the first data tablet.
         var firstData: Tablet? { tablets?.first { $0.tablet == 2 } }
+
+        /// Whether its replica of the audit log has begun, which can be after the cluster serves.
+        var hasAuditReplica: Bool {
+            (tablets ?? []).contains { $0.tablet == auditTablet && $0.applied > 0 }
+        }
     }
 
     struct Peer: Decodable, Sendable {

@@ -34,6 +34,9 @@ struct TopologyTests {
                 return trips.count == 6 && trips.allSatisfy { $0 >= 15_000 }
             }
             #expect(isFar, "round trips of less than the distance")
+            // A replica that has not begun yet counts as lost.
+            try await cluster.awaitLevelReplicas()
+            try await cluster.awaitDirectory()
             let whole = try await cluster.tenon("topology", "check")
             #expect(whole.exitCode == 0, "\(whole.output)\(whole.errors)")
             let line = whole.output.split(separator: "\n").first { $0.hasPrefix("default") } ?? ""
@@ -75,6 +78,7 @@ struct TopologyTests {
             // Founders' places are written down a moment after the cluster serves.
             let isMade = try await Eventually.holds { try await create().exitCode == 0 }
             #expect(isMade)
+            try await cluster.awaitDirectory()
             let isExplained = try await Eventually.holds {
                 let told = try await cluster.tenon("explain", "accounts", "--json")
                 let proof = try JSONDecoder().decode(Explained.self, from: Data(told.output.utf8))

@@ -28,8 +28,7 @@ struct WitnessTests {
     @Test("Two cities and a witness: either city is lost, and writes go on")
     func twoCities() async throws {
         try await TestCluster.with(topology: WitnessTests.topology) { cluster in
-            let list = try await cluster.tenon("node", "list").output
-            #expect(list.contains("serving, witness"), "\(list)")
+            #expect(try await cluster.comesToShow("serving, witness", "node", "list"))
             let options = ["--survive", "city", "--home", "a/=shanghai", "--home", "b/=beijing"]
             // Founders' places are written down a moment after the cluster serves.
             let isMade = try await Eventually.holds {
@@ -38,6 +37,7 @@ struct WitnessTests {
                 ).exitCode == 0
             }
             #expect(isMade)
+            try await cluster.awaitDirectory()
             let isExplained = try await Eventually.holds {
                 let told = try await cluster.tenon("explain", "accounts", "--json")
                 let proof = try JSONDecoder().decode(Explained.self, from: Data(told.output.utf8))
@@ -49,6 +49,7 @@ struct WitnessTests {
                             && part.losses.contains { $0.broughtUpToDateBy == ["n5"] }
                     }
             }
+            try await cluster.awaitDirectory()
             let told = try await cluster.tenon("explain", "accounts").output
             #expect(isExplained, "\(told)")
             #expect(told.contains("n5 (city=witness,dc=w1; witness)"), "\(told)")

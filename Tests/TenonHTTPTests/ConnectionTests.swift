@@ -61,6 +61,16 @@ import Testing
         }
     }
 
+    /// Whether the server holds no input, now or later. After its last answer, the server closes
+    /// only its output, and frees the input when it sees the close of the client.
+    private func comesToHoldNoInput(_ server: HTTPServer) async throws -> Bool {
+        let deadline = NIODeadline.now() + .seconds(120)
+        while try await server.loop.submit({ server.bounds.inputBytes }).get() != 0 {
+            guard .now() < deadline else { return false }
+        }
+        return true
+    }
+
     private func codes(in answers: String) -> [Substring] {
         answers.matches(of: /HTTP\/1\.1 (\d+)/).map(\.1)
     }
@@ -176,7 +186,7 @@ import Testing
         try await withServer { server, port in
             let answers = try await exchange(text, at: port)
             #expect(codes(in: answers).last == "400")
-            #expect(try await server.loop.submit { server.bounds.inputBytes }.get() == 0)
+            #expect(try await comesToHoldNoInput(server))
         }
     }
 
@@ -186,6 +196,7 @@ import Testing
         try await withServer { server, port in
             let whole = large + "\r\n\r\n" + Self.lastRequest
             #expect(codes(in: try await exchange(whole, at: port)) == ["200", "200"])
+            try #require(try await comesToHoldNoInput(server))
             try await server.loop.submit {
                 var held = 0
                 while server.bounds.resize(input: &held, to: held + 1_024) {}

@@ -163,7 +163,11 @@ import Testing
                 }
                 #expect(found?.bytes == value)
             }
-            #expect(try answerBytes(writer) < 1 << 20)
+            // An I/O thread reports its progress only after the bytes have left.
+            var left = try answerBytes(writer)
+            let end = ContinuousClock.now + .seconds(LoopbackClient.patienceSeconds)
+            while left >= 1 << 20, ContinuousClock.now < end { left = try answerBytes(writer) }
+            #expect(left < 1 << 20)
         }
     }
 }

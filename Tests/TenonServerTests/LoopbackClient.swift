@@ -113,6 +113,8 @@ final class LoopbackClient {
                 continue
             }
             let count = unsafe recv(descriptor, &buffer, buffer.count, 0)
+            // The kernel does not repeat a call with a timeout after a signal.
+            if count < 0, errno == EINTR { continue }
             guard count > 0 else { throw Failure(reason: "nothing came: errno \(errno)") }
             decoder.append(Array(buffer[..<count]))
         }
