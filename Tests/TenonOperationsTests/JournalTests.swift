@@ -33,6 +33,20 @@ import Testing
             ])
     }
 
+    @Test func `a founder that has not started yet is not lost`() {
+        let directory = Sample.directory()
+        var reading = NodeReading(
+            summary: Sample.status(of: directory.nodes[0], in: directory), replicas: [],
+            metrics: NodeMetrics(), directory: directory)
+        reading.summary.peers = [
+            NodeStatus.Peer(
+                node: NodeID(2), isConnected: false, roundTripMicroseconds: 0, problem: "refused")
+        ]
+        #expect(reading.lostNodes == [NodeID(2)])
+        reading.summary.state = "forming"
+        #expect(reading.lostNodes == [])
+    }
+
     @Test func `a node that reads its folder is live, and not ready`() async {
         let observer = NodeObserver(name: "n1", at: Sample.time)
         #expect(observer.isLive && observer.unreadyReasons.count == 1)

@@ -79,7 +79,7 @@ package final class NodeObserver: Sendable {
     /// - Returns: a notice if the mode of the cluster has changed.
     package func tick() async -> Notice? {
         guard let reading = await reading() else { return nil }
-        let (totals, down, time) = (Totals(reading), reading.silentNodes, time)
+        let (totals, down, time) = (Totals(reading), reading.lostNodes, time)
         let mode = down.isEmpty ? .normal : ClusterMode(check(of: reading))
         return state.withLock {
             $0.journal.add(totals, at: time)
@@ -189,6 +189,10 @@ struct ModeWatch {
 }
 
 extension NodeReading {
+    /// The silent nodes of a formed cluster. Before the formation, nothing is lost: the founders
+    /// start one after another.
+    var lostNodes: [NodeID] { summary.state == "forming" ? [] : silentNodes }
+
     /// The nodes that this node reaches neither directly nor through another node.
     fileprivate var silentNodes: [NodeID] {
         summary.peers.filter { !$0.isAnswering && $0.relay == NodeID(0) }.map(\.node)
