@@ -174,9 +174,11 @@ extension BackupCommand {
 
         /// Returns the directory of the named cluster, if this client sees all its safeguards.
         private func presentDirectory() async -> Directory? {
+            var configuration = connection.identity
+            if let timeout = connection.timeout { configuration.timeout = timeout.duration }
             guard connection.hasEndpoints,
                 let client = try? TenonClient(
-                    endpoints: connection.parsedEndpoints(), configuration: connection.identity)
+                    endpoints: connection.parsedEndpoints(), configuration: configuration)
             else { return nil }
             let directory = try? await client.describeAtLeader()
             let hasDuty = directory?.keyspace(.audit) != nil || directory?.isClipped == false

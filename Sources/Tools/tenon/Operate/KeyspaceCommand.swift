@@ -50,10 +50,10 @@ extension KeyspaceCommand {
 
         func run() async throws {
             try await connection.withClient { client in
-                try await client.direct(.createKeyspace(name: name, options.settings))
-                let wait = WaitOptions.short
-                try await wait.wait(
-                    "keyspace \(name) has no leader", success: "keyspace \(name) is ready", client
+                let version = try await client.commit(.createKeyspace(name: name, options.settings))
+                try await WaitOptions.short.wait(
+                    "keyspace \(name) has no leader", success: "keyspace \(name) is ready", client,
+                    after: version
                 ) { directory in
                     guard let own = directory.keyspace(named: name) else {
                         return "the keyspace does not exist yet"
@@ -130,13 +130,14 @@ extension KeyspaceCommand {
 
         func run() async throws {
             try await connection.withClient { client in
-                try await client.direct(.alterKeyspace(name: name, force ? .lift : settings))
+                let order = DirectoryOrder.alterKeyspace(name: name, force ? .lift : settings)
+                let version = try await client.commit(order)
                 print("the policy is changed; `tenon explain \(name)` shows the progress")
                 guard let rule = settings.acknowledgement else { return }
                 // A plain majority needs no copying, so only a lost site delays it for long.
                 let isQuick = rule == .majority && wait.wait == nil && !wait.noWait
                 try await RuleChange(name: name, rule: force ? nil : rule)
-                    .confirm(with: client, isQuick ? .short : wait)
+                    .confirm(with: client, after: version, isQuick ? .short : wait)
             }
         }
     }
@@ -246,9 +247,9 @@ extension KeyspaceCommand {
                 return absent.isEmpty ? nil : absent.map(\.name).joined(separator: ", ")
             }
             try await wait.wait(
-                "keyspace \(name) still exists", success: "keyspace \(name) is deleted", client
+                "keyspace \(name) still exists", success: "keyspace \(name) is deleted", client,
+                after: version
             ) { directory in
-                guard directory.version >= version else { return "a node lacks the order" }
                 guard let own = directory.keyspace(named: name), own.isDropped else { return nil }
                 let left = directory.tablets.count { $0.keyspace == own.id }
                 let cause =
@@ -321,15 +322,5 @@ extension Directory {
         let names = keyspaces.map(\.name).joined(separator: ", ")
         throw TenonError(
             .invalid, .notApplied, "keyspace \(name) does not exist; the keyspaces are: \(names)")
-    }
-}
-
-extension WaitOptions {
-    /// The options for a quick change, for which a command waits at most 30 seconds.
-    static var short: WaitOptions {
-        var options = WaitOptions()
-        options.wait = TimeOption(argument: "30s")
-        options.noWait = false
-        return options
     }
 }

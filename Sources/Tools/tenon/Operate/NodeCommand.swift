@@ -71,13 +71,13 @@ extension NodeCommand {
 
         func run() async throws {
             try await connection.withClient { client in
-                try await client.direct(.drain(node: node))
+                let version = try await client.commit(.drain(node: node))
                 for warning in (try? await client.describeAtLeader())?.drainWarnings ?? [] {
                     Console.note("warning: \(warning)")
                 }
                 try await wait.wait(
                     "\(node) must not stop yet", success: "\(node) leads no tablet", client,
-                    needsLeaders: true
+                    after: version, needsLeaders: true
                 ) { directory in
                     guard let own = directory.node(named: node) else { return nil }
                     let led = directory.tablets.count { $0.leader == own.id }
@@ -203,9 +203,10 @@ extension NodeCommand {
     private static func remove(
         _ node: String, replacement: String?, _ client: TenonClient, _ wait: WaitOptions
     ) async throws {
-        try await client.direct(.remove(node: node, replacement: replacement))
+        let version = try await client.commit(.remove(node: node, replacement: replacement))
         try await wait.wait(
-            "\(node) is still a member", success: "\(node) is removed from the cluster", client
+            "\(node) is still a member", success: "\(node) is removed from the cluster", client,
+            after: version
         ) { rest(of: node, in: $0) }
     }
 
@@ -256,57 +257,5 @@ extension TabletDescriptor {
     /// Whether a voter or a learner of this tablet is on `node`.
     func hasReplica(on node: NodeID) -> Bool {
         voters.contains { $0.node == node } || learners.contains { $0.node == node }
-    }
-}
-
-/// The options of a command that orders a change of the cluster and waits for the result.
-struct WaitOptions: ParsableArguments {
-    @Option(
-        help: ArgumentHelp("How long to wait for the change (default: 10m).", valueName: "time"))
-    var wait: TimeOption?
-    @Flag(help: "Return immediately; the change continues in the background.")
-    var noWait = false
-
-    /// The time between two requests for the directory.
-    private static let pace = Duration.milliseconds(100)
-
-    /// Polls the directory until `pending` returns nil. Meanwhile, shows the returned text as
-    /// progress.
-    ///
-    /// - Parameters:
-    ///   - failure: the beginning of the error message after a timeout.
-    ///   - success: the line that is printed at the end.
-    ///   - needsLeaders: whether `pending` reads the leaders of tablets. Each poll then asks all
-    ///   nodes.
-    ///   - pending: the work that the change still waits for; nil if the change is complete.
-    /// - Throws: ``Exit/negative`` after a timeout. The change itself continues.
-    func wait(
-        _ failure: String, success: String? = nil, _ client: TenonClient,
-        needsLeaders: Bool = false,
-        _ pending: (Directory) async throws -> String?
-    ) async throws {
-        guard !noWait else { return }
-        let watch = Stopwatch()
-        let limit = (wait?.duration ?? .seconds(600)).inSeconds
-        var rest = "no node answers"
-        while watch.seconds < limit {
-            let answer =
-                needsLeaders
-                ? try? await client.describeWithLeaders() : try? await client.describe()
-            if let directory = answer {
-                guard let left = try await pending(directory) else {
-                    Console.progressEnded()
-                    if let success { print(success) }
-                    return
-                }
-                rest = left
-                Console.progress(rest)
-            }
-            // Nodes do not announce changes to clients, so the command polls.
-            try await Task.sleep(for: WaitOptions.pace)
-        }
-        Console.progressEnded()
-        Console.error("\(failure) after \(Int(limit)) s: \(rest). The change continues.")
-        throw Exit.negative
     }
 }

@@ -9,10 +9,12 @@ struct RuleChange {
     let rule: AcknowledgementRule?
 
     /// - Throws: ``Exit/negative`` if a tablet still has its old rule after the wait.
-    func confirm(with client: TenonClient, _ wait: WaitOptions) async throws {
+    func confirm(with client: TenonClient, after order: Timestamp, _ wait: WaitOptions)
+        async throws
+    {
         let failure = rule.map { "--ack \($0.name) is not in force" } ?? "the rule is not lifted"
         var lines: [String] = []
-        try await wait.wait(failure, client) { directory in
+        try await wait.wait(failure, client, after: order) { directory in
             guard let keyspace = directory.keyspace(named: name),
                 (keyspace.lift == nil ? keyspace.policy.acknowledgement : nil) == rule
             else { return "the directory does not show the change" }

@@ -87,10 +87,10 @@ extension TabletCommand {
         func run() async throws {
             let id = TabletID(tablet)
             try await connection.withClient { client in
-                try await client.direct(.moveReplica(id, from: from, to: to))
+                let version = try await client.commit(.moveReplica(id, from: from, to: to))
                 try await wait.wait(
                     "tablet \(tablet) is still moving",
-                    success: "tablet \(tablet) has moved to \(to)", client
+                    success: "tablet \(tablet) has moved to \(to)", client, after: version
                 ) { directory in
                     try await TabletCommand.require(id, in: directory, client)
                     guard let own = directory.tablets.first(where: { $0.id == id }),

@@ -41,15 +41,17 @@ extension TabletCommand {
         func run() async throws {
             let border = try at.map { try form.bytes(of: $0, "--at") }
             try await connection.withClient { client in
-                let source = try self.source(at: border, in: try await client.describe())
+                let source = try self.source(at: border, in: try await client.describeAtLeader())
                 let id = source.id
-                try await client.direct(.mergeTablet(id))
-                try await wait.wait("tablet \(id) is not merged", client) { directory in
+                let version = try await client.commit(.mergeTablet(id))
+                let merged = try await wait.wait(
+                    "tablet \(id) is not merged", client, after: version
+                ) { directory in
                     guard directory.tablets.contains(where: { $0.id == id }) else { return nil }
                     return try await Merge.repeatOrder(for: id, client)
                 }
                 guard !wait.noWait || json else { return }
-                let directory = try await client.describe()
+                let directory = if let merged { merged } else { try await client.describe() }
                 let holder = directory.tablet(of: source.keyspace, holding: source.lower)
                 let rows = holder.map { [TabletRow($0, in: directory)] } ?? []
                 if json { return print(JSON.array(rows.map(\.json)).text) }

@@ -33,7 +33,9 @@ extension TabletCommand {
             let key = try form.bytes(of: at, "--at")
             try await connection.withClient { client in
                 let (id, before) = try await order(at: key, client)
-                try await wait.wait("tablet \(id) is not split", client) { directory in
+                let split = try await wait.wait(
+                    "tablet \(id) is not split", client, after: before.version
+                ) { directory in
                     guard let newTablet = Split.newTablet(at: key, of: id, in: directory, before)
                     else {
                         return "waiting until tablet \(id) is split"
@@ -42,7 +44,8 @@ extension TabletCommand {
                         ? "waiting for a leader of tablet \(newTablet.id)" : nil
                 }
                 guard !wait.noWait || json else { return }
-                show(try await client.describe(), id, key, before)
+                let directory = if let split { split } else { try await client.describe() }
+                show(directory, id, key, before)
             }
         }
 
@@ -50,7 +53,7 @@ extension TabletCommand {
         private func order(at key: Bytes, _ client: TenonClient) async throws
             -> (TabletID, Directory)
         {
-            var before = try await client.describe()
+            var before = try await client.describeAtLeader()
             while true {
                 let id = try self.id(of: key, in: before)
                 do throws(TenonError) {

@@ -39,12 +39,14 @@ extension TabletCommand {
             let id = TabletID(tablet)
             let result: JSON = ["abandoned": .integer(tablet)]
             try await connection.withClient { client in
-                guard let old = try await client.describe().tablets.first(where: { $0.id == id })
+                let before = try await client.describeAtLeader()
+                guard let old = before.tablets.first(where: { $0.id == id })
                 else { throw InputError("there is no tablet \(id): see `tenon tablet list`") }
-                try await client.direct(.abandonTablet(id))
+                let version = try await client.commit(.abandonTablet(id))
                 try await wait.wait(
                     "tablet \(id) is not replaced",
-                    success: json ? result.text : "tablet \(id) is replaced", client
+                    success: json ? result.text : "tablet \(id) is replaced", client,
+                    after: version
                 ) { directory in
                     let isReplaced = directory.tablets.contains {
                         $0.id != id && $0.keyspace == old.keyspace && $0.keys.contains(old.lower)
