@@ -100,37 +100,42 @@ package struct LockCalls: Sendable {
         var own = EtcdLeaderKey()
         (own.name, own.lease) = (name, try await lease(given))
         own.key = all.key + Data(String(own.lease, radix: 16).utf8)
-        // An earlier call may have won with this key, unless it is new or stands behind another.
-        var mayHold = true
+        var finding = LockWaiters.Finding()
         waiters.enter(own.key)
         defer {
             // Without a given lease, a repeated call has another key.
-            let mayReturn = given != 0 && (!Task.isCancelled || willRetry())
-            waiters.leave(own.key, keeping: mayHold || mayReturn) {
+            if given != 0, !Task.isCancelled || willRetry() { finding.isKept = true }
+            waiters.leave(own.key, with: finding)
+        }
+        // With a range, this request could lose its order to a withdrawal.
+        let entry = own.ifUnchanged(own.put(value ?? Data()), else: [own.get])
+        let entered = try await callDespiteCancellation(entry)
+        let old = entered.firstFound
+        own.rev = old?.createRevision ?? entered.header.revision
+        finding.revision = own.rev
+        let search = own.ifUnchanged(own.getPredecessor)
+        // An earlier call may have won with this key, unless it is new or stands behind another.
+        let mayHold =
+            old == nil ? false : try await callDespiteCancellation(search).firstFound == nil
+        if !mayHold {
+            finding.withdraw = { [own] in
                 // If the deletion fails, the key ends with its lease.
                 try? service.submit(own.withdrawal, byteCount: 0, from: DeafCaller(), permit)
             }
         }
-        // With a range, this request could lose its order to a withdrawal.
-        let entry = own.ifUnchanged(own.put(value ?? Data()), else: [own.get])
-        // A cancelled call must still learn whether it has created the key.
-        let entered = try await Task { try await call(entry) as EtcdTxnResponse }.value
-        let old = entered.responses.first?.responseRange.kvs.first
-        (own.rev, mayHold) = (old?.createRevision ?? entered.header.revision, old != nil)
         if let value, let old, old.value != value {
             _ = try await proclaim(.with { ($0.leader, $0.value) = (own, value) })
         }
         while true {
-            let look: EtcdTxnResponse = try await call(own.ifUnchanged(own.getPredecessor))
+            let look: EtcdTxnResponse = try await call(search)
             guard look.succeeded else { throw EtcdError.sessionExpired }
-            guard let other = look.responses.first?.responseRange.kvs.first else {
+            guard let other = look.firstFound else {
                 try Task.checkCancellation()
-                mayHold = true
+                finding.isKept = true
                 return .with {
                     ($0.header, $0.leader) = (value == nil ? look.header : entered.header, own)
                 }
             }
-            mayHold = false
             try await watch([(other.key, Data()), (own.key, Data())], after: look.header) {
                 $0.type == .put
             }
@@ -151,6 +156,11 @@ package struct LockCalls: Sendable {
             // etcd's two services pass on only the text.
             throw EtcdError(.unknown, error.description)
         }
+    }
+
+    /// Runs a transaction from which a cancelled call still has to learn whether its key may go.
+    private func callDespiteCancellation(_ request: EtcdRequest) async throws -> EtcdTxnResponse {
+        try await Task { try await call(request) as EtcdTxnResponse }.value
     }
 
     /// Passes events to `body` until it returns false, or a compaction overtakes the watch.
@@ -191,6 +201,10 @@ extension EtcdRangeRequest {
         (range.sortTarget, range.sortOrder, range.limit) = (.create, .ascend, 1)
         return range
     }
+}
+
+extension EtcdTxnResponse {
+    fileprivate var firstFound: EtcdKeyValue? { responses.first?.responseRange.kvs.first }
 }
 
 extension EtcdLeaderKey {
