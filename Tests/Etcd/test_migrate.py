@@ -2,9 +2,12 @@
 
 import contextlib
 import json
+import math
 import os
 import random
+import select
 import signal
+import socket
 import threading
 
 from servers import (
@@ -21,6 +24,35 @@ from servers import (
 KEYS = int(os.environ.get("KEYS", "3000"))
 # By default, a login must end within 2 s, although it waits for etcd's disk.
 ETCDCTL = "etcdctl", "--dial-timeout", "60s", "--command-timeout", "60s"
+
+
+class BreakingRelay:
+    """Passes connections on to etcd. The first one ends after `limit` bytes of answers and `action`."""
+
+    def __init__(self, test, limit, action):
+        self.target = "127.0.0.1", test.etcd.port
+        self.listener = test.enterContext(socket.create_server(("127.0.0.1", 0)))
+        test.addCleanup(self.listener.shutdown, socket.SHUT_RDWR)
+        self.url = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
+        threading.Thread(target=self.accept, args=(limit, action), daemon=True).start()
+
+    def accept(self, limit, action):
+        with contextlib.suppress(OSError):
+            while True:
+                ends = self.listener.accept()[0], socket.create_connection(self.target)
+                threading.Thread(target=self.relay, args=(*ends, limit, action), daemon=True).start()
+                limit = math.inf
+
+    @staticmethod
+    def relay(client, etcd, limit, action):
+        with client, etcd, contextlib.suppress(OSError):
+            while limit > 0:
+                source = select.select([client, etcd], [], [])[0][0]
+                if not (data := source.recv(4096)):
+                    return
+                (client if source is etcd else etcd).sendall(data)
+                limit -= len(data) if source is etcd else 0
+            action()
 
 
 class MigrationTest(ClusterTest):
@@ -131,6 +163,44 @@ class Drill(MigrationTest):
         self.move_back(gateway)
         self.assert_complete(self.etcd)
         print(f"{len(self.acknowledged)} keys are complete in both directions")
+
+
+class FirstCopy(MigrationTest):
+    def setUp(self):
+        super().setUp()
+        self.etcd = Etcd(self).ready()
+        self.etcd.call("kv/txn", success=[
+            {"request_put": {"key": b"k%d" % number, "value": bytes(10_000)}} for number in range(50)])
+
+    def follow(self, action):
+        """Starts a follower whose connection breaks in the second page of keys, after `action`."""
+        relay = BreakingRelay(self, 250_000, action)
+        return Process(self, GATEWAY, "migrate", "copy", "--follow", "--restart", "--etcd", relay.url,
+                       env=self.environment)
+
+    def test_a_follower_continues_after_a_broken_connection(self):
+        follower = self.follow(lambda: None)
+        eventually("the copy is complete", lambda: "follows" in follower.output() or follower.process.poll())
+        self.assertRegex(follower.output(), "(?s)copied 16 keys.*retrying.*follows")
+        self.assertIn("all 50 keys", self.migrate("compare").stdout)
+        self.assertEqual(follower.process.wait(120), 0, follower.output())
+
+    def test_a_follower_ends_without_an_error_if_another_step_takes_over(self):
+        follower = self.follow(lambda: self.migrate("copy"))
+        self.assertEqual(follower.process.wait(120), 0, follower.output())
+        self.assertIn("taken over", follower.output())
+
+    def test_a_lasting_refusal_and_an_absent_etcd_end_a_follower(self):
+        # This user can read etcd's revision, but not its keys.
+        self.etcd.call("auth/role/add", name="narrow")
+        self.etcd.call("auth/role/grant", name="narrow", perm={"key": b"\0"})
+        for command in "user add root:word", "user add guest:word", "user grant-role guest narrow", "auth enable":
+            run(*ETCDCTL, "--endpoints", self.etcd.url, *command.split())
+        self.environment["TENON_ETCD_PASSWORD"] = "word"
+        self.assertIn("permission denied", self.migrate("copy", "--follow", "--etcd-user", "guest", status=2).stderr)
+        self.assertEqual(self.status()["phase"], "copying")
+        self.etcd.kill()
+        self.assertIn("does not answer", self.migrate("copy", "--follow", status=2).stderr)
 
 
 class Guards(MigrationTest):

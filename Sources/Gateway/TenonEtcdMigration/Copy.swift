@@ -16,13 +16,19 @@ package struct Copy {
     /// Begins or continues the copy. With `restart`, it first erases an earlier copy.
     package func run(restart: Bool) async throws {
         try await begin(restart: restart)
+        try await complete()
+    }
+
+    /// Continues from the checkpoint until the keyspace has etcd's keys and leases.
+    func complete() async throws {
         let checkpoint = try await migration.checkpoint(in: .copying, .following)
         if checkpoint.phase == .copying { try await load(from: checkpoint) }
         try await catchUp()
         try await migration.keyspace.setLeases(migration.etcd.leases())
     }
 
-    private func begin(restart: Bool) async throws {
+    /// Takes the keyspace, and stores the first checkpoint unless a copy can continue.
+    func begin(restart: Bool) async throws {
         let keyspace = migration.keyspace
         if try Checkpoint.read(from: keyspace) == nil {
             guard keyspace.isBlank else {

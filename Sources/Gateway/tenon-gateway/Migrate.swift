@@ -33,10 +33,13 @@ private struct CopyStep: AsyncParsableCommand {
 
     func run() async throws {
         try await options.run(with: etcd) { migration in
-            try await Copy(migration).run(restart: restart)
-            guard follow else { return nil }
-            MigrationOptions.note("the copy is complete, and follows etcd until Ctrl-C")
-            try await Follower(migration).run()
+            guard follow else {
+                try await Copy(migration).run(restart: restart)
+                return nil
+            }
+            try await Follower(migration).run(restart: restart) {
+                MigrationOptions.note("the copy is complete, and follows etcd until Ctrl-C")
+            }
             MigrationOptions.note("another step of the migration has taken over")
             return nil
         }
