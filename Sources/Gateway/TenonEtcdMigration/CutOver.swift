@@ -70,7 +70,7 @@ package struct CutOver {
                 guard let seconds = await observer.secondsLeft else { return }
                 migration.report("waiting \(seconds) s more whether a client renews a lease")
             }
-            try await Task.sleep(for: LeaseObserver.pause)
+            try await Task.sleep(for: IdleLeases.pause)
         }
     }
 

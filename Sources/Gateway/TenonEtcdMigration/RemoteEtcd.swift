@@ -49,13 +49,18 @@ struct RemoteEtcd: Sendable {
         let _: EtcdAlarmResponse = try await connection.call("Maintenance/Alarm", request)
     }
 
-    func leases() async throws -> Lifetimes {
+    /// Lists the leases. etcd puts those first that end first.
+    func leaseIDs() async throws -> [Int64] {
         let list: EtcdLeaseLeasesResponse = try await connection.call(
             "Lease/LeaseLeases", EtcdLeaseLeasesRequest())
+        return list.leases.map(\.id)
+    }
+
+    func leases() async throws -> Lifetimes {
         var found: Lifetimes = [:]
-        for lease in list.leases {
-            let answer = try await timeToLive(lease.id)
-            if answer.grantedTtl > 0 { found[lease.id] = answer.grantedTtl }
+        for id in try await leaseIDs() {
+            let answer = try await timeToLive(id)
+            if answer.grantedTtl > 0 { found[id] = answer.grantedTtl }
         }
         return found
     }
@@ -103,15 +108,18 @@ struct RemoteEtcd: Sendable {
     /// Keeps the leases alive during `body`, because their stopped clients cannot.
     /// A failed renewal shows later, as a changed revision or a difference.
     func renewing(_ leases: Lifetimes, during body: () async throws -> Void) async throws {
-        let renewal = Task {
-            for tick: Int64 in 0... {
-                for (id, lifetime) in leases where tick % max(1, lifetime / 2) == 0 {
-                    try await renew(id)
+        // Each order of magnitude has its own task, so that many long leases delay no short one.
+        let groups = Dictionary(grouping: leases.keys) { leases[$0]?.leadingZeroBitCount }
+        let renewals = groups.values.map { ids in
+            let pause = Duration.seconds(max(2, ids.compactMap { leases[$0] }.min() ?? 0)) / 4
+            return Task<Void, any Error> {
+                while true {
+                    for id in ids { try await renew(id) }
+                    try await Task.sleep(for: pause)
                 }
-                try await Task.sleep(for: .milliseconds(500))
             }
         }
-        defer { renewal.cancel() }
+        defer { for renewal in renewals { renewal.cancel() } }
         try await body()
     }
 }
