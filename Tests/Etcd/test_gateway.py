@@ -6,6 +6,7 @@ import random
 import socket
 import struct
 
+from frames import PREFACE, call_head, frame, message
 from servers import (
     GATEWAY,
     ClusterTest,
@@ -20,27 +21,14 @@ from servers import (
     run,
 )
 
-PREFACE = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + bytes([0, 0, 0, 4, 0, 0, 0, 0, 0])
-
 
 def metric(gateway: Gateway, name: str) -> int:
     return int(fetch(gateway.monitor, "/metrics").split(f"\ntenon_gateway_{name} ")[1].split()[0])
 
 
-def message(body: bytes) -> bytes:
-    return struct.pack(">BI", 0, len(body)) + body
-
-
-def frame(kind: int, flags: int, stream: int, body: bytes) -> bytes:
-    return len(body).to_bytes(3, "big") + struct.pack(">BBI", kind, flags, stream) + body
-
-
 def get_frames(stream: int) -> bytes:
     """Returns a call of Range for the key `a`."""
-    fields = [b":method", b"POST", b":scheme", b"http", b":path", b"/etcdserverpb.KV/Range",
-              b"content-type", b"application/grpc"]
-    block = b"".join(bytes(1 - place % 2) + bytes([len(text)]) + text for place, text in enumerate(fields))
-    return frame(1, 4, stream, block) + frame(0, 1, stream, message(b"\x0a\x01a"))
+    return call_head(stream, b"/etcdserverpb.KV/Range") + frame(0, 1, stream, message(b"\x0a\x01a"))
 
 
 class Serving(ClusterTest):

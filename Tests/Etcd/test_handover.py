@@ -1,9 +1,24 @@
 """Clients barely notice a handover, and health checks tell the truth."""
 
+import contextlib
 import os
+import socket
 import subprocess
+import time
 
-from commands import free_port
+from commands import PATIENCE, free_port
+from frames import (
+    DATA,
+    GOAWAY,
+    HEADERS,
+    PREFACE,
+    RESET,
+    SETTINGS,
+    call_head,
+    frame,
+    message,
+    read_frames,
+)
 from servers import ClusterTest, Etcd, Gateway, Process, active, eventually, fetch, run
 
 
@@ -65,6 +80,31 @@ class Handover(ClusterTest):
         holder.process.terminate()
         eventually("the waiter ends its wait", lambda: "door/" in waiter.output() or waiter.process.poll())
         self.assertIn("door/", waiter.output())
+
+    def test_a_client_that_pauses_in_a_drain_learns_that_its_calls_have_not_run(self) -> None:
+        gateway = Gateway(self).ready()
+        put, key, refused = b"/etcdserverpb.KV/Put", message(b"\x0a\x01a"), (7).to_bytes(4, "big")
+        peer = self.enterContext(socket.create_connection(("127.0.0.1", gateway.port), PATIENCE))
+        arriving = read_frames(self.enterContext(peer.makefile("rb")))
+        peer.sendall(PREFACE + frame(SETTINGS, 1, 0, b"") + call_head(1, put)
+                     + call_head(3, b"/etcdserverpb.Watch/Watch") + frame(DATA, 0, 3, message(b"\x0a\x03\x0a\x01a")))
+        any(kind == DATA for kind, _, _ in arriving)
+        start = time.monotonic()
+        gateway.process.terminate()
+        # The client answers no ping. The watch ends when the executor has stopped.
+        any(kind == HEADERS for kind, _, _ in arriving)
+        with contextlib.suppress(ConnectionError):
+            peer.sendall(frame(DATA, 1, 1, key) + call_head(5, put) + frame(DATA, 1, 5, key)
+                         + call_head(7, b"/v3lockpb.Lock/Unlock") + frame(DATA, 1, 7, key))
+        # On a slow machine, the connection can end before any of these frames.
+        for kind, stream, body in arriving:
+            if stream in (1, 5, 7):
+                self.assertEqual((kind, body), (RESET, refused), f"stream {stream}")
+            elif kind == GOAWAY:
+                self.assertGreaterEqual(time.monotonic() - start, 7, "the client is cut off early")
+        self.assertEqual(gateway.process.wait(), 0)
+        gateway.start()
+        self.assertEqual(gateway.ready().rows(), [])
 
     def test_readiness_needs_the_active_gateway_and_a_majority(self) -> None:
         first = Gateway(self, "--plaintext", "--advertise", f"127.0.0.1:{free_port()}").ready()

@@ -19,13 +19,16 @@ final class CallRouter: Sendable {
     /// The largest body in JSON, which is the largest message in base64.
     var jsonBytesMax: Int { limits.messageBytesMax / 3 * 4 }
 
-    /// Begins a call, or continues a stream.
+    /// Begins a call, or continues a stream. Throws `leader changed` if the executor has stopped.
     func route(_ body: MessageBody, of exchange: Exchange, _ permit: Permit) throws(EtcdError) {
         if let request = try exchange.method.request(in: body) {
             return try exchange.service.submit(
                 request, byteCount: body.byteCount, from: exchange, permit, limits)
         }
         guard body.byteCount <= limits.writeBytesMax else { throw .tooLarge }
+        guard exchange.method == .snapshot || !exchange.service.isStopped else {
+            throw .leaderChanged
+        }
         exchange.run(holding: body.byteCount) { try await self.answer(body, exchange, permit) }
     }
 

@@ -3,16 +3,23 @@ import NIOHTTP2
 
 /// Connection draining: ends connections, so that their clients move on without a failed call.
 struct Drain {
+    /// The stages, in their order.
+    enum Stage {
+        case announcing, finishing, closing
+    }
+
     /// The event by which the last handler of a connection learns the stage, and reports its state.
     final class Step {
-        /// Whether the calls without an end of their own, such as watches, have to fail now.
-        let endsStreams: Bool
+        let stage: Stage
         /// Whether a call runs; nil if none runs, but the client cannot know of the end.
         var isBusy: Bool?
         /// Whether a call without an end of its own may yet finish, such as that of a free lock.
         var mayFinish = false
 
-        fileprivate init(endsStreams: Bool) { self.endsStreams = endsStreams }
+        fileprivate init(_ stage: Stage) { self.stage = stage }
+
+        /// Whether the calls without an end of their own, such as watches, have to fail now.
+        var endsStreams: Bool { stage != .announcing }
     }
 
     /// The longest time for ``announce()`` and ``finish()`` together.
@@ -28,7 +35,7 @@ struct Drain {
     /// Tells the clients to begin no further call, and waits for the running calls.
     func announce() async {
         let start = ContinuousClock.now
-        await poll(endsStreams: false, for: Self.announcingTimeMax) { line, step in
+        await poll(.announcing, for: Self.announcingTimeMax) { line, step in
             if let isBusy = step.isBusy {
                 return isBusy || step.mayFinish && .now - start < Self.grace
             }
@@ -39,17 +46,17 @@ struct Drain {
 
     /// Ends the streams, waits until the clients have all answers, and closes the connections.
     func finish() async {
-        await poll(endsStreams: true, for: Self.finishingTimeMax) { line, step in
+        await poll(.finishing, for: Self.finishingTimeMax) { line, step in
             step.isBusy == true || line.holdsBytes
         }
         // A socket that closes with unread input is reset, and may lose its last output.
-        await poll(endsStreams: true, for: Self.grace) { _, _ in true }
+        await poll(.closing, for: Self.grace) { _, _ in true }
         for line in lines { line.close() }
     }
 
     /// Repeats a step for each open connection while `waits` holds.
     private func poll(
-        endsStreams: Bool, for time: Duration,
+        _ stage: Stage, for time: Duration,
         while waits: @escaping @Sendable (ClientLine, Step) -> Bool
     ) async {
         var (left, end) = (lines, ContinuousClock.now + time)
@@ -57,7 +64,7 @@ struct Drain {
             let asked = left.map { line in
                 line.channel.eventLoop.submit { () -> ClientLine? in
                     guard line.channel.isActive else { return nil }
-                    let step = Step(endsStreams: endsStreams)
+                    let step = Step(stage)
                     line.channel.pipeline.syncOperations.fireUserInboundEventTriggered(step)
                     return waits(line, step) ? line : nil
                 }
@@ -76,7 +83,8 @@ struct GoAway {
         0, 0, 8, 7, 0, 0, 0, 0, 0, 0x7F, 0xFF, 0xFF, 0xFF, 0, 0, 0, 0,
     ]
 
-    private var isAnnounced = false
+    /// Whether the warning is sent.
+    private(set) var isAnnounced = false
     private var isConcluded = false
     /// Whether the client has seen the warning, so that all its streams have arrived.
     private(set) var isHeard = false

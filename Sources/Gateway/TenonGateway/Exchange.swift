@@ -41,6 +41,7 @@ final class Exchange: EtcdCaller {
     private let unsentBytes = Atomic(0)
     /// The status with which the call has ended.
     private let outcome = Atomic(Exchange.noOutcome)
+    private let wasRefused = Atomic(false)
     private let work = AtomicLazyReference<Work>()
 
     init(_ method: EtcdMethod, _ head: CallHead, stream: Int?, at reception: Reception)
@@ -58,6 +59,9 @@ final class Exchange: EtcdCaller {
     var isInterrupted: Bool {
         line.isClosing || outcome.load(ordering: .relaxed) == EtcdError.Code.unavailable.rawValue
     }
+
+    /// Whether the call has failed without any effect, because it came after the executor's end.
+    var isRefused: Bool { wasRefused.load(ordering: .relaxed) }
 
     var isGone: Bool { outcome.load(ordering: .relaxed) != Self.noOutcome || line.isClosing }
     var isCongested: Bool { isGone || unsentBytes.load(ordering: .relaxed) >= Self.congestionBytes }
@@ -87,6 +91,13 @@ final class Exchange: EtcdCaller {
     }
 
     func fail(_ error: EtcdError) { if conclude(error.code) { line.post((self, .failure(error))) } }
+
+    /// Fails a request that the stopped executor has not taken.
+    func refuse() {
+        // The earlier requests of a stream may have run.
+        wasRefused.store(!method.hasManyRequests, ordering: .relaxed)
+        fail(.leaderChanged)
+    }
 
     /// Ends a stream after its last message.
     func finish() { fail(EtcdError(.ok, "")) }

@@ -137,7 +137,9 @@ final class GRPCHandler: ChannelInboundHandler {
         if goAway.announce(on: context.channel) {
             write(.ping(HTTP2PingData(), ack: false), .rootStream, context)
         }
-        if step.endsStreams, streams.isEmpty, !reception.line.holdsBytes,
+        // A call that crosses the final frame would end the connection.
+        let mayConclude = step.stage == .closing || step.endsStreams && goAway.isHeard
+        if mayConclude, streams.isEmpty, !reception.line.holdsBytes,
             let last = goAway.conclude(after: newestStream)
         {
             write(last, .rootStream, context)
@@ -145,7 +147,7 @@ final class GRPCHandler: ChannelInboundHandler {
         context.flush()
         let endless = streams.values.filter(\.exchange.method.isEndless)
         if step.endsStreams { for stream in endless { stream.exchange.fail(.leaderChanged) } }
-        step.isBusy = !goAway.isHeard && !step.endsStreams || streams.count > endless.count
+        step.isBusy = !goAway.isHeard || streams.count > endless.count
         step.mayFinish = endless.contains { !$0.exchange.method.isStream }
     }
 
@@ -302,6 +304,10 @@ final class GRPCHandler: ChannelInboundHandler {
         if let call = stream?.exchange, call.isJSON {
             let page = error.map { WebPage($0, isStream: call.method.isStream) }
             return end(id, with: page ?? WebPage(body: ByteBuffer()), after: stream, context)
+        }
+        // gRPC's clients repeat a refused stream at another address, even if it is a write.
+        if goAway.isAnnounced, stream?.exchange.isRefused == true {
+            return write(.rstStream(.refusedStream), id, context)
         }
         let trailers = HPACKHeaders(ending: error, isAlone: stream?.hasSentHeaders != true)
         let last = HTTP2Frame.FramePayload.headers(.init(headers: trailers, endStream: true))

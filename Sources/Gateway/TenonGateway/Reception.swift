@@ -75,7 +75,7 @@ final class Reception: Sendable {
         do {
             try router.route(body, of: exchange, permit)
         } catch {
-            exchange.fail(error)
+            if error == .leaderChanged { exchange.refuse() } else { exchange.fail(error) }
         }
     }
 

@@ -82,6 +82,9 @@ package final class EtcdService: Sendable {
 
     package var figures: Figures { published.withLock { $0 } }
 
+    /// Whether the service refuses each request.
+    package var isStopped: Bool { queue.withLock { $0.isStopped } }
+
     /// Takes a request of `byteCount` bytes. The caller gets its answers in the order of its requests.
     package func submit(
         _ request: EtcdRequest, byteCount: Int, from caller: any EtcdCaller, _ permit: Permit,
