@@ -1,6 +1,7 @@
 internal import FoundationEssentials
 internal import Glibc
 internal import NIOCore
+internal import TenonCore
 package import TenonSecurity
 
 /// The folder of a cluster that this user has started with `tenon cluster start`.
@@ -45,7 +46,8 @@ package struct OwnCluster {
     private static func cluster(ofProcess process: String, at endpoints: [Endpoint]) -> OwnCluster?
     {
         guard status(of: process)?.st_uid == geteuid(),
-            let line = FileManager.default.contents(atPath: process + "/cmdline")
+            // Foundation leaks 4 KiB for an empty file, such as the line of a kernel thread.
+            let line = try? PrivateFile(path: process + "/cmdline").read().array
         else { return nil }
         let words = line.split(separator: 0).map { String(decoding: $0, as: UTF8.self) }
         func value(of option: String) -> String? { words.drop { $0 != option }.dropFirst().first }
