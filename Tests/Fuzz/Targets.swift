@@ -45,7 +45,7 @@ private func parseJSON(_ bytes: [UInt8]) {
 }
 
 private func parseText(_ text: String) {
-    checkRoundTrip(text, TimeSpan.init(text:), \.text)
+    checkRoundTrip(text, { TimeSpan(text: $0) }, \.text)
     checkRoundTrip(text, ByteSize.bytes(of:), ByteSize.text(of:))
     checkRoundTrip(text, Base64.decode, Base64.encode)
     checkRoundTrip(text, TraceContext.init(traceparent:), \.text)
