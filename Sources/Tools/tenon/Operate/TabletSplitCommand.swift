@@ -106,7 +106,9 @@ extension TabletCommand {
         private static func newTablet(
             at key: Bytes, of id: TabletID, in directory: Directory, _ before: Directory
         ) -> TabletDescriptor? {
-            guard let own = before.tablets.first(where: { $0.id == id }) else { return nil }
+            // If a former leader has answered, `before` can lack a tablet that is new itself.
+            let known = [before.tablets, directory.tablets].joined()
+            guard let own = known.first(where: { $0.id == id }) else { return nil }
             return directory.tablets.first { $0.keyspace == own.keyspace && $0.lower == key }
         }
 
