@@ -16,14 +16,19 @@ package struct Copy {
     /// Begins or continues the copy. With `restart`, it first erases an earlier copy.
     package func run(restart: Bool) async throws {
         try await begin(restart: restart)
-        try await complete()
+        try await completeKeys()
+        try await copyLeases()
     }
 
-    /// Continues from the checkpoint until the keyspace has etcd's keys and leases.
-    func complete() async throws {
+    /// Continues from the checkpoint until the keyspace has etcd's keys.
+    func completeKeys() async throws {
         let checkpoint = try await migration.checkpoint(in: .copying, .following)
         if checkpoint.phase == .copying { try await load(from: checkpoint) }
         try await catchUp()
+    }
+
+    /// Replaces the leases of the keyspace with those of etcd.
+    func copyLeases() async throws {
         try await migration.keyspace.setLeases(migration.etcd.leases())
     }
 

@@ -24,7 +24,9 @@ package struct Follower {
     package func run(restart: Bool, completed: () -> Void) async throws {
         let copy = Copy(migration)
         try await copy.begin(restart: restart)
-        guard try await persist(in: copy.complete) else { return }
+        // The leases are a separate step, so that new revisions cannot hide their refusal.
+        guard try await persist(in: copy.completeKeys), try await persist(in: copy.copyLeases)
+        else { return }
         completed()
         while try await persist(in: copy.catchUp) { try await Task.sleep(for: Self.pause) }
     }
