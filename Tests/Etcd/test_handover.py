@@ -102,6 +102,7 @@ class Handover(ClusterTest):
                 self.assertEqual((kind, body), (RESET, refused), f"stream {stream}")
             elif kind == GOAWAY:
                 self.assertGreaterEqual(time.monotonic() - start, 7, "the client is cut off early")
+        self.assertGreaterEqual(time.monotonic() - start, 7, "the connection is closed early")
         self.assertEqual(gateway.process.wait(), 0)
         gateway.start()
         self.assertEqual(gateway.ready().rows(), [])

@@ -27,24 +27,24 @@ ETCDCTL = "etcdctl", "--dial-timeout", "60s", "--command-timeout", "60s"
 
 
 class BreakingRelay:
-    """Passes connections on to etcd. The first one ends after `limit` bytes of answers and `action`."""
+    """Passes connections on to etcd. The first one with `limit` bytes of answers ends after `action`."""
 
     def __init__(self, test, limit, action):
         self.target = "127.0.0.1", test.etcd.port
         self.listener = test.enterContext(socket.create_server(("127.0.0.1", 0)))
         test.addCleanup(self.listener.shutdown, socket.SHUT_RDWR)
         self.url = f"http://127.0.0.1:{self.listener.getsockname()[1]}"
-        threading.Thread(target=self.accept, args=(limit, action), daemon=True).start()
+        self.limit = limit
+        threading.Thread(target=self.accept, args=(action,), daemon=True).start()
 
-    def accept(self, limit, action):
+    def accept(self, action):
         with contextlib.suppress(OSError):
             while True:
                 ends = self.listener.accept()[0], socket.create_connection(self.target)
-                threading.Thread(target=self.relay, args=(*ends, limit, action), daemon=True).start()
-                limit = math.inf
+                threading.Thread(target=self.relay, args=(*ends, action), daemon=True).start()
 
-    @staticmethod
-    def relay(client, etcd, limit, action):
+    def relay(self, client, etcd, action):
+        limit = self.limit
         with client, etcd, contextlib.suppress(OSError):
             while limit > 0:
                 source = select.select([client, etcd], [], [])[0][0]
@@ -52,6 +52,7 @@ class BreakingRelay:
                     return
                 (client if source is etcd else etcd).sendall(data)
                 limit -= len(data) if source is etcd else 0
+            self.limit = math.inf
             action()
 
 
