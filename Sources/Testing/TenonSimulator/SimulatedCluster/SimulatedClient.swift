@@ -104,7 +104,10 @@ package final class SimulatedClient {
     ) {
         precondition(isIdle, "client \(number) is in a call already")
         lastRefusal = nil
-        let (deadline, firstLink) = (cluster.now + timeout, rank.map { $0 % cluster.hosts.count })
+        let deadline = cluster.now + timeout
+        // Behind a balancer, a client cannot choose a host. It must fetch its first directory,
+        // because only a welcome tells it of tunnels.
+        let firstLink = loop.hasBalancer ? nil : rank.map { $0 % cluster.hosts.count }
         let isRepeated =
             !draws.happens(percent: UInt64(manners.singleAttempts)) || cluster.areClientsPatient
         if generation == nil, let directory = imposedDirectory(firstRank: firstLink) {
@@ -116,7 +119,7 @@ package final class SimulatedClient {
         var call =
             generation.map { Self.call(body, route: .part(tablet, $0), deadline: deadline) }
             ?? part?.call(deadline: deadline) ?? makeCall(body, tablet: tablet, deadline: deadline)
-        (call.firstLink, call.isRepeated) = (loop.hasBalancer ? nil : firstLink, isRepeated)
+        (call.firstLink, call.isRepeated) = (firstLink, isRepeated)
         let finish: (CallEnd) -> Void = { [weak self] end in
             guard let self else { return }
             (writtenKeys, awaitsShared) = (nil, false)

@@ -23,8 +23,7 @@ package enum ScenarioCatalogue {
 
     private static let calm = Scenario("calm", "No faults at all.", mix: quiet)
 
-    /// The scenario that measures the simulator's speed in `Docs/Concepts/Simulation.md`: 200
-    /// operations and one fault per second.
+    /// The scenario that measures the simulator's speed: 200 operations and a fault per second.
     private static let bench: Scenario = {
         var mix = FaultMix(FaultMix.processes + FaultMix.network)
         mix.gapMax = .seconds(2)
