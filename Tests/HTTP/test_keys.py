@@ -78,13 +78,18 @@ class Keys(ClusterTest):
 
     def test_a_transaction_that_can_never_run_has_a_known_outcome(self):
         self.cluster.tenon("keyspace", "create", "wide")
-        for border in range(32):
-            self.cluster.tenon("tablet", "split", "wide", "--at", f"w1{border:02}")
         steps = [{"op": "deleteRange", "prefix": "w1"}, {"op": "delete", "key": "w3"}]
         request = {"op": "txn", "keyspace": "wide", "then": steps}
+        earlier = {"Idempotency-Key": uuid7()}
+        for border in range(32):
+            self.cluster.tenon("tablet", "split", "wide", "--at", f"w1{border:02}")
+            if border == 0:
+                self.assertEqual(self.op(request, earlier, node="n2").status, 200)
         for headers in {}, {"Idempotency-Key": uuid7()}:
             answer = self.op(request, headers)
             self.assertEqual((answer.status, answer.json["outcome"]), (422, "notApplied"))
+        repeated = self.op(request, earlier)
+        self.assertEqual((repeated.status, repeated.json["outcome"]), (409, "unknown"))
 
     def test_a_scan_has_pages(self):
         puts = [{"op": "put", "key": f"scan/{number}", "value": "v"} for number in range(5)]

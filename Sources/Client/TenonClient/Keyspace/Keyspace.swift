@@ -196,8 +196,11 @@ public struct Keyspace: Sendable {
             throw TenonError(.invalid, .notApplied, reason)
         case .rangesDeleted: throw outcome.unexpectedAnswer
         case .voted, .declined:
-            guard case .transaction = operation else { throw outcome.unexpectedAnswer }
-            return (outcome, point)
+            if case .transaction = operation { return (outcome, point) }
+            // A single vote does not show the end of a transaction, however often it is asked for.
+            throw TenonError(
+                .invalid, .unknown,
+                "an earlier request was a transaction over other tablets: read its keys")
         case .notRun:
             throw TenonError(
                 .unavailable, .unknown,
