@@ -291,7 +291,7 @@ import Testing
     // MARK: Snapshots
 
     /// Returns the time in which a leader sends a snapshot of 1 MB.
-    private func snapshotTime(isBusy: Bool) throws -> TimeSpan {
+    private func snapshotTime(isBusy: Bool, losesThird: Bool = false) throws -> TimeSpan {
         var options = ClusterOptions(seed: 1)
         (options.retainedLogBytes, options.admissionWindowMin) = (1 << 10, 256)
         (options.store.memtableBytesMax, options.store.tableBytesMax) = (256 << 10, 256 << 10)
@@ -311,6 +311,7 @@ import Testing
             sender.snapshots.outgoing.contains { $0.key.tablet == first && $0.phase == .sending }
         }
         try #require(cluster.run(within: .seconds(10), until: isSending))
+        if losesThird { cluster.crash(6 - follower - Int(sender.id.rawValue)) }
         let start = cluster.now
         try #require(cluster.run(within: .seconds(10)) { !isSending() })
         try #require(sender.counters.snapshotsSent > 0)
@@ -325,6 +326,12 @@ import Testing
 
     @Test func `a snapshot yields to waiting requests, and still ends`() throws {
         #expect(try snapshotYields())
+    }
+
+    @Test func `a snapshot that the quorum needs does not pause`() throws {
+        let paced = try snapshotTime(isBusy: true)
+        let needed = try snapshotTime(isBusy: true, losesThird: true)
+        #expect(needed.wholeMilliseconds + 60 < paced.wholeMilliseconds)
     }
 
     #if PLANTED_FAULTS

@@ -281,7 +281,10 @@ extension Node {
             guard case .sending = snapshots.outgoing[place].phase else { return }
             guard let number else { return loadNext(key) }
             sendBulk(.chunk(number: number, chunk), key)
-            snapshots.pace.sent(chunk.bytes.count, now: now)
+            // If the quorum needs the receiver, a pause would only prolong the wait of all writes.
+            if tablet.raft.hasQuorum(on: { $0 != key.peer && isAnswering($0) }) {
+                snapshots.pace.sent(chunk.bytes.count, now: now)
+            }
             loadNext(key)
         default:
             notice(
