@@ -34,6 +34,14 @@ struct RemovalTests {
                     let list = try await cluster.tenon("node", "list")
                     return list.exitCode == 0 && !list.output.contains(" \(leaving) ")
                 })
+            let folder = cluster.folder
+            #expect(
+                try await Eventually.holds {
+                    try await cluster.tenon("cluster", "remove", leaving, "--dir", folder).exitCode
+                        == 0
+                })
+            let status = try await cluster.tenon("cluster", "status", "--dir", folder).output
+            #expect(status.contains(keeper) && !status.contains(leaving), "\(status)")
         }
     }
 

@@ -1,3 +1,4 @@
+import TenonClient
 import TenonCore
 import TenonWire
 import Testing
@@ -31,5 +32,17 @@ import Testing
     @Test func `a directory from before the order does not end the wait`() async throws {
         #expect(try await endOfRemoval(after: 3) == Timestamp(4))
         #expect(try await endOfRemoval(after: 0) == Timestamp(1), "the oldest answer misleads")
+    }
+
+    @Test func `a move that the cluster has reversed ends the wait with an error`() throws {
+        let nodes = directory(1, nodes: 2).nodes
+        let members = nodes.map { Member(replica: ReplicaID(UInt64($0.id.rawValue)), node: $0.id) }
+        var tablet = TabletDescriptor(
+            id: TabletID(2), keyspace: .default, generation: .first, lower: "", upper: nil,
+            leader: NodeID(1), voters: [members[0]])
+        #expect(try TabletCommand.Move.rest(of: tablet, to: nodes[0]) == nil)
+        #expect(throws: TenonError.self) { try TabletCommand.Move.rest(of: tablet, to: nodes[1]) }
+        tablet.target = [members[1]]
+        #expect(try TabletCommand.Move.rest(of: tablet, to: nodes[1]) != nil)
     }
 }

@@ -111,10 +111,20 @@ extension LocalCluster {
     package func removeNode(_ node: Node, replacement: Node?, using client: TenonClient)
         async throws -> LocalCluster
     {
-        try await client.direct(.remove(node: node.name, replacement: replacement?.name))
+        var version = Timestamp.zero
+        do throws(TenonError) {
+            version = try await client.direct(
+                .remove(node: node.name, replacement: replacement?.name))
+        } catch {
+            // After `tenon node remove`, only the file `cluster.json` still has the node.
+            guard error.kind == .invalid,
+                try await client.describeAtLeader().node(named: node.name) == nil
+            else { throw error }
+        }
         try await awaiting("\(node.name) is no member", LocalCluster.removalSecondsMax) {
             let directory = try? await client.describe(timeout: .seconds(layout.timerFactor))
-            return directory.map { $0.node(named: node.name) == nil } ?? false
+            return directory.map { $0.version >= version && $0.node(named: node.name) == nil }
+                ?? false
         }
         if try await !ends(node, withinSeconds: LocalCluster.stopSecondsMax) {
             try await stop(node)

@@ -69,7 +69,8 @@ extension TabletCommand {
             abstract: "Move a tablet's replica from one node to another.",
             discussion: """
                 The old replica leaves only after the new one has all data. The command returns \
-                when both steps are done.
+                when both steps are done. The cluster moves the replica again if the policy or \
+                the balance of the nodes needs this.
 
                 EXAMPLE
                   tenon tablet move 2 --from n1 --to n4
@@ -96,10 +97,23 @@ extension TabletCommand {
                     guard let own = directory.tablets.first(where: { $0.id == id }),
                         let node = directory.node(named: to)
                     else { return "tablet \(tablet) or node \(to) does not exist" }
-                    let isThere = own.voters.contains { $0.node == node.id } && !own.isJoint
-                    return isThere && own.target.isEmpty ? nil : "copying data and changing voters"
+                    return try Move.rest(of: own, to: node)
                 }
             }
+        }
+
+        /// Returns the work that an ordered move still waits for; nil if the replica has arrived.
+        static func rest(of tablet: TabletDescriptor, to node: Directory.Node) throws(TenonError)
+            -> String?
+        {
+            guard tablet.target.isEmpty, !tablet.isJoint else {
+                return "copying data and changing voters"
+            }
+            guard !tablet.voters.contains(where: { $0.node == node.id }) else { return nil }
+            throw TenonError(
+                .invalid, .notApplied,
+                "the cluster has cancelled or reversed the move of tablet \(tablet.id) to "
+                    + "\(node.name), to keep its policy or its balance: see `tenon tablet list`")
         }
     }
 

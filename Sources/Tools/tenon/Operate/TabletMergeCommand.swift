@@ -27,7 +27,7 @@ extension TabletCommand {
         @OptionGroup var wait: WaitOptions
         @Option(help: ArgumentHelp("With a keyspace: the border to remove.", valueName: "key"))
         var at: String?
-        @Flag(help: "Print the tablet that has the keys as JSON.")
+        @Flag(help: "Print the tablet that has the keys now as JSON.")
         var json = false
         @Argument(help: "The number of a tablet, or the name of a keyspace.")
         var tablet: String
