@@ -71,6 +71,7 @@ extension DirectoryState {
             change.put(record)
         case .key(let order): try changeKeys(order, by: holder, at: time, &change)
         case .raiseLogic(let version): try require(version, of: programs, &change)
+        case .forced(let order): return try self.change(for: order, isAlive: isAlive)
         case .backup(let order): change.put(try backups(after: order, at: time))
         }
         return change

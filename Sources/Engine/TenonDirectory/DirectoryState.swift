@@ -64,6 +64,8 @@ package struct DirectoryState {
             case .split: splits.append(try TabletSplit(from: &reader))
             case .access: rules = try AccessRules(from: &reader)
             case .repair: directory.repair = try RepairRecord(from: &reader)
+            case .obstacles:
+                directory.obstacles = try reader.list("obstacles", atMost: MoveObstacle.keptMax)
             case .drills: directory.drills = try reader.list("drills", atMost: DrillRecord.keptMax)
             case .verification: directory.verification = try VerificationRecord(from: &reader)
             case .comparison: directory.comparison = try ComparisonRecord(from: &reader)

@@ -10,6 +10,8 @@ extension Placement {
         /// Whether the node is the last choice for new replicas.
         package var hasLowSpace = false
         package var isInCrashLoop = false
+        /// Whether the node answers, but is stalled or much slower than its peers (Rule R8).
+        package var isSick = false
         /// Nil if the node has ample space.
         package var disk: DiskReport?
 

@@ -29,6 +29,8 @@ package struct Directory: Hashable, Sendable {
     package var logic = ClusterLogic(.first)
     /// The settings and the progress of re-replication.
     package var repair = RepairRecord()
+    /// The reasons why needed moves do not end.
+    package var obstacles: [MoveObstacle] = []
     /// The plan for encryption at rest; nil while encryption is off.
     package var encryption: EncryptionPlan?
     package var custody = KeyCustody()
@@ -100,7 +102,8 @@ package struct Directory: Hashable, Sendable {
     ///     keyspace count 4 · keyspaces · tablet count 4 · tablets · drill count 4 · drills ·
     ///     logic versions 4 · later fields (backup count 4 · backups · drop count 4 · drops ·
     ///     the options of each keyspace · safeguards · encryption · verification · comparison ·
-    ///     the other addresses of each node · repair · the later part of the safeguards · custody)
+    ///     the other addresses of each node · repair · the later part of the safeguards · custody ·
+    ///     obstacles)
     package func encode(to writer: inout ByteWriter) {
         writer.identifier(cluster)
         writer.identifier(epoch)
@@ -125,7 +128,8 @@ package struct Directory: Hashable, Sendable {
             safeguards.encode(to: &$0)
             $0.flag(encryption != nil)
             encryption?.encode(to: &$0)
-            let hasSafeguards = safeguards.hasLaterPart || !custody.isEmpty
+            let hasCustody = !custody.isEmpty || !obstacles.isEmpty
+            let hasSafeguards = safeguards.hasLaterPart || hasCustody
             let hasRepair = repair != RepairRecord() || hasSafeguards
             let hasAddresses = hasRepair || nodes.contains { !$0.otherAddresses.isEmpty }
             guard verification != nil || comparison != nil || hasAddresses else { return }
@@ -135,7 +139,8 @@ package struct Directory: Hashable, Sendable {
             for node in nodes where hasAddresses { $0.list(node.otherAddresses) }
             if hasRepair { repair.encode(to: &$0) }
             if hasSafeguards { safeguards.encodeLaterPart(to: &$0) }
-            if !custody.isEmpty { custody.encode(to: &$0) }
+            if hasCustody { custody.encode(to: &$0) }
+            if !obstacles.isEmpty { $0.list(obstacles) }
         }
     }
 
@@ -184,5 +189,6 @@ package struct Directory: Hashable, Sendable {
         repair = try RepairRecord(from: &later)
         if !later.isAtEnd { try safeguards.readLaterPart(from: &later) }
         if !later.isAtEnd { custody = try KeyCustody(from: &later) }
+        if !later.isAtEnd { obstacles = try later.list("obstacles", atMost: MoveObstacle.keptMax) }
     }
 }

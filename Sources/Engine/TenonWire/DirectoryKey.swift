@@ -25,6 +25,8 @@ package enum DirectoryKey: Hashable, Sendable {
     case drills
     /// The ``RepairRecord``; missing until it differs from its default.
     case repair
+    /// The list of ``MoveObstacle``; missing before the first obstacle.
+    case obstacles
     /// The ``VerificationRecord``; missing before the first `tenon verify`.
     case verification
     /// The ``ComparisonRecord``; missing before the first scheduled comparison.
@@ -44,6 +46,7 @@ package enum DirectoryKey: Hashable, Sendable {
         case .access: Bytes("access")
         case .drills: Bytes("drills")
         case .repair: Bytes("repair")
+        case .obstacles: Bytes("obstacles")
         case .verification: Bytes("verification")
         case .comparison: Bytes("comparison")
         case .encryption: Bytes("encryption")
@@ -93,7 +96,7 @@ package enum DirectoryKey: Hashable, Sendable {
     /// The keys without a number.
     private static let singles = [
         DirectoryKey.numbers, .access, .drills, .logic, .backups, .encryption, .verification,
-        .repair, .custody, .comparison,
+        .repair, .custody, .comparison, .obstacles,
     ].map {
         (key: $0, bytes: $0.bytes)
     }

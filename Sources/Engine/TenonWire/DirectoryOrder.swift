@@ -46,6 +46,11 @@ package enum DirectoryOrder: Hashable, Sendable {
     case raiseLogic(to: LogicVersion)
     /// Changes the record of a backup.
     case backup(BackupOrder)
+    /// Carries out a drain, a removal or a move, even if a keyspace then survives less (Rule R6).
+    indirect case forced(DirectoryOrder)
+
+    /// The kinds of the orders that an operator can force.
+    private static let forcibleKinds: [UInt8] = [2, 4, 7, 25]
 
     /// Layout: kind 1 · associated values in the order of the case.
     package func encode(to writer: inout ByteWriter) {
@@ -112,11 +117,24 @@ package enum DirectoryOrder: Hashable, Sendable {
             writer.uint8(70)
             writer.identifier(version)
         case .backup(let order): nest(80, order.encode)
+        case .forced(let order): nest(26, order.encode)
         }
     }
 
     package init(from reader: inout ByteReader) throws(DecodingError) {
         let kind = try reader.uint8()
+        guard kind == 26 else {
+            self = try Self(kind: kind, from: &reader)
+            return
+        }
+        let inner = try reader.uint8()
+        guard Self.forcibleKinds.contains(inner) else {
+            throw .unknownKind(field: "forced order", value: UInt64(inner))
+        }
+        self = .forced(try Self(kind: inner, from: &reader))
+    }
+
+    private init(kind: UInt8, from reader: inout ByteReader) throws(DecodingError) {
         switch kind {
         case 1:
             self = .join(

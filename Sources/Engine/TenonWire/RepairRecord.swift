@@ -22,6 +22,10 @@ package struct RepairRecord: Hashable, Sendable {
         package static let full = Troubles(rawValue: 16)
         /// The last processes of the node have all ended soon after their start.
         package static let crashLoop = Troubles(rawValue: 32)
+        /// The node answers, but its log makes no progress, for example because its disk hangs.
+        package static let stalled = Troubles(rawValue: 64)
+        /// The node is much slower than its peers: it is throttled, or freezes again and again.
+        package static let slow = Troubles(rawValue: 128)
     }
 
     /// The state of the replacement of a node's voters.

@@ -134,6 +134,7 @@ extension RequestBody {
         case .keys, .direct(.key): .aging
         case .backup, .direct(.backup): .backups
         case .direct(.repair): .combining
+        case .direct(.forced): .judging
         case .compact, .lifetime: .aging
         case .direct(.site): .combining
         case .direct(.recordDrill(_, .some)), .direct(.recordVerification): .combining

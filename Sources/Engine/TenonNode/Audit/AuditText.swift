@@ -102,6 +102,7 @@ extension DirectoryOrder {
             ("keyspace alter", name + (settings.acknowledgement.map { " --ack \($0.name)" } ?? ""))
         case .dropKeyspace(let name): ("keyspace drop", name)
         case .repair(let order): order.auditText
+        case .forced(let order): (order.auditText.verb, order.auditText.detail + " --force")
         case .moveReplica(let tablet, let from, let to):
             ("tablet move", "\(tablet) from \(from) to \(to)")
         case .mergeTablet(let tablet): ("tablet merge", "\(tablet)")

@@ -6,7 +6,7 @@ extension Directory {
     /// The nodes, keyspaces and replicas without any key. Every duty sees them, as in the console.
     package var layout: Directory {
         var copy = Directory(version: version, nodes: nodes, keyspaces: keyspaces, tablets: tablets)
-        copy.repair = repair
+        (copy.repair, copy.obstacles) = (repair, obstacles)
         copy.logic = logic
         for place in keyspaces.indices { copy.keyspaces[place].policy.homes = [] }
         for place in tablets.indices {
@@ -20,7 +20,7 @@ extension Directory {
         var copy = self
         copy.isClipped = true
         copy.keyspaces = []
-        if rights.duties.isEmpty { copy.repair = RepairRecord() }
+        if rights.duties.isEmpty { (copy.repair, copy.obstacles) = (RepairRecord(), []) }
         if rights.duties.isEmpty {
             (copy.drills, copy.verification, copy.comparison) = ([], nil, nil)
         }
