@@ -1,0 +1,41 @@
+import TenonCore
+package import TenonWire
+
+/// The words for the reasons why a move does not end.
+extension MoveObstacle {
+    /// Returns the obstacle and its remedy as a sentence, for commands that wait for a move.
+    package func text(in directory: Directory) -> String {
+        "\(directory.label(of: keyspace)): \(reason(in: directory)): \(remedy(in: directory).text)"
+    }
+
+    /// Returns the tablets that wait, and the cause.
+    func reason(in directory: Directory) -> String {
+        let subject = "tablet \(tablet)" + (tablets > 1 ? " and \(tablets - 1) more" : "")
+        let name = nodeName(in: directory)
+        let copy = "a copy of \(subject)" + (name.map { " from \($0)" } ?? "")
+        return switch cause {
+        case .noNode: "no working node in a fitting place can take \(copy)"
+        case .noSpace: "no fitting node has the space for \(copy)"
+        case .noQuorum: "too few voters of \(subject) work to change the members"
+        case .noProgress:
+            "the new copy of \(subject)\(name.map { " on \($0)" } ?? "") does not advance"
+        case .notStarted: "too few of the first members of \(subject) answer"
+        default: "a move of \(subject) waits for a reason that this program does not know"
+        }
+    }
+
+    /// Returns the step that removes the obstacle.
+    func remedy(in directory: Directory) -> Remedy {
+        switch cause {
+        case .noNode: .addNode
+        case .noSpace: .freeSpace([])
+        case .noQuorum, .notStarted: .start([])
+        case .noProgress: .checkHost(nodeName(in: directory).map { [$0] } ?? [])
+        default: .look(["repair", "status"])
+        }
+    }
+
+    private func nodeName(in directory: Directory) -> String? {
+        node == NodeID(0) ? nil : directory.node(node)?.name ?? "node \(node)"
+    }
+}
