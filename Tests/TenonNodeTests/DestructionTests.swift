@@ -107,7 +107,7 @@ import Testing
     @Test func `an export needs its order, and ends the warning`() throws {
         let bank = try EncryptedCluster(nodes: 1)
         let keys = try #require(try bank.keys(.forBackup))
-        #expect(bank.cluster.host(1).node?.keyWarnings.first?.contains("not exported") == true)
+        #expect(bank.cluster.host(1).node?.keyWarnings.first?.kind == .backupKey)
         #expect(try bank.keys(.list)?.map(\.hasMaterial) == [false, false])
         #expect(try bank.keys(.export) == nil)
         try bank.direct(.key(.export))

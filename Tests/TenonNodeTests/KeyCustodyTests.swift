@@ -17,7 +17,7 @@ import Testing
     private func warns(_ bank: EncryptedCluster) -> Bool {
         bank.cluster.run(for: .milliseconds(300))
         return bank.cluster.host(1).node?.keyWarnings.contains {
-            $0.hasPrefix(KeyCustody.warningPrefix)
+            $0.kind == .backupKey
         } == true
     }
 

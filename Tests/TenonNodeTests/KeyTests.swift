@@ -153,7 +153,10 @@ import Testing
         #expect(bank.cluster.directoryComes { $0.tablets.count == 4 })
         try bank.write()
         #expect(!bank.isSettled)
-        #expect(bank.cluster.host(1).node?.keyWarnings == ["keys of n1: the key service is away"])
+        #expect(
+            bank.cluster.host(1).node?.keyWarnings == [
+                NodeWarning(.masterKey, "keys of n1: the key service is away")
+            ])
         bank.cluster.keyService.isAway = false
         try bank.settle()
     }

@@ -84,14 +84,16 @@ import Testing
         #expect(evidence().verification.state.name == "attention")
     }
 
-    @Test(arguments: [
-        ("keys: a key of backups is not exported", "backups"), ("keys of n1: down", "encryption"),
-        ("certificate: node n1 has expired", "encryption"), ("predicted failure", "layout"),
-        ("audit: the log is not writable", "audit"),
-    ])
-    func `a warning of the status is a finding of one claim`(warning: String, id: String) {
+    @Test(
+        arguments: [
+            (.backupKey, "backups"), (.masterKey, "encryption"), (.certificate, "encryption"),
+            (.predictedFailure, "layout"), (.auditLog, "audit"), (.acknowledgement, "survival"),
+            (.unknown, "layout"),
+        ] as [(NodeWarning.Kind, String)])
+    func `the kind of a warning decides its claim`(kind: NodeWarning.Kind, id: String) {
+        let warning = "keyspace audit has a problem"
         var (evidence, node) = (evidence(), Sample.status(of: directory.nodes[0], in: directory))
-        (node.warnings, node.tablets[0].health) = ([warning], "damaged")
+        (node.problems, node.tablets[0].health) = ([NodeWarning(kind, warning)], "damaged")
         evidence.status = StatusReport(
             [.init(node: directory.nodes[0], status: node, problem: "")], in: directory)
         let claims = StateReport(evidence).claims

@@ -21,7 +21,8 @@ extension NodeStatus {
     ///     warnings (count 4) · audit tablet 8 · unready reasons (count 4) · release ·
     ///     HTTP origin · logic versions 4 · client protocol 2 ·
     ///     later fields: the space of the first tablets (count 4) · (flag 1, encryption) ·
-    ///     time ahead 8 · for each peer: rate 8, queue 8, full 1 · (flag 1, master key)
+    ///     time ahead 8 · for each peer: rate 8, queue 8, full 1 · (flag 1, master key) ·
+    ///     the subject of each warning
     func encode(to writer: inout ByteWriter) {
         writer.identifier(node)
         writer.lengthPrefixed(name)
@@ -60,9 +61,12 @@ extension NodeStatus {
                 $0.uint64(peer.queuedBytes)
                 $0.flag(peer.isFull)
             }
-            guard let masterKey else { return }
-            $0.flag(true)
-            masterKey.encode(to: &$0)
+            guard masterKey != nil || !problems.isEmpty else { return }
+            $0.flag(masterKey != nil)
+            masterKey?.encode(to: &$0)
+            for problem in problems.prefix(NodeStatus.warningsMax) {
+                problem.encodeSubject(to: &$0)
+            }
         }
     }
 
@@ -87,7 +91,8 @@ extension NodeStatus {
             tablets.append(try Tablet(from: &reader))
         }
         clock = try Clock(from: &reader)
-        warnings = try reader.list("warnings", atMost: NodeStatus.warningsMax)
+        let texts: [String] = try reader.list("warnings", atMost: NodeStatus.warningsMax)
+        problems = texts.map { NodeWarning(.unknown, $0) }
         auditTablet = try reader.identifier(TabletID.self)
         unreadyReasons = try reader.list("reasons", atMost: NodeStatus.warningsMax)
         release = try String(from: &reader)
@@ -111,6 +116,8 @@ extension NodeStatus {
         }
         guard !later.isAtEnd else { return }
         if try later.flag("master key") { masterKey = try MasterKeyHealth(from: &later) }
+        guard !later.isAtEnd else { return }
+        for place in problems.indices { try problems[place].readSubject(from: &later) }
     }
 }
 

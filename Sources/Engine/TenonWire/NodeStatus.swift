@@ -16,8 +16,8 @@ package struct NodeStatus: Hashable, Sendable {
     package var encryption: EncryptionStatus?
     /// Nil if the node has no master key, or if its program does not check the key.
     package var masterKey: MasterKeyHealth?
-    /// Problems with certificates, duties and the audit log, each with its remedy.
-    package var warnings: [String] = []
+    /// The problems that the node sees by itself, such as a full disk or an old certificate.
+    package var problems: [NodeWarning] = []
     /// The reasons why a load balancer should not use the node; empty if the node is ready.
     package var unreadyReasons: [String] = []
     /// The version of the node's program.

@@ -410,29 +410,28 @@ extension Node {
     /// Adds the state of duties and audit to a status.
     func reportAccess(in status: inout NodeStatus, now: Instant) {
         if !configuration.assumedHolds.isEmpty {
-            status.warnings.append(
+            status.warn(
+                .assumedHold,
                 "holds: the node runs with --assume-hold; run `tenon keyspace hold`, and restart "
                     + "the node without the option")
         }
         guard audit.isEnabled else { return }
-        if let warning = accessRules.lockoutWarning(at: clock.eventTime) {
-            status.warnings.append(warning)
-        }
+        status.warn(.lockout, accessRules.lockoutWarning(at: clock.eventTime))
         status.security = NodeStatus.mutualTLS
-        status.warnings += access.serverWarnings
+        status.problems += access.serverWarnings
         status.counters.auditBytesWaiting = UInt64(audit.bytes)
         status.counters.auditEventsLost = audit.lostCount
         let mixed = accessRules.principalsWithMixedDuties
         if !mixed.isEmpty {
-            status.warnings.append(
-                "duties: not separated (\(mixed.prefix(5).joined(separator: ", ")))")
+            status.warn(
+                .duties, "duties: not separated (\(mixed.prefix(5).joined(separator: ", ")))")
         }
         if audit.delay(now: now) > Node.auditDelayMax {
-            status.warnings.append(
-                "audit: the log is not writable; see the tablet of the keyspace audit")
+            status.warn(
+                .auditLog, "audit: the log is not writable; see the tablet of the keyspace audit")
         }
     }
 
     /// Replaces the server's warnings in the status, for example about certificates.
-    package func setServerWarnings(_ warnings: [String]) { access.serverWarnings = warnings }
+    package func setServerWarnings(_ warnings: [NodeWarning]) { access.serverWarnings = warnings }
 }

@@ -14,7 +14,7 @@ struct NodeAccess {
     var floorsDue: Set<TabletID> = []
     let scans: ScanBudgets
     /// The warnings of the server for the status.
-    var serverWarnings: [String] = []
+    var serverWarnings: [NodeWarning] = []
 
     init(_ start: NodeStart) {
         copy = RulesCopy(start.rules, assumedHolds: start.assumedHolds)

@@ -33,7 +33,8 @@ struct BackupKeyCopies {
     func warning(in directory: Directory) -> String? {
         guard !unexported.isEmpty else { return nil }
         let danger =
-            KeyCustody.warningPrefix + ", so these backups would be lost with the cluster: "
+            "keys: a key of backups is not exported, so these backups would be lost with the "
+            + "cluster: "
         guard directory.custody.recipient != nil else {
             return danger + "run `tenon key recovery create`, or `tenon key export`"
         }

@@ -199,7 +199,7 @@ extension Node {
     package var encryptionStatus: EncryptionStatus? { vault?.status }
 
     /// The problems with keys, for the status.
-    var keyWarnings: [String] {
+    var keyWarnings: [NodeWarning] {
         var problems = [vault?.watch.last.warning, vault?.serviceProblem]
         for exposure in vault?.watch.last.exposures ?? [] { problems.append(exposure) }
         do throws(MasterKeyError) {
@@ -207,11 +207,16 @@ extension Node {
         } catch {
             problems.append("\(error)")
         }
-        var warnings = problems.compactMap { $0.map { "keys of \(configuration.name): \($0)" } }
-        if opening.folderKeys != nil, cluster.directory.encryption == nil, ledDirectory != nil {
-            warnings.append("keys: backups are no longer encrypted: run `tenon key enable`")
+        var warnings = problems.compactMap { $0 }.map {
+            NodeWarning(.masterKey, "keys of \(configuration.name): \($0)")
         }
-        if let warning = backupKeys.warning(in: cluster.directory) { warnings.append(warning) }
+        if opening.folderKeys != nil, cluster.directory.encryption == nil, ledDirectory != nil {
+            let text = "keys: backups are no longer encrypted: run `tenon key enable`"
+            warnings.append(NodeWarning(.plainBackups, text))
+        }
+        if let warning = backupKeys.warning(in: cluster.directory) {
+            warnings.append(NodeWarning(.backupKey, warning))
+        }
         return warnings
     }
 }

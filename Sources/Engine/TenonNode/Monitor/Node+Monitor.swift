@@ -24,6 +24,8 @@ extension Node {
     /// The largest write that shows the speed of the disk, in bytes. A larger write is slow because
     /// of its size, and a backlog alone must not move a leader.
     private static let forecastBytesMax = 256 << 10
+    /// The age of an unfinished write of the log from which the status warns.
+    private static let stallWarningAge = TimeSpan.seconds(3)
 
     /// Counters that the node and the server share.
     package var counters: NodeStatus.Counters {
@@ -307,8 +309,12 @@ extension Node {
         status.counters.logSegmentsTotal = UInt64(log.status.segmentsReserved)
         status.counters.operations = monitor.requests.operations
         status.counters.predictedFailure = isAiling(id) ? 1 : 0
-        status.warnings = [forecastWarning, diskWarning, memoryWarning].compactMap { $0 }
-        status.warnings += keyWarnings + cluster.ruleWarnings
+        status.warn(.predictedFailure, forecastWarning)
+        status.warn(.diskFull, diskWarning)
+        status.warn(.diskStalled, stallWarning(now: now))
+        status.warn(.memory, memoryWarning)
+        status.problems += keyWarnings
+        for text in cluster.ruleWarnings { status.warn(.acknowledgement, text) }
         status.encryption = encryptionStatus
         status.masterKey = vault?.health
         status.counters.diskReserveBytes = UInt64(disk.reserve.bytes)
@@ -324,6 +330,7 @@ extension Node {
         status.counters.writeMemoryBytes = UInt64(allowance.memory.bytes)
         status.clock = clock.status(now: now)
         reportAccess(in: &status, now: now)
+        status.problems += admission.quotas.warnings(in: cluster.directory)
         status.peers = peers.links.map { link in
             var peer = NodeStatus.Peer(
                 node: link.node, isConnected: link.isUp,
@@ -346,6 +353,12 @@ extension Node {
         guard disk.reserve.isShort else { return nil }
         return "the disk of \(configuration.name) has less than its reserve, so the node takes "
             + "only reads and deletes: delete data, or enlarge the disk"
+    }
+
+    /// If the disks of a majority hang, the directory cannot record that, so the node must say it.
+    private func stallWarning(now: Instant) -> String? {
+        guard let start = log.busySince, now.since(start) > Node.stallWarningAge else { return nil }
+        return "the disk of \(configuration.name) does not finish a write: check its hardware"
     }
 
     private var memoryWarning: String? {

@@ -33,6 +33,8 @@ struct QuotaLedger {
     private static let tabletsPerRound = 512
     /// The bound for the size of a tablet, so that no sum overflows.
     private static let tabletBytesMax: UInt64 = 1 << 46
+    /// The bound for the warnings about full keyspaces, because a status has only 16 warnings.
+    private static let warningsMax = 8
 
     private var accounts: [KeyspaceID: Account] = [:]
     private var entries: [TabletID: Entry] = [:]
@@ -85,6 +87,14 @@ struct QuotaLedger {
             .quotaExceeded,
             "keyspace \(account.name) has \(account.bytes) B, and its quota is \(bound) B: delete "
                 + "data, or raise --max-bytes with `tenon keyspace alter`")
+    }
+
+    /// Returns warnings about the first keyspaces that are full.
+    func warnings(in directory: Directory) -> [NodeWarning] {
+        let full = directory.keyspaces.filter { accounts[$0.id]?.isFull == true }
+        return full.prefix(Self.warningsMax).map {
+            NodeWarning(.quota, "keyspace \($0.name) has reached its --max-bytes", keyspace: $0.id)
+        }
     }
 
     /// Whether a keyspace has not used up the reserve beyond its quota.

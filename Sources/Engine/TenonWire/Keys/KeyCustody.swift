@@ -5,8 +5,6 @@ package import TenonCore
 package struct KeyCustody: Hashable, Sendable {
     /// The size above which a list forgets its oldest items, in bytes.
     package static let listBytesMax = 64 << 10
-    /// The beginning of a node's warning that no stored key opens a backup.
-    package static let warningPrefix = "keys: a key of backups is not exported"
 
     /// The recovery key, for which agents wrap the keys of backups; nil if none is set.
     package var recipient: RecoveryRecipient?

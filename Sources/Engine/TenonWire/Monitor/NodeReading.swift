@@ -93,7 +93,8 @@ extension NodeStatus {
         }
         let stuck = replicas.filter { $0.oldestVoteAge(at: clock.time) >= NodeStatus.stuckAge }
         guard let first = stuck.first?.status.tablet else { return }
-        warnings.append(
+        warn(
+            .transaction,
             "a transaction has locked keys for over \(NodeStatus.stuckAge) in tablet \(first)"
                 + (stuck.count > 1 ? " and \(stuck.count - 1) more" : "")
                 + ": look for a tablet without a leader")

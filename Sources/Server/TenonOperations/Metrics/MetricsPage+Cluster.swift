@@ -259,7 +259,7 @@ extension MetricsPage {
         page.begin(
             .gauge, "backup_key_not_stored",
             "1 if no export and no recovery key opens the newest backups.")
-        page.add(status.warnings.contains { $0.hasPrefix(KeyCustody.warningPrefix) } ? 1 : 0)
+        page.add(status.problems.contains { $0.kind == .backupKey } ? 1 : 0)
         page.begin(.gauge, "backup_interval_seconds", "Time between two rounds of a backup.")
         for backup in reading.directory.backups {
             page.add(max(1, backup.interval.wholeMilliseconds / 1_000), ["backup": backup.name])

@@ -109,7 +109,10 @@ package struct EncryptionReport: Sendable {
     }
 
     private var warnings: [String] {
-        let own = nodes.flatMap { $0.status?.warnings ?? [] }.filter { $0.hasPrefix("keys") }
+        // A warning of an older release has no kind, and may be about keys.
+        let kinds: [NodeWarning.Kind] = [.masterKey, .backupKey, .plainBackups, .unknown]
+        let own = nodes.flatMap { $0.status?.problems ?? [] }.filter { kinds.contains($0.kind) }
+            .map(\.text)
         let outdated = nodes.compactMap(\.status).compactMap { status in
             replacer(of: status).map {
                 "keys of \(status.name): \($0.name) has replaced this node's master key: put a "

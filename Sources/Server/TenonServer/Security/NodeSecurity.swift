@@ -255,10 +255,10 @@ final class NodeSecurity: @unchecked Sendable {
             certificates: [("node", own.certificate.expiresAt), ("ca", authority)]
                 + (sightings.firstToExpire.map { [("client", $1)] } ?? []))
         warnings = current
+        let dumps = NodeWarning(.coreDumps, "core dumps: allowed on \(name) (--allow-core-dumps)")
         node.setServerWarnings(
-            current
-                + (ProcessResources.allowsCoreDumps
-                    ? ["core dumps: allowed on \(name) (--allow-core-dumps)"] : []))
+            current.map { NodeWarning(.certificate, $0) }
+                + (ProcessResources.allowsCoreDumps ? [dumps] : []))
         node.counters.certificateSecondsLeft =
             (max(own.expiresAt, time).milliseconds - time.milliseconds) / 1_000
     }

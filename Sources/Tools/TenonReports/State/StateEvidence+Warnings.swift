@@ -4,12 +4,17 @@ import TenonWire
 
 /// The warnings of `tenon status`, as findings of the claims that they contradict.
 extension StateEvidence {
-    /// The beginnings of the nodes' warnings. The first match counts, and the layout gets the rest.
-    private static let subjects: KeyValuePairs<String, String> = [
-        "keys: a key of backups": "backups", "keys: backups": "backups", "keys": "encryption",
-        "certificate": "encryption", "core dumps": "encryption", "duties": "duties",
-        "audit": "audit",
-    ]
+    /// Returns the claim that a warning contradicts.
+    private static func subject(of kind: NodeWarning.Kind) -> String {
+        switch kind {
+        case .backupKey, .plainBackups: "backups"
+        case .masterKey, .certificate, .coreDumps: "encryption"
+        case .acknowledgement: "survival"
+        case .duties: "duties"
+        case .auditLog: "audit"
+        default: "layout"
+        }
+    }
 
     /// Returns the claim with the warnings about its subject.
     func addingWarnings(to claim: Claim) -> Claim {
@@ -22,9 +27,7 @@ extension StateEvidence {
     }
 
     private func warnings(of node: NodeStatus, for claim: String) -> [String] {
-        var found = node.warnings.filter { text in
-            (Self.subjects.first { text.hasPrefix($0.key) }?.value ?? "layout") == claim
-        }
+        var found = node.problems.filter { Self.subject(of: $0.kind) == claim }.map(\.text)
         if claim == "verify", let replica = node.tablets.first(where: { $0.health != "whole" }) {
             found.append("\(node.name), tablet \(replica.tablet): \(replica.health)")
         }
