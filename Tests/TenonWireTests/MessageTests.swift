@@ -50,6 +50,10 @@ private enum Samples {
         .direct(.drain(node: "n1")), .direct(.undrain(node: "n1")),
         .direct(.remove(node: "n1", replacement: "n4")),
         .direct(.remove(node: "n1", replacement: nil)),
+        .direct(.forced(.drain(node: "n1"))),
+        .direct(.forced(.remove(node: "n1", replacement: "n4"))),
+        .direct(.forced(.site(SiteOrder(.drain, "sh")))),
+        .direct(.forced(.moveReplica(TabletID(2), from: "n1", to: "n4"))),
         .direct(
             .createKeyspace(
                 name: "accounts",
@@ -279,7 +283,7 @@ struct MessageTests {
                 + [3, 0, 0, 0, 0, 0, 0, 0] + [0, 0, 0, 0])
         let peer = encoded { Samples.peerHello.encode(to: &$0) }
         #expect(peer.count == 4 + 2 + 1 + 4 + 16 + 4 + 16 + 8 + 8 + 8 + 1 + 8 + 8)
-        #expect(Array(peer[0..<11]) == [7, 0, 7, 0, 5, 0, 2, 2, 0, 0, 0])
+        #expect(Array(peer[0..<11]) == [7, 0, 7, 0, 6, 0, 2, 2, 0, 0, 0])
     }
 
     @Test func `a request's header has sixty bytes, with the caller's span`() throws {
