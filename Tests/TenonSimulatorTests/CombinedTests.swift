@@ -18,7 +18,7 @@ import Testing
         let choices: [Dimension] =
             [
                 .threads, .keyMilliseconds, .mergeMilliseconds, .balanceAbove, .admissionWindow,
-                .cities, .spares, .innerCuts,
+                .cities, .spares, .innerCuts, .placementChecks,
             ] + Setting.workloads
         for one in choices {
             for other in choices where other != one {
@@ -44,7 +44,7 @@ import Testing
         #expect(
             Set(Feature.allCases).subtracting(report.features) == [
                 .load, .quotas, .lifts, .unevenCities, .switchOvers, .nodeChanges, .repairs,
-                .tunnels, .batches,
+                .drains, .stalledNodes, .slowNodes, .tunnels, .batches,
             ])
     }
 

@@ -75,6 +75,7 @@ long_sweep() {
     step "replay all known failures" replay 1
     step "sweep all scenarios" sweep 9999 --minutes 10
     step "sweep combinations for longer" sweep 9999 --minutes 10 --scenario combined
+    step "sweep orders beside sick nodes" sweep 9999 --minutes 10 --scenario placement
 }
 
 # Runs the parts $@. After a failed part, the others still run.

@@ -75,7 +75,7 @@ extension StepChecker {
     /// may have left its node, or the node may have left the cluster.
     func checkRemoved(_ probe: TabletProbe, _ host: SimulatedHost, _ tablet: Int) {
         guard !dropped.contains(probe.tablet), let membership = truths[tablet].membership,
-            membership.isVoter(probe.replica)
+            membership.isVoter(probe.replica), !cluster.chronicle.unstarted.contains(probe.tablet)
         else { return }
         fail(
             .votersKept,

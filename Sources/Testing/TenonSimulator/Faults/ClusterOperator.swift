@@ -39,10 +39,11 @@ final class ClusterOperator {
         var draws = SeededGenerator(seed: seed)
         switch draws.below(8) {
         case 0, 1: join(&draws, start)
-        case 2, 3: order(removal(of: directory, &draws))
-        case 4: order(.drain(node: draw(directory.nodes, &draws).name))
+        case 2, 3: order(cluster.perhapsForced(removal(of: directory, &draws), &draws))
+        case 4:
+            order(cluster.perhapsForced(.drain(node: draw(directory.nodes, &draws).name), &draws))
         case 5: order(.undrain(node: draw(directory.nodes, &draws).name))
-        default: order(move(in: directory, &draws))
+        default: order(cluster.perhapsForced(move(in: directory, &draws), &draws))
         }
     }
 
@@ -51,7 +52,8 @@ final class ClusterOperator {
         guard !isBusy, let directory, directory.version > .zero else { return }
         var draws = SeededGenerator(seed: seed)
         let isComplete = cluster.hosts.allSatisfy { $0.nodeID != NodeID(0) }
-        if isComplete { order(move(in: directory, &draws)) } else { join(&draws, start) }
+        guard isComplete else { return join(&draws, start) }
+        order(cluster.perhapsForced(move(in: directory, &draws), &draws))
     }
 
     private func draw<Element>(_ list: [Element], _ draws: inout SeededGenerator) -> Element {
@@ -126,10 +128,15 @@ final class ClusterOperator {
             directory.keyspaces.count < ClusterOperator.keyspacesMax
         else { return }
         var draws = SeededGenerator(seed: seed)
-        let replicas = draw([1, 3, 3, 3, 5], &draws)
-        order(
-            .createKeyspace(
-                name: "k\(directory.keyspaces.count)", KeyspaceSettings(replicas: replicas)))
+        var settings = KeyspaceSettings(replicas: draw([1, 3, 3, 3, 5], &draws))
+        let cities = directory.nodes.compactMap(\.sites.first)
+        if !cities.isEmpty {
+            settings.survive = draw([.node, .node, .dc, .city], &draws)
+            if draws.below(4) == 0 {
+                settings.homes = [.init(prefix: "", city: draws.pick(cities))]
+            }
+        }
+        order(.createKeyspace(name: "k\(directory.keyspaces.count)", settings))
     }
 
     // MARK: Policies
@@ -209,6 +216,14 @@ final class ClusterOperator {
         }
         cluster.schedule(after: ClusterOperator.pace) { [self] in surviveCities(replicas: replicas)
         }
+    }
+
+    /// Sets the silence after which a node counts as dead. Repeats the order until the directory
+    /// shows the change.
+    func repair(after delay: TimeSpan) {
+        guard directory?.repair.delay != delay else { return }
+        if !isBusy { order(.repair(.delay(delay))) }
+        cluster.schedule(after: ClusterOperator.pace) { [self] in repair(after: delay) }
     }
 
     // MARK: Joining

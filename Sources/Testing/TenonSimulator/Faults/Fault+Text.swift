@@ -43,6 +43,7 @@ extension Fault: CustomStringConvertible {
         case .dieAt(let target, let operations, let survival):
             "die-at \(target) \(operations) " + (survival.map { "\($0)" } ?? "killed")
         case .pause(let target): "pause \(target)"
+        case .throttle(let target, let runs, let stops): "throttle \(target) \(runs) \(stops)"
         case .handOver(let target, let node, let late): "hand-over \(target) \(node) \(late)"
         case .wipe(let target): "wipe \(target)"
         case .rollBack(let target): "roll-back \(target)"
@@ -100,6 +101,12 @@ extension Fault: CustomStringConvertible {
                 return .dieAt(target, operations: operations, survival)
             }
         case "pause": words.targeted { .pause($0) }
+        case "throttle":
+            words.targeted { target, words in
+                guard let runs = words.number(), let stops = words.number(), min(runs, stops) > 0
+                else { return nil }
+                return .throttle(target, runs: runs, stops: stops)
+            }
         case "hand-over":
             words.targeted { target, words in
                 guard let node = words.number(), let late = words.number() else { return nil }

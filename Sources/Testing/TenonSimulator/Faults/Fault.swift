@@ -27,6 +27,9 @@ package enum Fault: Hashable, Sendable {
     case dieAt(FaultTarget, operations: Int, Survival?)
     /// Pauses the process (SIGSTOP). At the end, the process continues (SIGCONT).
     case pause(FaultTarget)
+    /// Pauses the process for `stops` milliseconds and lets it run for `runs` milliseconds, in turn.
+    /// Short times act like a quota of processor time, and long times like repeated freezes.
+    case throttle(FaultTarget, runs: Int, stops: Int)
     /// Asks the leader to hand over to a node, after half of the time.
     ///
     /// During the whole time, messages from other nodes reach the leader up to `lateMilliseconds`
@@ -103,7 +106,7 @@ package enum Fault: Hashable, Sendable {
     case split(seed: UInt64)
     /// An operator changes the policy of the default keyspace; `seed` selects the policy.
     case policy(seed: UInt64)
-    /// An operator creates a keyspace; `seed` selects its number of replicas.
+    /// An operator creates a keyspace; `seed` selects its replicas and its policy.
     case keyspace(seed: UInt64)
 
     // Clocks.
@@ -165,6 +168,7 @@ extension Fault {
         case .dieAt(_, _, let survival):
             survival == nil ? "crash in a write" : "power cut in a write"
         case .pause: "pause"
+        case .throttle: "throttled process"
         case .handOver: "hand-over"
         case .wipe(let target): target.isSeveral ? "wiped folders" : "wiped folder"
         case .rollBack: "rolled-back folder"
@@ -213,6 +217,27 @@ extension DiskFault.Kind {
         case .failRead: "failed read"
         case .flipRead: "flipped read"
         case .misdirect: "misdirected write"
+        }
+    }
+}
+
+extension RotPlace {
+    /// A part of the path that identifies the files.
+    var pathPart: String {
+        switch self {
+        case .log, .batch: "/log/"
+        case .table: ".table"
+        case .manifest: "MANIFEST"
+        }
+    }
+}
+
+extension DiskFault.Kind {
+    /// Whether the fault can leave the node with wrong or missing data.
+    var isDamage: Bool {
+        switch self {
+        case .misdirect, .flipRead, .failRead: true
+        case .failSync, .failOpen, .failWrite, .shortWrite: false
         }
     }
 }

@@ -37,10 +37,19 @@ final class Importer {
 
     /// Orders writes of about `mebibytes` MiB in total, in values of `valueBytes` bytes.
     func order(mebibytes: Int, valueBytes: Int) {
+        order(bytes: mebibytes << 20, valueBytes: valueBytes, clients: Importer.clientCount)
+    }
+
+    /// Orders writes of about `kibibytes` KiB in total, whose entries fit into the smallest log.
+    func orderBallast(kibibytes: Int) {
+        order(bytes: kibibytes << 10, valueBytes: 4_000, clients: 2)
+    }
+
+    private func order(bytes: Int, valueBytes: Int, clients: Int) {
         cluster.longestFaultValue = max(cluster.longestFaultValue, valueBytes)
         let recordBytes = valueBytes + cluster.options.clients.stretch.keyBytes
-        ordered += Array(repeating: valueBytes, count: max(1, (mebibytes << 20) / recordBytes))
-        let wanted = min(Importer.clientCount, ordered.count)
+        ordered += Array(repeating: valueBytes, count: max(1, bytes / recordBytes))
+        let wanted = min(clients, ordered.count)
         while idle.count + underWay < wanted { idle.append(cluster.makeClient()) }
         startIdle()
     }

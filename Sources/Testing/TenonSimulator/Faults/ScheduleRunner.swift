@@ -57,6 +57,9 @@ final class ScheduleRunner {
     /// Lets the default keyspace survive the loss of a city.
     func surviveCities(replicas: Int) { administrator.surviveCities(replicas: replicas) }
 
+    /// Sets the silence after which a node counts as dead.
+    func repair(after delay: TimeSpan) { administrator.repair(after: delay) }
+
     /// Ends the imports, and removes all remaining faults of links, disks and paused processes.
     func end() {
         if hasImported { importer.stop() }
@@ -114,6 +117,8 @@ final class ScheduleRunner {
         case .dieAt(let target, let operations, let survival):
             die(target, operations, survival)
         case .pause(let target): pause(target)
+        case .throttle(let target, let runs, let stops):
+            throttle(nodes(of: target), runs, stops, until: cluster.now + .milliseconds(lasts))
         case .handOver(let target, let node, let late):
             handOver(nodes(of: target)[0], to: node, late, lasts)
         case .wipe(let target): replaceFolders(of: target, isCopy: false, lasts: lasts)
@@ -199,6 +204,18 @@ final class ScheduleRunner {
                 if pauses[node - 1] == 0 { cluster.resume(node) }
             }
         }
+    }
+
+    @discardableResult
+    private func throttle(_ nodes: [Int], _ runs: Int, _ stops: Int, until end: Instant)
+        -> () -> Void
+    {
+        guard cluster.now + .milliseconds(stops) <= end else { return {} }
+        cluster.schedule(after: .milliseconds(stops), pause(.nodes(nodes)))
+        cluster.schedule(after: .milliseconds(stops + runs)) { [self] in
+            throttle(nodes, runs, stops, until: end)
+        }
+        return {}
     }
 
     private func handOver(_ leader: Int, to node: Int, _ late: Int, _ lasts: Int) -> () -> Void {
@@ -471,26 +488,5 @@ final class ScheduleRunner {
     private func alterPolicy(_ seed: UInt64) -> () -> Void {
         administrator.alterPolicy(seed: seed)
         return {}
-    }
-}
-
-extension RotPlace {
-    /// A part of the path that identifies the files.
-    var pathPart: String {
-        switch self {
-        case .log, .batch: "/log/"
-        case .table: ".table"
-        case .manifest: "MANIFEST"
-        }
-    }
-}
-
-extension DiskFault.Kind {
-    /// Whether the fault can leave the node with wrong or missing data.
-    var isDamage: Bool {
-        switch self {
-        case .misdirect, .flipRead, .failRead: true
-        case .failSync, .failOpen, .failWrite, .shortWrite: false
-        }
     }
 }

@@ -37,12 +37,13 @@ final class SiteOperator {
         let site = draws.pick(sites)
         var settings = KeyspaceSettings()
         switch draws.below(10) {
-        case 0: return .site(SiteOrder(.drain, site))
-        case 1...3: return .site(SiteOrder(.drainVoters, site))
+        case 0: return cluster.perhapsForced(.site(SiteOrder(.drain, site)), &draws)
+        case 1...3: return cluster.perhapsForced(.site(SiteOrder(.drainVoters, site)), &draws)
         case 4...6:
             let drained = directory.nodes.first { $0.state == .draining }?.sites.first
             return .site(SiteOrder(.undrain, drained ?? site))
-        case 7 where cluster.options.spareCount > 0: return .site(SiteOrder(.remove, site))
+        case 7 where cluster.options.spareCount > 0:
+            return cluster.perhapsForced(.site(SiteOrder(.remove, site)), &draws)
         case 8:
             let cities = Set(directory.nodes.compactMap(\.sites.first)).sorted()
             settings = KeyspaceSettings(replicas: 3, survive: .node, homes: [], failover: [])

@@ -6,6 +6,12 @@ internal import TenonWire
 struct Chronicle {
     /// The lower bounds of all present and former tablets of the default keyspace.
     private(set) var borders: Set<Bytes> = []
+    /// The forced orders and the manual moves that operators have sent.
+    private(set) var orders: [DirectoryOrder] = []
+    /// The tablets that the directory has deleted before it recorded their voters (Rule R7).
+    private(set) var unstarted: Set<TabletID> = []
+    /// The tablets whose voters are not recorded yet.
+    private var starting: [TabletID] = []
     private var seen: Set<Feature> = []
     private var version = Timestamp.zero
     private var founders: [NodeID]?
@@ -23,9 +29,16 @@ struct Chronicle {
         let directory = node.cluster.directory
         version = directory.version
         borders.formUnion(directory.tablets.filter { $0.keyspace == .default }.map(\.lower))
+        unstarted.formUnion(starting.filter { id in !directory.tablets.contains { $0.id == id } })
+        starting = directory.tablets.filter(\.voters.isEmpty).map(\.id)
         let members = directory.nodes.map(\.id).sorted()
         founders = founders ?? members
         if directory.nodes.contains(where: \.yieldsMajority) { seen.insert(.switchOvers) }
+        if directory.nodes.contains(where: { $0.state == .draining }) { seen.insert(.drains) }
+        for node in directory.repair.nodes {
+            if node.troubles.contains(.stalled) { seen.insert(.stalledNodes) }
+            if node.troubles.contains(.slow) { seen.insert(.slowNodes) }
+        }
         if members != founders { seen.insert(.nodeChanges) }
         guard directory.keyspace(.default)?.policy.survive == .city else { return }
         let cities = directory.nodes.compactMap {
@@ -41,6 +54,14 @@ struct Chronicle {
         case .page(let items, _, _) where !items.isEmpty: seen.insert(.scans)
         case .changes(let batch) where !batch.changes.isEmpty: seen.insert(.watches)
         case .outcome(.voted, _): seen.insert(.transactions)
+        default: break
+        }
+    }
+
+    /// Takes an order that an operator sends.
+    mutating func note(_ order: DirectoryOrder) {
+        switch order {
+        case .forced, .moveReplica: orders.append(order)
         default: break
         }
     }

@@ -103,6 +103,7 @@ package final class SimulatedClient {
         generation: Generation? = nil, _ completion: @escaping (CallResult) -> Void
     ) {
         precondition(isIdle, "client \(number) is in a call already")
+        if case .direct(let order) = body { cluster.chronicle.note(order) }
         lastRefusal = nil
         let deadline = cluster.now + timeout
         // Behind a balancer, a client cannot choose a host. It must fetch its first directory,

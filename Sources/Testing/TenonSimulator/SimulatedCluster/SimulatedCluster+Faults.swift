@@ -87,14 +87,14 @@ extension SimulatedCluster {
 
     /// Pauses the process (SIGSTOP). The connections stay open, and incoming frames wait.
     package func pause(_ node: Int) {
-        if host(node).isRunning { host(node).isPaused = true }
+        if host(node).isRunning { (host(node).isPaused, host(node).frozenAt) = (true, now) }
     }
 
     /// Resumes the process (SIGCONT). All waiting events then happen in order.
     package func resume(_ node: Int) {
         let host = host(node)
         guard host.isPaused, let process = host.process else { return }
-        host.isPaused = false
+        (host.isPaused, host.frozenAt) = (false, now)
         let backlog = host.backlog
         host.backlog = []
         for action in backlog { schedule(after: .zero, for: process, action) }

@@ -25,6 +25,12 @@ extension SimulatedCluster {
         }
     }
 
+    /// Returns a drain, a removal or a move as a simulated operator gives it, often with force.
+    func perhapsForced(_ order: DirectoryOrder, _ draws: inout SeededGenerator) -> DirectoryOrder {
+        let percent = options.forcedPercent
+        return percent == 100 || draws.happens(percent: percent) ? .forced(order) : order
+    }
+
     /// The directory's content according to its leader; nil if there is no leader.
     package var directory: Directory? {
         guard let leader = leader(of: .directory),

@@ -248,6 +248,8 @@ package struct ClusterOptions: Sendable {
     package var isLogReserved = false
     /// Whether the nodes have a master key, so that encryption can be turned on.
     package var hasMasterKeys = false
+    /// The percentage of drains, removals and moves that the simulated operators force (Rule R6).
+    var forcedPercent: UInt64 = 100
     /// The delay of a frame in one direction.
     package var networkDelay = TimeSpan.microseconds(100)...TimeSpan.microseconds(900)
     /// The duration of a log write, including its sync.

@@ -15,6 +15,8 @@ package final class SimulatedHost {
     package var disk: SimulatedDisk
     package internal(set) var process: SimulatedProcess?
     package internal(set) var isPaused = false
+    /// The start or the end of the last pause, whichever is later; zero without a pause.
+    var frozenAt = Instant.zero
     /// Whether the power is cut. Peers and clients then get no sign that their connections are
     /// gone.
     var isDark = false

@@ -11,6 +11,8 @@ final class SimulatedLink {
     let to: SimulatedHost
     let stream: PeerStream
     var state = State.down
+    /// The time at which the link has last connected.
+    var upSince = Instant.zero
     /// Increases when the link connects or breaks. Frames of an earlier generation are lost.
     var generation: UInt64 = 0
     /// The generation that an MTU black hole has stopped.
@@ -131,7 +133,7 @@ extension SimulatedCluster {
         {
             return breakLink(link, own, isReset: true)
         }
-        link.state = .up
+        (link.state, link.upSince) = (.up, now)
         link.pause = SimulatedLink.pauseMin
         dialer.node.linkUp(
             link.to.nodeID, link.stream, now: dialer.host.clock.local(at: now))

@@ -74,6 +74,11 @@ struct CombinedDrawing {
         if repairs.happens(percent: 50) {
             file.setting[.batchMilliseconds] = repairs.pick([40, 150])
         }
+        if repairs.happens(percent: 40) { file.setting[.placementChecks] = 1 }
+        if repairs.happens(percent: 25) {
+            var sickness = PlacementDrawing(scenario, seed: seed)
+            sickness.addSickness(to: &file.schedule)
+        }
         guard drawing.draws.happens(percent: 25) else { return file }
         let lines = drawing.draw(lines)
         for dimension in lines.dimensions { file.setting[dimension] = lines[dimension] }

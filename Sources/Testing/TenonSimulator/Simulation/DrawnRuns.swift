@@ -22,17 +22,19 @@ extension ScenarioCatalogue {
     /// Returns the run that `seed` draws, without running the simulation. Returns nil if there is
     /// no scenario `name`.
     ///
-    /// Without a name, one seed in six draws a ``wide`` run, and one a run of `combined`. For the
-    /// other seeds, the scenarios take turns.
+    /// Without a name, one seed in six draws a ``wide`` run, and one a run of `combined`. A
+    /// quarter of the wide runs yield to `placement`. For the other seeds, the scenarios take turns.
     package static func run(seed: UInt64, named name: String? = nil) -> ReplayFile? {
         guard let name else {
             if seed % 6 == 5 { return CombinedDrawing.run(seed: seed) }
+            if seed % 24 == 2 { return PlacementDrawing.run(seed: seed).perhapsEncrypted }
             return (seed % 3 == 2 ? wideRun(seed: seed) : run(turn(of: seed), seed))
                 .perhapsEncrypted
         }
         switch name {
         case encrypted: return run(seed: seed)?.encrypted
         case CombinedDrawing.base.name: return CombinedDrawing.run(seed: seed)
+        case PlacementDrawing.base.name: return PlacementDrawing.run(seed: seed)
         case wide: return wideRun(seed: seed)
         case plain: return run(all[Int(seed % UInt64(all.count))], seed)
         default: return scenario(named: name).map { run($0, seed) }

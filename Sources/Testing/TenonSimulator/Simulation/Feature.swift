@@ -21,6 +21,12 @@ package enum Feature: String, Sendable, CaseIterable {
     case nodeChanges = "node-changes"
     /// The cluster has begun to replace a voter of a dead node.
     case repairs
+    /// A node was drained.
+    case drains
+    /// The directory has listed a node whose log makes no progress.
+    case stalledNodes = "stalled-nodes"
+    /// The directory has listed a node that is much slower than its peers.
+    case slowNodes = "slow-nodes"
     /// A border has divided the keys of a ``KeyRoom``.
     case innerCuts = "inner-cuts"
     /// A client has received a page with keys.

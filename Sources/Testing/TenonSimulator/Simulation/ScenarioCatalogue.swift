@@ -14,7 +14,9 @@ package enum ScenarioCatalogue {
     ]
 
     /// The scenarios that take no turns. A new scenario here leaves all seeds unchanged.
-    static let unswept: [Scenario] = [CombinedDrawing.base, mergedExports, repairs, far, fullLine]
+    static let unswept: [Scenario] = [
+        CombinedDrawing.base, PlacementDrawing.base, mergedExports, repairs, far, fullLine,
+    ]
 
     /// Returns the scenario with this name; nil if there is none.
     package static func scenario(named name: String) -> Scenario? {

@@ -58,6 +58,13 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     /// The silence after which a node's voters are replaced, in ms; see ``RepairOutages``. A cluster
     /// without cities then has at least four nodes.
     case repairMilliseconds = "repair-ms"
+    /// The same silence, but without outages of its own.
+    case deadMilliseconds = "dead-ms"
+    /// 1 checks each change of voters; see ``PlacementChecker``. Operators then seldom use force.
+    case placementChecks = "placement-checks"
+    /// The data that is imported at the start, so that a copy needs space, in KiB. The logs then
+    /// have their full size from the start.
+    case ballastKibibytes = "ballast-kib"
     /// The pause between two scheduled comparisons of the replicas, in seconds.
     case compareSeconds = "compare-s"
     /// The length of the load and of the faults, in seconds.
@@ -73,7 +80,7 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     /// 1 if splits cut inside the keys of a workload. Padded keys are never cut in this way.
     case innerCuts = "inner-cuts"
     /// The founding nodes, with a digit for each city: 113 stands for cities of 1, 1 and 3 nodes.
-    /// The default keyspace then survives the loss of a city.
+    /// With three or more cities, the default keyspace survives the loss of one.
     case cities
     /// The longest round trip between two cities, in ms. Without cities, between any two nodes.
     case roundTripMilliseconds = "round-trip-ms"
@@ -173,6 +180,8 @@ extension Setting {
             // Longer turns have work for several tablets.
             (options.threads, options.turnDelay) = (threads, .microseconds(300))
         }
+        options.isLogReserved = self[.ballastKibibytes] != nil
+        options.forcedPercent = self[.placementChecks] == 1 ? 15 : 100
         options.hasMasterKeys = self[.keyMilliseconds] != nil
         options.admissionWindowMin = self[.admissionWindow]
         options.clients.singleAttempts = self[.singleAttempts] ?? 0

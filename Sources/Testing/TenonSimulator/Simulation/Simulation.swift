@@ -161,11 +161,8 @@ package final class Simulation {
         }
         guard joinWitnesses() else { return }
         for run in runs { run.begin() }
-        if scenario.readsByLease { injector.useLeases() }
-        if scenario.setting[.balanceAbove] != nil { injector.allowLoadSplits() }
-        if scenario.acknowledgement != .majority { injector.ask(scenario.acknowledgement) }
-        if scenario.hasLocalReads { injector.askForLocalReads() }
-        if scenario.setting[.cities] != nil { injector.surviveCities(replicas: 3) }
+        let placement = PlacementChecker(checker, scenario)
+        prepare(for: scenario)
         if scenario.hasRevocations { revoker = Revoker(cluster, seed: report.seed) }
         revoker?.begin()
         if scenario.hasSafeguards { custodian = Custodian(cluster) }
@@ -212,6 +209,7 @@ package final class Simulation {
             self.runs.allSatisfy(\.isOver)
         }
         if !isClosed { fail(.liveness, "clients did not end within \(Simulation.closingBound)") }
+        if let placement { checkEnd(of: placement) }
         checkConvergence()
         keyCustodian?.checkEnd(of: self, sparing: checker.damaged.contains)
         if injector.hasImported { checkImports() }

@@ -1,0 +1,60 @@
+internal import TenonCore
+internal import TenonWire
+
+/// Finds tablets that need other voters, but neither get them nor name an obstacle (Rule R7).
+struct OpenMoves {
+    private struct Wait {
+        var voters: [Member]
+        var since: Instant
+    }
+
+    /// The time for which a tablet may wait without an obstacle, while the directory works.
+    static let patience = TimeSpan.seconds(15)
+
+    private var waits: [TabletID: Wait] = [:]
+    /// The tablets that need a change, and whose keyspace names no obstacle.
+    private var open: [(tablet: TabletDescriptor, need: String)] = []
+
+    /// The first tablet that waits without an obstacle, as a text.
+    var first: String? { open.first.map(Self.text) }
+
+    /// Takes a new version of the directory.
+    mutating func take(_ directory: Directory, now: Instant) {
+        // Few moves run at a time, so a tablet can wait behind those that do not advance.
+        let isJammed = directory.obstacles.contains { $0.cause == .noProgress }
+        open = directory.tablets.compactMap { tablet in
+            guard !isJammed || !tablet.target.isEmpty,
+                !directory.obstacles.contains(where: { $0.keyspace == tablet.keyspace }),
+                let need = TabletPromise(of: tablet.keyspace, in: directory)?.need(of: tablet)
+            else { return nil }
+            return (tablet, need)
+        }
+        let earlier = exchange(&waits, with: [:])
+        for (tablet, _) in open {
+            let since = earlier[tablet.id].flatMap { $0.voters == tablet.voters ? $0.since : nil }
+            waits[tablet.id] = Wait(voters: tablet.voters, since: since ?? now)
+        }
+    }
+
+    /// Restarts the wait of the moves that faults may keep from committing. The directory cannot
+    /// tell these from slow moves.
+    mutating func excuse(unless canWrite: ([Member]) -> Bool, now: Instant) {
+        for (tablet, _) in open where !tablet.target.isEmpty {
+            guard !canWrite(tablet.voters.isEmpty ? tablet.target : tablet.voters) else { continue }
+            waits[tablet.id]?.since = now
+        }
+    }
+
+    /// Returns a tablet that has waited for too long, as a text.
+    ///
+    /// - Parameter workingSince: the time since which the directory has had one leader, and could
+    ///   record an obstacle.
+    func overdue(workingSince: Instant, now: Instant) -> String? {
+        open.first { now >= max(workingSince, waits[$0.tablet.id]?.since ?? now) + Self.patience }
+            .map(Self.text)
+    }
+
+    private static func text(_ tablet: TabletDescriptor, _ need: String) -> String {
+        "tablet \(tablet.id) \(need), and the directory names no obstacle"
+    }
+}
