@@ -83,6 +83,25 @@ import Testing
         for order in orders { #expect(cluster.direct(order) == nil) }
     }
 
+    @Test(arguments: [LogicVersion.backups, .aging, .combining])
+    mutating func `each release reaches the newest version, and only then takes a forced order`(
+        release: LogicVersion
+    ) {
+        old = release
+        let cluster = oldCluster(seed: 1)
+        let order = DirectoryOrder.forced(.drain(node: "n1"))
+        for node in 1...3 { install(new, on: node, cluster) }
+        for next in (old.next.rawValue...new.rawValue).map({ LogicVersion($0) }) {
+            if next <= .judging {
+                #expect(cluster.direct(order)?.contains("needs logic version 6") == true)
+            }
+            #expect(cluster.direct(.raiseLogic(to: next)) == nil)
+            #expect(cluster.run(within: .seconds(5)) { versions(cluster) == [next] })
+        }
+        #expect(cluster.direct(order) == nil)
+        #expect(cluster.text(of: "a") == "old")
+    }
+
     @Test func `new programs keep the old version, so the old program can return`() {
         let cluster = oldCluster(seed: 1)
         for node in 1...3 { #expect(install(new, on: node, cluster)) }
