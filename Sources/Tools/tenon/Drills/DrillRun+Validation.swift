@@ -101,6 +101,11 @@ extension DrillRun {
                     : "no cluster of `tenon cluster start` runs in \(dir): omit --dir for a "
                         + "temporary cluster, or use `tenon drill run custom` for a deployed one")
         }
+        guard allowsVolatile || DrillFolder.onDisk() != nil else {
+            throw ClusterError.badSetting(
+                "the temporary folders are in memory (tmpfs), and the nodes need a disk: set TMPDIR "
+                    + "to a folder on a disk")
+        }
         if !json { Console.note("starting a temporary cluster on this machine") }
     }
 }

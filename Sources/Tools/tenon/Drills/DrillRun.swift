@@ -322,8 +322,15 @@ struct DrillRun: AsyncParsableCommand {
 
     /// The folder of a temporary cluster.
     private var temporary: String {
-        FileManager.default.temporaryDirectory
-            .appending(path: "tenon-drill-\(ProcessInfo.processInfo.processIdentifier)").path
+        let parent = allowsVolatile ? nil : DrillFolder.onDisk()
+        return (parent ?? FileManager.default.temporaryDirectory.path)
+            + "/tenon-drill-\(ProcessInfo.processInfo.processIdentifier)"
+    }
+
+    /// Whether the nodes of a temporary cluster may keep their files in memory.
+    var allowsVolatile: Bool {
+        (try? ClusterLayout.serveOptions(settings: options.settings))?
+            .contains(ClusterLayout.volatileFolder) == true
     }
 
     private func request(for plan: DrillPlan) throws -> LocalCluster.Request {
