@@ -157,7 +157,7 @@ let tools: [Target] = [
         name: "TenonReports",
         dependencies: [
             "TenonAudit", "TenonOperations", "TenonClient", "TenonText", "TenonPlacement",
-            "TenonWire", "TenonCore",
+            "TenonSecurity", "TenonWire", "TenonCore",
         ]),
     .target(name: "TenonTransfer", dependencies: ["TenonText", "TenonCore"]),
     .systemLibrary(name: "CExpat", pkgConfig: "expat", providers: [.apt(["libexpat1-dev"])]),
@@ -221,7 +221,8 @@ let testing: [Target] = [
             "TenonKeys", "TenonDrills", "TenonServer", "TenonNode", "TenonStore", "TenonLog",
             "TenonCompression", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
             "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
-            "TenonRecovery", "TenonWire", "TenonCore", "TenonReports", "TenonPlacement", .nioCore,
+            "TenonRecovery", "TenonWire", "TenonCore", "TenonReports", "TenonPlacement",
+            "TenonDirectory", .nioCore,
         ]),
     // Whole clusters under virtual time, from seeds. No NIO in it.
     .executableTarget(

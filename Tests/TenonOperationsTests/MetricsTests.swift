@@ -10,8 +10,13 @@ import Testing
         .deletingLastPathComponent().deletingLastPathComponent()
 
     /// Returns the lines of a node that has a series of each metric.
-    private func page(tablets: UInt64 = 1, keyspace name: String = "k") -> [Substring] {
+    private func page(tablets: UInt64 = 1, keyspace name: String = "k", hasCities: Bool = true)
+        -> [Substring]
+    {
         var directory = Sample.directory(tablets: tablets)
+        for place in directory.nodes.indices where !hasCities {
+            directory.nodes[place].locality = "city=sh,dc=\(place)"
+        }
         directory.drills = [
             DrillRecord(name: "d", level: .city, hasPassed: true, gap: .zero, lost: 0)
         ]
@@ -47,6 +52,11 @@ import Testing
         let many = page(tablets: 10_000)
         #expect(many.count == page().count)
         #expect(many.contains(#"tenon_replicas{keyspace="k",role="leader"} 10000"#))
+    }
+
+    @Test func `the drill of a city raises no alert in a single city`() {
+        let series = page(hasCities: false).filter { $0.hasPrefix("tenon_drill_") }
+        #expect(series == [#"tenon_drill_passed_timestamp_seconds{drill="(none)",level="dc"} 0"#])
     }
 
     @Test func `a name cannot end its label`() {

@@ -19,8 +19,8 @@ import Testing
             status: StatusReport(nodes, in: directory))
     }
 
-    private func passed(_ level: FailureLevel) -> DrillRecord {
-        var record = DrillRecord(name: "d", level: level, hasPassed: true, gap: .zero, lost: 0)
+    private func passed(_ level: FailureLevel, _ name: String = "d") -> DrillRecord {
+        var record = DrillRecord(name: name, level: level, hasPassed: true, gap: .zero, lost: 0)
         (record.ranAt, record.passedAt) = (Sample.time, Sample.time)
         return record
     }
@@ -60,6 +60,47 @@ import Testing
         #expect(evidence(afterDays: 90).drills.state.name == "ok")
         #expect(evidence(afterDays: 91).drills.state.name == "attention")
         #expect(evidence().drills.evidence.last == "No signed record of d was read.")
+    }
+
+    @Test mutating func `the report names each drilled loss, and claims no other`() {
+        directory.drills = ["lift-city-bj", "switch-over-city-sh", "city"].map {
+            passed(.city, "custom-\($0)")
+        }
+        #expect(
+            evidence(afterDays: 2).drills.statement == "The loss of city bj with a lift passed 2 "
+                + "days ago. The planned switch-over of city sh passed 2 days ago. The drill "
+                + "custom-city passed 2 days ago. No result names a sudden loss of city sh or city sz."
+        )
+        // The names that released programs have given to the datacenter sh/2 and the city bj.
+        directory.drills = [
+            passed(.dc, "custom-dc-sh_2-89d00e4b"), passed(.city, "custom-city-bj"),
+        ]
+        #expect(evidence().drills.statement.hasPrefix("The loss of city bj passed"))
+        directory.drills[1].hasPassed = false
+        #expect(evidence().drills.statement.hasPrefix("The loss of dc sh/2 passed"))
+    }
+
+    @Test mutating func `no drill is demanded that would stop a keyspace`() {
+        directory.logic = ClusterLogic(.newest)
+        directory.keyspaces[0].options.onlyIn = ["sh"]
+        directory.tablets[0].voters.removeLast(2)
+        directory.nodes[2].locality = "city=sh,dc=3"
+        directory.drills = [passed(.node)]
+        #expect(evidence().drills.findings == ["A drill of the loss of a datacenter is overdue."])
+        directory.drills = [passed(.dc)]
+        #expect(evidence().drills.findings == [])
+    }
+
+    @Test mutating func `the promise of --ack city is stated only while it holds`() {
+        func isPromised() -> Bool {
+            evidence().survival.statement.contains("k is acknowledged only when a second city")
+        }
+        directory.keyspaces[0].policy.acknowledgement = .city
+        #expect(!isPromised())
+        directory.tablets[0].acknowledgement = Acknowledgement(.city, sites: [])
+        #expect(isPromised())
+        directory.keyspaces[0].lift = .first
+        #expect(!isPromised() && evidence().survival.statement.hasSuffix("promises nothing."))
     }
 
     @Test mutating func `a scheduled comparison is evidence, and its difference a finding`() {

@@ -15,5 +15,6 @@
 //
 // - `Markup`, `ReportPage`: the HTML.
 // - `ClusterFacts`: the cluster, releases, operator and policies that a report names.
+// - `DrilledLoss`: the place and the steps of a drill, as the name of its result.
 // - `SignedResult`: the result of a drill or verification in the audit log.
 // - `StateReport`: the claims of `tenon report`, as a pure function of `StateEvidence`.

@@ -235,16 +235,17 @@ extension MetricsPage {
         page.begin(
             .gauge, "drill_passed_timestamp_seconds",
             "End of the last run of a drill that has passed on this cluster; 0 if none has.")
-        for drill in reading.directory.drills {
-            page.add(
-                drill.passedAt.milliseconds / 1_000,
-                ["drill": drill.name, "level": drill.level.name])
-        }
-        // Without a series, no alert could fire on a cluster that was never drilled.
-        if let level = reading.directory.levelToRehearse,
-            !reading.directory.drills.contains(where: { $0.level == level })
-        {
-            page.add(0, ["drill": "(none)", "level": level.name])
+        if let level = check.levelToRehearse(in: reading.directory) {
+            // A result from an earlier layout would raise an alert that no drill can end.
+            for drill in reading.directory.drills where drill.level <= level {
+                page.add(
+                    drill.passedAt.milliseconds / 1_000,
+                    ["drill": drill.name, "level": drill.level.name])
+            }
+            // Without a series, no alert could fire on a cluster that was never drilled.
+            if !reading.directory.drills.contains(where: { $0.level == level }) {
+                page.add(0, ["drill": "(none)", "level": level.name])
+            }
         }
         page.gauge("backups", "Backups that the cluster knows.", reading.directory.backups.count)
         page.begin(

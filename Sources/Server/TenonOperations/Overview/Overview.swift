@@ -40,7 +40,8 @@ struct Overview: Sendable {
             .init("drills", .array(survey.directory.drills.map(\.json))),
             .init(
                 "levelToRehearse",
-                survey.directory.levelToRehearse.map { .string($0.name) } ?? .null),
+                survey.check.levelToRehearse(in: survey.directory).map { .string($0.name) } ?? .null
+            ),
             .init("backups", .array(survey.directory.backups.map { $0.json(at: survey.time) })),
             .init("comparison", survey.directory.comparison?.json ?? .null),
             .init("events", .array(Self.events(of: survey))),

@@ -2,12 +2,34 @@ package import TenonCore
 import TenonPlacement
 package import TenonWire
 
-extension Directory {
-    /// The largest loss that the operators should rehearse; nil if the cluster survives no loss.
-    package var levelToRehearse: FailureLevel? {
-        guard nodes.count >= TopologyCheck.votersMin else { return nil }
-        var problems: [String] = []
-        let topology = Topology(self, problems: &problems)
-        return FailureLevel.allCases.last { topology.domains(at: $0).count > 1 }
+/// The drills that a layout allows.
+extension TopologyCheck {
+    /// Returns the largest loss that the operators can rehearse; nil if every loss stops a keyspace.
+    ///
+    /// Only the layout counts. Nodes that are down now do not change the result.
+    package func levelToRehearse(in directory: Directory) -> FailureLevel? {
+        FailureLevel.allCases.last { level in
+            topology.domains(at: level).contains { allowsDrill(of: $0, in: directory) }
+        }
+    }
+
+    /// Whether a place has voters of users, and all tablets can write without the place: by
+    /// themselves, after a lift, or after a switch-over.
+    private func allowsDrill(of place: FailureDomain, in directory: Directory) -> Bool {
+        let lost = Set(topology.nodes(in: place).map(\.id))
+        let isUsed = keyspaces.contains { keyspace in
+            !keyspace.id.isSystem
+                && keyspace.groups.contains { !lost.isDisjoint(with: $0.survival.voters) }
+        }
+        guard isUsed else { return false }
+        let hasOrders = directory.logic.inForce >= .combining
+        let isSurvived = keyspaces.lazy.flatMap(\.groups).map(\.survival).allSatisfy { survival in
+            survival.verdict(leaving: survival.voters.filter { !lost.contains($0) })
+                <= (hasOrders ? .whenElsewhereAnswers : .byItself)
+        }
+        guard !isSurvived, hasOrders, place.level > .node else { return isSurvived }
+        // After a switch-over, two voters of three are outside the place (Rule G2).
+        let others = directory.nodes.filter { !lost.contains($0.id) && !$0.isWitness }
+        return directory.keyspaces.allSatisfy { $0.isDropped || others.count(where: $0.admits) > 1 }
     }
 }

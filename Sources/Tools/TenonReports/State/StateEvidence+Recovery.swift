@@ -1,5 +1,6 @@
 import TenonCore
 import TenonOperations
+import TenonPlacement
 import TenonText
 import TenonWire
 
@@ -52,6 +53,7 @@ extension StateEvidence {
                 isStopped ? "A keyspace does not serve." : "The loss of a node can stop a keyspace."
             if claim.findings.isEmpty { claim.findings = ["A keyspace has no spare voter."] }
         }
+        for promise in promises { claim.statement += " " + promise }
         claim.table = ReportTable(
             ["Keyspace", "Must survive", "Spare nodes", "Spare datacenters", "Spare cities"],
             margins.map { margin in
@@ -65,19 +67,46 @@ extension StateEvidence {
         return claim
     }
 
+    /// A sentence for each acknowledgement rule in force, and one for the rules that are not.
+    private var promises: [String] {
+        let strict = directory.keyspaces.filter {
+            !$0.isDropped && $0.policy.acknowledgement != .majority
+        }
+        let rules = Dictionary(grouping: directory.tablets, by: \.keyspace).mapValues {
+            Set($0.map(\.acknowledgement.rule))
+        }
+        let levels = Dictionary(grouping: strict) { keyspace -> FailureLevel? in
+            let rule = keyspace.policy.acknowledgement
+            return keyspace.lift == nil && rules[keyspace.id] == [rule] ? rule.level : nil
+        }
+        return [FailureLevel.city, .dc, nil].compactMap { level in
+            guard let names = levels[level]?.map(\.name).joined(separator: ", ") else { return nil }
+            guard let level else {
+                return "The rule --ack of \(names) is lifted or not in force, and promises nothing."
+            }
+            let place = noun(level)
+            return "A write to \(names) is acknowledged only when a second \(place) has it on "
+                + "disk (--ack \(level.name)). So the loss of one \(place) loses none of these "
+                + "writes, even if it stops the keyspace."
+        }
+    }
+
     var drills: Claim {
         var claim = Claim(id: "drills", title: "Drills")
         claim.statement = "No drill is recorded on this cluster."
         let records = directory.drills
         guard !records.isEmpty else { return claim }
-        let level = directory.levelToRehearse ?? .node
-        let loss = "the loss of a \(noun(level))"
-        let passed = records.filter { $0.level >= level && $0.passedAt.milliseconds > 0 }
-            .map(\.passedAt).max()
-        claim.statement =
-            passed.map { "A drill of \(loss) passed \(age($0)) ago." }
-            ?? "No drill of \(loss) has passed."
-        if passed.map(isOverdue) ?? true { claim.findings = ["A drill of \(loss) is overdue."] }
+        var unreadable: [String] = []
+        let topology = Topology(directory, problems: &unreadable)
+        let losses = DrilledLoss.byName(of: FailureLevel.allCases.flatMap(topology.domains))
+        claim.statement = passedDrills(losses, in: topology)
+        // A part of the directory does not show which drills are possible.
+        if !directory.isClipped,
+            let level = TopologyCheck(directory, down: []).levelToRehearse(in: directory),
+            records.allSatisfy({ $0.level != level || isOverdue($0.passedAt) })
+        {
+            claim.findings = ["A drill of the loss of a \(noun(level)) is overdue."]
+        }
         claim.findings += records.filter { !$0.hasPassed }.map {
             "The last run of \($0.name) has failed."
         }
@@ -85,7 +114,7 @@ extension StateEvidence {
             ["Drill", "Loss of", "Last run", "Result", "Longest pause", "Lost writes"],
             records.map {
                 [
-                    $0.name, noun($0.level), ReportPage.text(of: $0.ranAt),
+                    $0.name, losses[$0.name]?.cell ?? noun($0.level), ReportPage.text(of: $0.ranAt),
                     $0.hasPassed ? "passed" : "failed", "\($0.gap.wholeMilliseconds) ms",
                     "\($0.lost)",
                 ]
@@ -94,6 +123,24 @@ extension StateEvidence {
             ["The results that `tenon drill run` has left in the directory."]
             + records.map { signature(of: $0.name, key: $0.auditDetail, at: $0.ranAt) }
         return claim
+    }
+
+    /// Names the passed drills of the largest places, and the places of that size without one.
+    private func passedDrills(_ losses: [String: DrilledLoss], in topology: Topology) -> String {
+        let passed = directory.drills.filter(\.hasPassed)
+        guard let level = passed.map(\.level).max() else {
+            return "No drill has passed its last run."
+        }
+        let sentences = passed.filter { $0.level == level }.map { record in
+            let subject = losses[record.name]?.text ?? "drill \(record.name)"
+            return "The \(subject) passed \(age(record.passedAt)) ago."
+        }
+        let lost = passed.compactMap { losses[$0.name] }.filter { !$0.isSwitchOver }.flatMap(
+            \.places)
+        let open = topology.domains(at: level).filter { !lost.contains($0) }.map(\.description)
+        guard !open.isEmpty, level > .node else { return sentences.joined(separator: " ") }
+        return sentences.joined(separator: " ")
+            + " No result names a sudden loss of \(open.joined(separator: " or "))."
     }
 
     var backups: Claim {
