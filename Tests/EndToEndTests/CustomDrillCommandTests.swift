@@ -44,6 +44,13 @@ struct CustomDrillCommandTests {
             #expect(failures == ["--check has failed with exit code 3"])
             #expect(try await !hasKeyspace(cluster))
             #expect(try await cluster.succeed("scan") == "")
+            let idle = try await cluster.tenon(
+                arguments: drill + [
+                    "--fault", "true", "--heal", "true", "--detect-timeout", "1s", "--json",
+                ])
+            #expect(idle.exitCode == 1 && !idle.output.contains("writeRtoSeconds"), "\(idle)")
+            #expect(idle.output.contains(#""rtoSeconds":null"#))
+            #expect(idle.output.contains(#""rpoSeconds":null"#))
         }
     }
 

@@ -1,4 +1,5 @@
 import TenonCore
+import TenonReports
 import TenonWire
 import Testing
 
@@ -67,7 +68,7 @@ struct DeployedDrillTests {
 
     @Test func `each place has its own record, as long as the directory has room`() throws {
         let losses = try [["city=a"], ["city=b"], ["dc=a/x"], ["dc=b/x"], ["city=a", "node=n5"]]
-            .map { try PlannedLoss($0, in: directory) }
+            .map { DrilledLoss(try PlannedLoss($0, in: directory).places) }
         let names = losses.map { $0.recordName(hasPassed: true, beside: []) }
         #expect(Set(names).count == 5 && names.allSatisfy { Limits.isName($0) })
         let (loss, own, many) = (losses[0], "custom-city-a", (0..<32).map { "d\($0)" })
@@ -102,7 +103,7 @@ struct DeployedDrillTests {
 
     @Test func `a loss is refused if it stops a tablet, now or after a move`() throws {
         let loss = try PlannedLoss(["city=a"], in: directory)
-        try loss.requireSurvival(in: directory)
+        _ = try LossProcedure.of(DeployedDrill(), losing: loss, in: directory)
         var (now, later, witnesses) = (directory, directory, directory)
         now.tablets[0].voters = Self.members(1, 2, 5)
         later.tablets[0].target = Self.members(1, 2, 5)
@@ -110,7 +111,9 @@ struct DeployedDrillTests {
             Member(replica: $0.replica, node: $0.node, isWitness: $0.node != NodeID(1))
         }
         for directory in [now, later, witnesses] {
-            #expect(throws: (any Error).self) { try loss.requireSurvival(in: directory) }
+            #expect(throws: (any Error).self) {
+                try LossProcedure.of(DeployedDrill(), losing: loss, in: directory)
+            }
         }
     }
 

@@ -29,7 +29,9 @@ extension DrillFault {
         var news: [LocalCluster.Node] = []
         var spans: [String] = []
         for (place, old) in olds.enumerated() {
-            while news.count < min(max(2, place + 1), olds.count) { news.append(try await add()) }
+            while news.count < min(max(2, place + 1), olds.count) {
+                news.append(try await add(inPlaceOf: olds[news.count]))
+            }
             let start = DrillClock.now
             try await replace(old, by: news[place])
             spans.append(
@@ -52,8 +54,9 @@ extension DrillFault {
             to: try await cluster.removeNode(old, replacement: new, using: operatorClient))
     }
 
-    private func add() async throws -> LocalCluster.Node {
-        let (cluster, node) = try await cluster.addNode(using: operatorClient)
+    /// Adds a node in the same place, so that the replacement lowers no keyspace's survival.
+    private func add(inPlaceOf old: LocalCluster.Node) async throws -> LocalCluster.Node {
+        let (cluster, node) = try await cluster.addNode(inPlaceOf: old, using: operatorClient)
         session.members.change(to: cluster)
         return node
     }
@@ -68,7 +71,7 @@ extension DrillFault {
         let refused = try await refuses(emptied: node)
         if !refused { seen.problems = ["\(node.name) without its files was not refused"] }
         let begin = DrillClock.now
-        let replacement = try await add()
+        let replacement = try await add(inPlaceOf: node)
         try await replace(node, by: replacement)
         let seconds = DrillClock.now.since(begin).seconds
         try await awaitWhole()

@@ -1,6 +1,7 @@
 package import TenonClient
 import TenonCore
 import TenonOperations
+import TenonReports
 import TenonText
 package import TenonWire
 
@@ -23,6 +24,10 @@ package struct DeployedDrill: Sendable {
     package var fault: String?
     /// The command of the repair; nil if a person repairs.
     package var heal: String?
+    /// Whether the drill moves the majorities out of the site before its loss.
+    package var switchesOver = false
+    /// The keyspaces of users whose acknowledgement rule the drill may lift.
+    package var lift: [String] = []
     /// The keyspace whose policy the drill copies.
     package var like = "default"
     /// The duration of the fault, from its confirmation.
@@ -34,7 +39,7 @@ package struct DeployedDrill: Sendable {
     package var application = UserApplication()
     /// The longest wait for the loss.
     package var detectTimeout = Duration.seconds(60)
-    /// The longest wait for a whole cluster after the repair.
+    /// The longest wait for a switch-over, and for a whole cluster after the repair.
     package var recoveryTimeout = Duration.seconds(300)
     package var seed = UInt64.random(in: 1...1 << 32)
     package var historyPath: String?
@@ -85,8 +90,9 @@ package struct DeployedDrill: Sendable {
         else {
             throw InputError("--like \(like): name a serving keyspace of `tenon keyspace list`")
         }
-        try loss.requireSurvival(in: directory)
+        let procedure = try LossProcedure.of(self, losing: loss, in: directory)
         try loss.requireVoter(of: model, in: directory)
+        try procedure.requireApprovals(for: client.certifiedName, in: directory, at: .now)
         let shape = TemporaryKeyspace(like: model, logic: directory.logic.inForce)
         let least = shape.starts.count * DeployedLoad.tabletRateMin
         guard rate >= least else {
@@ -97,15 +103,17 @@ package struct DeployedDrill: Sendable {
         } catch let error as TenonError where error.kind == .denied {
             throw InputError(Self.neededRights)
         }
-        let steps = [
-            "cluster \(directory.cluster): all keyspaces survive the loss of \(loss.text)",
+        let drilled = procedure.drilled(loss, in: directory)
+        let opening = [
+            "cluster \(directory.cluster): all keyspaces survive the \(drilled.text)",
             "load: \(rate) operations/s on \(Self.keyspace), like \(like)"
                 + (scenarios.isEmpty ? "" : "; the scenarios start at most as many again"),
             "fault: \(fault ?? "by hand"), against \(loss.names) for \(seconds) s",
-            "repair: \(heal ?? "by hand")",
         ]
         return Plan(
-            loss: loss, shape: shape, steps: steps, warnings: Self.warnings(about: directory),
+            loss: loss, shape: shape,
+            steps: opening + procedure.steps + ["repair: \(heal ?? "by hand")"],
+            warnings: Self.warnings(about: directory, isLifted: procedure.lifts.contains(like)),
             variables: variables.merging(loss.variables) { $1 })
     }
 
@@ -124,8 +132,13 @@ package struct DeployedDrill: Sendable {
         }
     }
 
-    private static func warnings(about directory: Directory) -> [String] {
+    private static func warnings(about directory: Directory, isLifted: Bool) -> [String] {
         var warnings: [String] = []
+        if !directory.safeguards.persons.isEmpty, isLifted {
+            warnings.append(
+                "note: before its fault, the drill asks a second person to approve the lift of "
+                    + keyspace)
+        }
         if !directory.safeguards.persons.isEmpty {
             warnings.append(
                 "note: the two-person rule is on, so \(keyspace) stays until a second person "
@@ -151,35 +164,48 @@ package struct DeployedDrill: Sendable {
         return try await run.perform()
     }
 
-    /// Ends an unfinished drill: runs ``heal`` if given, waits for a whole cluster, and drops the
-    /// keyspace. Returns false if there was no such drill.
+    /// Ends an unfinished drill: runs ``heal`` if given, reverses the drill's orders, waits for a
+    /// whole cluster, and drops the keyspace. Returns false if there was no such drill.
     package func finish(on client: TenonClient) async throws -> Bool {
         try await Self.requireRights(client)
-        guard let (record, version) = try await DrillClaim.find(client) else {
+        guard let (record, claim) = try await inherit(client) else {
             try await Self.requireNoDrop(client)
             return false
         }
-        progress("making sure that the drill has ended")
-        let claim = try await DrillClaim.inherit(record, at: version, client)
         let renewal = claim.startRenewing()
         defer { renewal.cancel() }
         if record.needsRepair {
+            // The names come from the directory, because the record is not trusted.
+            let directory = try await client.describeAtLeader()
             if heal != nil {
-                // The names come from the directory, because the record is not trusted.
-                let loss = try PlannedLoss(record.lose, in: try await client.describeAtLeader())
+                let loss = try PlannedLoss(record.lose, in: directory)
                 var variables = variables.merging(loss.variables) { $1 }
                 variables["TENON_DRILL_ID"] = record.id.filter { $0.isHexDigit || $0 == "-" }
                 let outcome = try await repair(loss, variables)
                 if let failure = outcome?.failure { throw InputError(failure) }
             }
             do {
-                _ = try await ClusterHealth.awaitWhole(client, within: recoveryTimeout)
+                _ = try await OperatorSteps(record.procedure(in: directory), of: self, client)
+                    .reverse()
             } catch let error as ClusterHealth.Degraded {
                 throw InputError("\(error)\n\(record.advice)")
             }
         }
         if try await !claim.release() { throw InputError(DrillClaim.dropAdvice) }
         return true
+    }
+
+    /// Takes the record of an ended drill over; nil if there is no record.
+    private func inherit(_ client: TenonClient) async throws -> (DrillClaim.Record, DrillClaim)? {
+        do {
+            guard let (record, version) = try await DrillClaim.find(client) else { return nil }
+            progress("making sure that the drill has ended")
+            return (record, try await DrillClaim.inherit(record, at: version, client))
+        } catch let error as TenonError where error.kind != .denied {
+            throw InputError(
+                "\(error)\nif the fault has stopped \(Self.keyspace), run the repair yourself, "
+                    + "and then `tenon drill finish`")
+        }
     }
 
     /// Runs the repair, or asks a person for it.

@@ -13,6 +13,7 @@ package struct DeployedReport: Encodable, Sendable {
         case drill, id, seed, operationsPerSecond, lose, lostNodes, modes, faultSeconds, gapSeconds
         case writeRtoSeconds, acknowledged, refused, unknown, lost, stale, linearizability
         case scenarios, commands, historySha256, notes, failures, passed, verdict
+        case switchOver, lifted, liftSeconds
     }
 
     private let drill = DeployedDrill.name
@@ -20,7 +21,12 @@ package struct DeployedReport: Encodable, Sendable {
     private let seed: UInt64
     private let operationsPerSecond: Int
     private let lose: [String]
-    private let loss: PlannedLoss
+    private let loss: DrilledLoss
+    private let switchOver: Bool
+    /// The keyspaces whose rule the drill had to lift.
+    private var lifted: [String] = []
+    /// The time from a sudden loss to the lift, in which the rule forbids writes.
+    private var liftSeconds: Double?
     /// The names of the results that the cluster has.
     private let kept: [String]
     private var lostNodes: [String] = []
@@ -49,13 +55,14 @@ package struct DeployedReport: Encodable, Sendable {
     }
 
     init(
-        _ drill: DeployedDrill, id: String, of loss: PlannedLoss, _ cluster: ClusterFacts,
+        _ drill: DeployedDrill, id: String, of loss: DrilledLoss, _ cluster: ClusterFacts,
         beside kept: [String]
     ) {
-        (self.loss, self.kept) = (loss, kept)
+        (self.loss, self.kept, switchOver) = (loss, kept, drill.switchesOver)
         (self.id, seed, operationsPerSecond, lose) = (id, drill.seed, drill.rate, drill.lose)
         page = DrillSummary(
-            drill: DeployedDrill.name, subject: "Loss of \(loss.text)",
+            drill: DeployedDrill.name,
+            subject: loss.text.prefix(1).uppercased() + loss.text.dropFirst(),
             verdict: .passed, failures: [])
         (page.level, page.startedAt, page.cluster) = (loss.level, Date(), cluster)
         if drill.fault == nil { notes.append("note: a person has caused and repaired the fault") }
@@ -77,10 +84,16 @@ package struct DeployedReport: Encodable, Sendable {
             outage.lostNodes, outage.modes, outage.commands + application
         )
         faultSeconds = outage.period.length.seconds
+        (lifted, page.hasFault) = (outage.procedure.lifts, outage.hasHappened)
+        liftSeconds = outage.liftedAt?.since(outage.period.lowerBound).seconds
+        notes += outage.warnings
+        if switchOver { notes.append("note: a switch-over shows nothing about a sudden loss") }
         check(
             "Exactly the named nodes were lost, and the others served",
             [outage.deviation].compactMap(\.self))
-        check("The cluster is whole again", [outage.damage].compactMap(\.self))
+        check(
+            "The cluster is whole again" + (lifted.isEmpty ? "" : ", with all its rules"),
+            [outage.damage].compactMap(\.self))
         if !commands.isEmpty { check("All commands succeed", commands.compactMap(\.failure)) }
     }
 
@@ -99,11 +112,11 @@ package struct DeployedReport: Encodable, Sendable {
             (stale > 0 ? ["\(stale) stale reads"] : [])
                 + (linearizability.hasPrefix("violated") ? [linearizability] : []),
             else: linearizability)
-        addTimes(operations, Set(tablets.map(\.id)), span: span, fault: outage.period.lowerBound)
+        addTimes(operations, Set(tablets.map(\.id)), span: span, outage)
         let led = tablets.count { plan.loss.ids.contains($0.leader) }
         notes.append("note: \(plan.loss.names) led \(led) of the \(tablets.count) loaded tablets")
         if verdict == .passed, plan.shape.isMissed(by: plan.loss.ids, in: directory) {
-            verdict = .inconclusive
+            (verdict, writeRtoSeconds, page.hasFault) = (.inconclusive, nil, false)
             failures.append("no loaded tablet had a voter on \(plan.loss.names)")
         }
         var homes: [TabletID: String] = [:]
@@ -119,18 +132,23 @@ package struct DeployedReport: Encodable, Sendable {
 
     private mutating func addTimes(
         _ operations: [HistoryOperation], _ tablets: Set<TabletID>, span: Range<Instant>,
-        fault: Instant
+        _ outage: Outage
     ) {
         let gaps = RoundGaps(operations, tablets: tablets, load: span)
-        let (gap, bound) = (
-            gaps.longest(overlapping: fault..<span.upperBound).seconds, DeployedLoad.boundSeconds
-        )
-        gapSeconds = gap
+        gapSeconds = gaps.longest(overlapping: outage.start..<span.upperBound).seconds
+        // Without the loss, there is no recovery to measure.
+        guard outage.hasHappened else { return }
+        func recovery(from moment: Instant) -> Double? {
+            RecoveryTime.afterFault(
+                at: moment, until: span.upperBound, in: operations, tablets: tablets)?.seconds
+        }
         // At a low rate, a short gap can pass for a flow of writes.
-        writeRtoSeconds = RecoveryTime.afterFault(
-            at: fault, until: span.upperBound, in: operations, tablets: tablets
-        ).map { max($0.seconds, gap) }
-        let problems = writeRtoSeconds.map {
+        writeRtoSeconds = recovery(from: outage.period.lowerBound).map { max($0, gapSeconds) }
+        // The RTO includes the wait for a lift, but the bound counts from the lift.
+        let (judged, bound) = (
+            outage.liftedAt.map(recovery) ?? writeRtoSeconds, DeployedLoad.boundSeconds
+        )
+        let problems = judged.map {
             $0 < bound ? [] : ["writes flowed again after \($0) s; the bound is \(bound) s"]
         }
         check("Writes flow again in time", problems ?? ["writes did not flow again"])
@@ -162,7 +180,7 @@ package struct DeployedReport: Encodable, Sendable {
         page.drill = loss.recordName(hasPassed: passed, beside: kept)
         (page.verdict, page.failures, page.notes) = (verdict, failures, notes)
         (page.rtoSeconds, page.gapSeconds) = (writeRtoSeconds, gapSeconds)
-        page.gapBoundSeconds = DeployedLoad.boundSeconds
+        page.gapBoundSeconds = DeployedLoad.boundSeconds + (liftSeconds ?? 0)
         // Without the reading back, the page must claim no RPO.
         if let lost { (page.acknowledged, page.lost) = (acknowledged, lost) }
         page.stale = stale
@@ -171,7 +189,14 @@ package struct DeployedReport: Encodable, Sendable {
             .init("Load", "\(operationsPerSecond) operations/s on \(TemporaryKeyspace.name)"),
             .init("Observed modes", modes.joined(separator: ", then ")), .init("Run", id),
         ]
+        if let liftText { page.facts.append(.init("Lift", liftText)) }
         return page
+    }
+
+    private var liftText: String? {
+        guard !lifted.isEmpty, page.hasFault, switchOver || liftSeconds != nil else { return nil }
+        return lifted.joined(separator: ", ")
+            + (liftSeconds.map { ", \($0) s after the start of the fault" } ?? ", before the fault")
     }
 
     /// The result for the terminal.
@@ -184,7 +209,8 @@ package struct DeployedReport: Encodable, Sendable {
             "linearizability: \(linearizability)",
         ]
         let reason = passed ? "lost \(lost ?? 0), stale \(stale)" : failures.joined(separator: "; ")
-        let parts = [figures, scenarios.map(\.line), commands.map(\.line), notes]
+        let lift = liftText.map { ["lifted: \($0)"] } ?? []
+        let parts = [figures, lift, scenarios.map(\.line), commands.map(\.line), notes]
         return (parts.joined() + ["\(verdict.rawValue.uppercased()): \(reason)"])
             .joined(separator: "\n")
     }

@@ -29,7 +29,8 @@ struct DeployedRun {
     ) throws {
         (self.drill, self.plan, self.client, self.compare) = (drill, plan, client, compare)
         load = DeployedLoad(drill, in: plan.shape, client)
-        record = DrillClaim.Record(lose: drill.lose, heal: drill.heal)
+        record = DrillClaim.Record(
+            lose: drill.lose, heal: drill.heal, switchesOver: drill.switchesOver, lift: drill.lift)
         history = try HistoryLog(path: drill.historyPath)
     }
 
@@ -73,14 +74,20 @@ struct DeployedRun {
     private mutating func measure(_ claim: DrillClaim) async throws -> DeployedReport {
         try await plan.shape.split(client)
         try await plan.shape.placeVoter(on: plan.loss, client)
-        let health = try await ClusterHealth.awaitWhole(client, within: Self.startPatience)
+        if !drill.switchesOver { try await plan.shape.placeMajority(outside: plan.loss, client) }
+        let directory = try await ClusterHealth.awaitWhole(client, within: Self.startPatience)
+            .directory
+        let procedure = try LossProcedure.of(drill, losing: plan.loss, in: directory)
+        let steps = OperatorSteps(procedure, of: drill, client)
+        try await steps.awaitApprovals()
         let facts = try await ClusterFacts(asking: client, keyspaces: [drill.like])
         var report = DeployedReport(
-            drill, id: record.id, of: plan.loss, facts, beside: health.directory.drills.map(\.name))
+            drill, id: record.id, of: procedure.drilled(plan.loss, in: directory), facts,
+            beside: directory.drills.map(\.name))
         let (variables, load, application) = (variables, load, drill.application)
         let ((outage, span), outcomes) = try await application.run(variables: { variables }) {
             job in
-            try await load.run { try await strike(claim, beside: job) }
+            try await load.run { try await strike(claim, steps, beside: job) }
         }
         let recording = load.takeRecording()
         try history.append(recording.operations)
@@ -100,7 +107,8 @@ struct DeployedRun {
     }
 
     /// Repeats the checks under load, and then runs the fault.
-    private mutating func strike(_ claim: DrillClaim, beside job: ShellJob?) async throws -> Outage
+    private mutating func strike(_ claim: DrillClaim, _ steps: OperatorSteps, beside job: ShellJob?)
+        async throws -> Outage
     {
         try await Task.sleep(for: load.calmTime)
         try await load.requireWrites()
@@ -115,9 +123,12 @@ struct DeployedRun {
         let before = try await ClusterHealth.awaitWhole(client, within: patience)
         guard try PlannedLoss(drill.lose, in: before.directory).variables == plan.loss.variables
         else { throw InputError("the nodes of \(plan.loss.text) have changed: start again") }
-        try plan.loss.requireSurvival(in: before.directory)
+        guard
+            try LossProcedure.of(drill, losing: plan.loss, in: before.directory) == steps.procedure
+        else { throw InputError("the acknowledgement rules have changed: start again") }
         try await claim.renew(needsRepair: true)
-        var outage = Outage(drill, of: plan.loss, before: before, variables: variables, client)
+        var outage = Outage(
+            drill, of: plan.loss, with: steps, before: before, variables: variables, client)
         await outage.run(under: load, claim)
         damage = outage.damage
         if damage == nil { try? await claim.renew(needsRepair: false) }

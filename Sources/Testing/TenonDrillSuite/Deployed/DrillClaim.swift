@@ -19,10 +19,24 @@ final class DrillClaim: Sendable {
         var startedAt = Date().formatted(.iso8601)
         var lose: [String]
         var heal: String?
-        /// Whether the fault may be in force.
+        /// The options `--switch-over` and `--lift`; nil in the record of an older release.
+        var switchesOver: Bool?
+        var lift: [String]?
+        /// Whether the fault, or an order of the drill, may be in force.
         var needsRepair = false
         /// A text that changes with each owner.
         var token = ""
+
+        /// Returns the orders that the drill may have given. Their reversal only makes the cluster
+        /// safer, so a forged record does no harm.
+        func procedure(in directory: Directory) -> LossProcedure {
+            let site = switchesOver == true ? (try? PlannedLoss(lose, in: directory))?.site : nil
+            let lifts = directory.keyspaces.filter {
+                $0.policy.acknowledgement != .majority
+                    && ($0.name == TemporaryKeyspace.name || lift?.contains($0.name) == true)
+            }
+            return LossProcedure(site: site, lifts: lifts.map(\.name))
+        }
 
         /// The message for a run that finds this record.
         var advice: String {
@@ -39,6 +53,9 @@ final class DrillClaim: Sendable {
                         + "`tenon drill finish --heal COMMAND`")
             } else {
                 lines.append("if it has ended, reconnect the nodes, and run `tenon drill finish`")
+            }
+            if needsRepair, let lift, !lift.isEmpty {
+                lines.append("this also restores the rule of \(lift.joined(separator: ", "))")
             }
             return lines.map(Self.printable).joined(separator: "\n")
         }

@@ -8,13 +8,24 @@ import TenonWire
 struct Outage: Sendable {
     private let drill: DeployedDrill
     private let loss: PlannedLoss
+    private let steps: OperatorSteps
     private let variables: [String: String]
     private let client: TenonClient
     private var watch: LossWatch
     private var fault: ShellJob?
 
-    /// The whole cluster before the fault.
+    /// The whole cluster before the fault and its switch-over.
     let before: ClusterHealth
+    /// The layout under which the observed losses count.
+    private var layout: Directory
+    /// The start of the switch-over, or else of the fault.
+    let start = DrillClock.now
+    /// Whether all named nodes were lost at some time.
+    private(set) var hasHappened = false
+    /// The moment at which the drill began to lift rules after a sudden loss; nil if it did not.
+    private(set) var liftedAt: Instant?
+    /// The losses that keyspaces survived before a switch-over, but not after it.
+    private(set) var warnings: [String] = []
     /// The time from the start of the fault to the start of the repair.
     private(set) var period = Instant.zero..<Instant.zero
     private(set) var commands: [ShellJob.Outcome] = []
@@ -28,14 +39,18 @@ struct Outage: Sendable {
     private(set) var claims: [TabletID: [LeaderWatch.Claim]] = [:]
 
     init(
-        _ drill: DeployedDrill, of loss: PlannedLoss, before: ClusterHealth,
+        _ drill: DeployedDrill, of loss: PlannedLoss, with steps: OperatorSteps,
+        before: ClusterHealth,
         variables: [String: String], _ client: TenonClient
     ) {
         (self.drill, self.loss, self.before) = (drill, loss, before)
-        (self.variables, self.client) = (variables, client)
+        (self.steps, self.variables, self.client) = (steps, variables, client)
+        layout = before.directory
         watch = LossWatch(planned: loss.ids, before: before)
         noteLeaders(before.statuses, at: .zero)
     }
+
+    var procedure: LossProcedure { steps.procedure }
 
     /// The names of the nodes that were really lost.
     var lostNodes: [String] {
@@ -44,21 +59,33 @@ struct Outage: Sendable {
 
     /// Causes the fault and repairs it. The repair also runs after an error or a cancellation.
     mutating func run(under load: DeployedLoad, _ claim: DrillClaim) async {
-        let start = DrillClock.now
+        var faultAt: Instant?
         do {
+            if procedure.site != nil {
+                try await steps.switchOver()
+                layout = try await client.describeAtLeader()
+            }
+            faultAt = DrillClock.now
             try await begin()
+            if deviation == nil, procedure.site == nil, !procedure.lifts.isEmpty {
+                liftedAt = DrillClock.now
+                try await steps.lift()
+            }
             if deviation == nil { try await hold(claim) }
             if deviation == nil { try await load.requireWrites() }
         } catch {
-            deviation = "the cluster did not serve during the fault: \(error)"
+            deviation =
+                faultAt == nil
+                ? "the switch-over was not completed: \(error)"
+                : "the cluster did not serve during the fault: \(error)"
         }
         if let deviation, !Task.isCancelled { drill.progress(deviation) }
         // A fault command that still runs could undo the repair.
         if let fault { commands.append(await fault.finish(within: .zero)) }
-        period = start..<DrillClock.now
-        self = await Task { [self] in
+        period = (faultAt ?? start)..<DrillClock.now
+        self = await Task { [self, faultAt] in
             var outage = self
-            await outage.repair()
+            await outage.repair(hasFault: faultAt != nil)
             return outage
         }.value
     }
@@ -104,25 +131,47 @@ struct Outage: Sendable {
             let now = DrillClock.now
             let statuses = try await ClusterHealth.statuses(of: before.directory.nodes, client)
             watch.saw(statuses, at: now)
+            hasHappened = hasHappened || watch.isConfirmed
             noteLeaders(statuses, at: now)
             // The nodes of a place are not all confirmed in the same look.
             if watch.isSteady || watch.violation != nil {
-                note(TopologyCheck(before.directory, down: watch.lost).modeName)
+                note(TopologyCheck(layout, down: watch.lost).modeName)
             }
             deviation = watch.violation
             return deviation != nil || isDone(watch)
         }
     }
 
-    private mutating func repair() async {
+    private mutating func repair(hasFault: Bool) async {
         do {
-            if let outcome = try await drill.repair(loss, variables) { commands.append(outcome) }
-            let after = try await ClusterHealth.awaitWhole(client, within: drill.recoveryTimeout)
+            if hasFault, let outcome = try await drill.repair(loss, variables) {
+                commands.append(outcome)
+            }
+        } catch {
+            deviation = deviation ?? "the repair has not started: \(error)"
+        }
+        do {
+            let after = try await steps.reverse()
             noteLeaders(after.statuses, at: DrillClock.now)
             note("normal")
+            if procedure.site != nil { warnings = newRisks(in: after.directory) }
         } catch {
             damage = "after the repair, \(error)"
         }
+    }
+
+    /// The majority of a tablet without a home can stay in the site that has taken over.
+    private func newRisks(in after: Directory) -> [String] {
+        let cities = Dictionary(grouping: after.nodes, by: \.cityName)
+        return cities.compactMap { city, nodes in
+            let down = Set(nodes.map(\.id))
+            let stopped = Set(TopologyCheck(after, down: down).stoppedKeyspaces)
+                .subtracting(TopologyCheck(before.directory, down: down).stoppedKeyspaces)
+                .subtracting([TemporaryKeyspace.name])
+            guard let city, !stopped.isEmpty else { return nil }
+            return "note: since the switch-over, the loss of city \(city) would stop "
+                + "\(stopped.sorted().joined(separator: ", ")): see `tenon topology check`"
+        }.sorted()
     }
 
     private mutating func note(_ mode: String) { if modes.last != mode { modes.append(mode) } }

@@ -2,7 +2,6 @@ import TenonClient
 import TenonCore
 import TenonOperations
 import TenonPlacement
-import TenonSecurity
 import TenonText
 import TenonWire
 
@@ -41,21 +40,8 @@ struct PlannedLoss: Sendable {
     var text: String { places.map(\.description).joined(separator: " and ") }
     /// The nodes, as in `n1, n2`.
     var names: String { nodes.map(\.name).joined(separator: ", ") }
-
-    /// Returns the name under which the cluster keeps the result, such as `custom-city-shanghai`.
-    ///
-    /// The directory deletes no record. If it fills up, new places share a record for each level:
-    /// first those that pass, so that failures still find room.
-    func recordName(hasPassed: Bool, beside kept: [String]) -> String {
-        let shared = "\(DeployedDrill.name)-\(level.name)"
-        let exact = places.map(\.name).joined(separator: " ")
-        let simple = String(exact.prefix(64).map { Limits.isName(String($0)) ? $0 : "_" })
-        // The digest separates places whose simple names are equal.
-        let digest = simple == exact ? "" : "-\(Bytes(text).sha256.hexadecimalText.prefix(8))"
-        let own = "\(shared)-\(simple)\(digest)"
-        let reserve = hasPassed ? DrillRecord.keptMax / 2 : FailureLevel.allCases.count
-        return kept.contains(own) || kept.count + reserve < DrillRecord.keptMax ? own : shared
-    }
+    /// The only place, as `tenon site` takes it; nil for nodes, and for several places.
+    var site: String? { places.count == 1 && level > .node ? places[0].name : nil }
 
     /// The variables that name the nodes to the user's commands.
     var variables: [String: String] {
@@ -74,20 +60,6 @@ struct PlannedLoss: Sendable {
         guard ids.isDisjoint(with: voters.map(\.node)) else { return }
         throw InputError(
             "\(text) has no voter of \(keyspace.name): name another keyspace in --like")
-    }
-
-    /// Throws if the loss would stop a tablet, now or after its planned change of voters.
-    func requireSurvival(in directory: Directory) throws(InputError) {
-        var later = directory
-        for (place, tablet) in directory.tablets.enumerated() where !tablet.target.isEmpty {
-            later.tablets[place].voters = tablet.target
-            later.tablets[place].acknowledgement = tablet.targetAcknowledgement
-        }
-        let stopped = [directory, later].flatMap { TopologyCheck($0, down: ids).stoppedKeyspaces }
-        guard !stopped.isEmpty else { return }
-        throw InputError(
-            "the loss of \(text) would stop \(Set(stopped).sorted().joined(separator: ", ")): see "
-                + "`tenon topology check`, and `tenon keyspace alter NAME --survive \(level.name)`")
     }
 }
 

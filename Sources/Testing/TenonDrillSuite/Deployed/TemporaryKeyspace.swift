@@ -1,5 +1,6 @@
 import TenonClient
 import TenonCore
+import TenonDirectory
 import TenonOperations
 import TenonPlacement
 import TenonText
@@ -75,19 +76,48 @@ struct TemporaryKeyspace: Sendable {
     func placeVoter(on loss: PlannedLoss, _ client: TenonClient) async throws {
         let directory = try await client.describeAtLeader()
         guard isMissed(by: loss.ids, in: directory) else { return }
-        for tablet in tablets(in: directory) {
-            for voter in tablet.voters.compactMap({ directory.node($0.node) }) {
-                for node in loss.nodes {
-                    let order = DirectoryOrder.moveReplica(
-                        tablet.id, from: voter.name, to: node.name)
-                    guard (try? await client.direct(order)) != nil else { continue }
-                    _ = try await Polling.holds(within: Self.patience, every: ClusterHealth.pause) {
-                        !isMissed(by: loss.ids, in: try await client.describeAtLeader())
-                    }
-                    return
-                }
+        for tablet in tablets(in: directory)
+        where await move(tablet, from: { _ in true }, to: loss.nodes, in: directory, client) {
+            _ = try await Polling.holds(within: Self.patience, every: ClusterHealth.pause) {
+                !isMissed(by: loss.ids, in: try await client.describeAtLeader())
+            }
+            return
+        }
+    }
+
+    /// Tries to move voters off the lost nodes, until each loaded tablet has a majority elsewhere.
+    /// In two cities, equal policies can have their majorities in different cities.
+    func placeMajority(outside loss: PlannedLoss, _ client: TenonClient) async throws {
+        let lost = loss.ids
+        _ = try await Polling.holds(within: Self.patience, every: ClusterHealth.pause) {
+            let directory = try await client.describeAtLeader()
+            let exposed = tablets(in: directory).first { tablet in
+                2 * tablet.voters.count { lost.contains($0.node) } >= tablet.voters.count
+            }
+            guard let exposed else { return true }
+            guard exposed.isSettled else { return false }
+            let others = directory.nodes.filter { !lost.contains($0.id) }
+            return await !move(exposed, from: lost.contains, to: others, in: directory, client)
+        }
+    }
+
+    /// Orders the first possible move of a voter. Returns false if the cluster refuses all moves.
+    private func move(
+        _ tablet: TabletDescriptor, from isSource: (NodeID) -> Bool, to targets: [Directory.Node],
+        in directory: Directory, _ client: TenonClient
+    ) async -> Bool {
+        let sources = tablet.voters.map(\.node).filter(isSource).compactMap { directory.node($0) }
+        let moves = sources.flatMap { source in
+            targets.filter { !tablet.isOn($0.id) }.map {
+                DirectoryOrder.moveReplica(tablet.id, from: source.name, to: $0.name)
             }
         }
+        // A move that keeps the policy comes first, because the planner would undo another one.
+        for order in moves + moves.map(directory.forcing).filter({ !moves.contains($0) })
+        where (try? await client.direct(order)) != nil {
+            return true
+        }
+        return false
     }
 
     /// Tries to let a lost node lead a loaded tablet, within the tablet's home. Only the loss of a

@@ -38,6 +38,8 @@ package struct DrillSummary: Sendable {
     var failures: [String]
     /// The largest loss that the drill has rehearsed.
     var level = FailureLevel.node
+    /// Whether the fault has had its effect. Otherwise, there was nothing to recover from.
+    var hasFault = true
     /// Nil if the start is unknown.
     package var startedAt: Date?
     /// ``DrillFiling`` sets this time.
@@ -73,7 +75,7 @@ package struct DrillSummary: Sendable {
 
     /// The RPO, which is 0 only if writes were acknowledged, and none was lost.
     var recoveryPoint: Double? {
-        guard acknowledged > 0 else { return nil }
+        guard acknowledged > 0, hasFault || lost > 0 else { return nil }
         return lost == 0 ? 0 : rpoSeconds.flatMap { $0 > 0 ? $0 : nil }
     }
 

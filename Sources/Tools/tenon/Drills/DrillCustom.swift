@@ -59,6 +59,16 @@ struct CustomDrillOptions: ParsableArguments {
     @Option(help: ArgumentHelp("Undo --fault, also after an error.", valueName: "command"))
     var heal: String?
 
+    @Flag(help: "Drain the site with its voters before --fault, and undrain it after --heal.")
+    var switchOver = false
+
+    @Option(
+        parsing: .singleValue,
+        help: ArgumentHelp(
+            "Lift --ack of this keyspace during the loss. The option may be repeated.",
+            valueName: "keyspace"))
+    var lift: [String] = []
+
     @Option(
         help: ArgumentHelp(
             "Copy the policy of this keyspace (default: default).", valueName: "keyspace"))
@@ -79,7 +89,8 @@ struct CustomDrillOptions: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "The longest wait for a whole cluster after the repair (default: 5m).",
+            "The longest wait for a switch-over, and for a whole cluster after the repair "
+                + "(default: 5m).",
             valueName: "time"))
     var recoveryTimeout: TimeOption?
 
@@ -96,6 +107,7 @@ struct CustomDrillOptions: ParsableArguments {
             "--lose": lose.first, "--fault": fault, "--heal": heal, "--like": like, "--rate": rate,
             "--scenario": workloads.first, "--detect-timeout": detectTimeout,
             "--recovery-timeout": recoveryTimeout, "--dry-run": dryRun ? true : nil,
+            "--switch-over": switchOver ? true : nil, "--lift": lift.first,
         ]
         return given.first { $0.value != nil }?.key
     }
@@ -112,6 +124,7 @@ struct CustomDrillOptions: ParsableArguments {
         try requireText(["--fault": fault, "--heal": heal])
         var drill = DeployedDrill()
         (drill.lose, drill.fault, drill.heal) = (lose, fault, heal)
+        (drill.switchesOver, drill.lift) = (switchOver, lift)
         (drill.like, drill.rate) = (like ?? drill.like, rate ?? drill.rate)
         drill.seconds = run.minutes.map { $0 * 60 } ?? run.seconds ?? drill.seconds
         guard (1...Self.rateMax).contains(drill.rate),
@@ -214,9 +227,10 @@ struct DrillFinish: AsyncParsableCommand {
         commandName: "finish",
         abstract: "Clean up after an unfinished `drill run custom`.",
         discussion: """
-            The command makes sure that the drill has ended, waits for a whole cluster, and drops \
-            the temporary keyspace. It works from any machine. If nodes are still lost, it shows \
-            the drill's repair, but runs only the command that you give.
+            The command makes sure that the drill has ended, reverses its switch-over and its \
+            lifts, waits for a whole cluster, and drops the temporary keyspace. It works from any \
+            machine. If nodes are still lost, it shows the drill's repair, but runs only the \
+            command that you give.
 
             EXAMPLE
               tenon drill finish --heal ./mend.sh

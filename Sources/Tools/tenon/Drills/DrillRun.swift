@@ -25,7 +25,8 @@ struct DrillRun: AsyncParsableCommand {
 
             The drill `custom` strikes the deployed cluster of --endpoints with your own commands. \
             It refuses a loss that would stop a keyspace, and writes only to a temporary keyspace. \
-            The commands find the nodes in TENON_DRILL_NODES and TENON_DRILL_HOSTS.
+            The commands find the nodes in TENON_DRILL_NODES and TENON_DRILL_HOSTS. In two cities, \
+            --switch-over and --lift give the orders that such a loss needs, and reverse them.
 
             --load and --check get TENON_ENDPOINTS, TENON_CERTS and TENON_KEYSPACE.
 
@@ -39,6 +40,7 @@ struct DrillRun: AsyncParsableCommand {
               tenon drill run scenario transfer --under city-loss
               tenon drill run leader-kill --load ./my-app --check ./my-balances
               tenon drill run custom --lose city=shanghai --fault ./cut.sh --heal ./mend.sh
+              tenon drill run custom --lose city=beijing --like ledger --lift ledger
             """)
 
     @Argument(help: "The name of the drill: custom, or see `tenon drill list`.")
