@@ -160,6 +160,6 @@ struct DeployedDrillTests {
 
     @Test func `a stored repair cannot hide a part of itself`() {
         let record = DrillClaim.Record(lose: [], heal: "echo a\r\u{1B}[Kmend", needsRepair: true)
-        #expect(record.advice.contains(#"its repair is: echo a\r\u{1B}[Kmend"#))
+        #expect(record.advice.contains(#"its repair is: echo a\r\u001b[Kmend"#))
     }
 }

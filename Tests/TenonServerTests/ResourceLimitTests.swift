@@ -20,6 +20,13 @@ import Testing
         #expect(limit("4:memory:/\n", ["memory/memory.limit_in_bytes": "\(Int.max)\n"]) == nil)
     }
 
+    @Test func `the limit of a hidden parent counts in version 1`() {
+        let figures = "cache 5\nhierarchical_memory_limit 600\nhierarchical_memsw_limit 7\n"
+        let files = ["memory/memory.limit_in_bytes": "\(Int.max)\n", "memory/memory.stat": figures]
+        #expect(limit("4:memory:/\n", files) == 600)
+        #expect(limit("4:memory:/\n", ["memory/memory.stat": "cache 5\n"]) == nil)
+    }
+
     @Test(arguments: [
         (64, 128, true), (256, 128, false), (1_024, 512, false), (9_000, 2_048, false),
     ])

@@ -1,3 +1,4 @@
+import FoundationEssentials
 import TenonCore
 import TenonLog
 import TenonNode
@@ -20,6 +21,20 @@ struct SettingsTests {
         } catch {
             return error
         }
+    }
+
+    @Test func `only an existing folder keeps a name with a space`() async throws {
+        let data = FileManager.default.temporaryDirectory.path + "/tenon-name-\(UUID())"
+        let flags = complete.merging(["name": "a b", "data": data, "cluster": "a b=127.0.0.1:7501"])
+        { $1 }
+        let settings = try await ServeSettings.load(flags: flags, file: nil, fileKeys: [])
+        #expect(throws: SettingError.self) { try settings.checkNameOfNewNode() }
+        defer { try? FileManager.default.removeItem(atPath: data) }
+        var generator = SystemRandomNumberGenerator()
+        _ = try NodeFolder.open(
+            fileSystem: PosixFileSystem(), directory: data,
+            configuration: settings.nodeConfiguration, generator: &generator)
+        try settings.checkNameOfNewNode()
     }
 
     @Test func `flags alone are enough, with defaults for the rest`() async throws {

@@ -1,4 +1,5 @@
 /// A table as text. Columns of numbers are aligned to the right, all other columns to the left.
+/// Each cell is escaped, so it stays in its line.
 package struct TextTable: CustomStringConvertible {
     package var header: [String]
     /// Each row has as many cells as the header. A cell `-` counts as a missing number.
@@ -10,7 +11,7 @@ package struct TextTable: CustomStringConvertible {
     }
 
     package var description: String {
-        let lines = [header] + rows
+        let lines = ([header] + rows).map { $0.map(TerminalText.field) }
         let widths = header.indices.map { column in
             lines.map { $0[column].count }.max() ?? 0
         }

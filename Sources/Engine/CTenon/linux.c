@@ -70,7 +70,9 @@ int ctenon_is_only_descriptor(int descriptor) {
 int64_t ctenon_free_bytes(const char *path) {
     struct statfs information;
     if (statfs(path, &information) != 0) return -errno;
-    return (int64_t)information.f_bavail * (int64_t)information.f_bsize;
+    // Blocks are counted in f_frsize. f_bsize is the best size of a transfer, and can be larger.
+    int64_t unit = information.f_frsize > 0 ? information.f_frsize : information.f_bsize;
+    return (int64_t)information.f_bavail * unit;
 }
 
 int ctenon_is_volatile(const char *path) {

@@ -1,5 +1,7 @@
 import ArgumentParser
+import Glibc
 import TenonCore
+import TenonText
 
 /// The program `tenon-gateway`.
 @main
@@ -9,4 +11,21 @@ struct GatewayCommand: AsyncParsableCommand {
         abstract: "Serve the protocol of etcd from a keyspace of Tenon.",
         discussion: "Docs/Guides/Etcd.md lists the calls, and the differences from etcd.",
         version: Release.version, subcommands: [Serve.self, Migrate.self, Snapshot.self])
+
+    /// Runs the command. ArgumentParser would print errors without escapes.
+    static func main() async {
+        do {
+            var command = try await asyncParseAsRoot()
+            guard var waiting = command as? any AsyncParsableCommand else {
+                return try command.run()
+            }
+            try await waiting.run()
+        } catch {
+            let (code, text) = (exitCode(for: error), fullMessage(for: error))
+            if code.isSuccess || text.isEmpty { exit(withError: error) }
+            let lines = TerminalText.lines(text.utf8) + "\n"
+            _ = unsafe write(STDERR_FILENO, lines, lines.utf8.count)
+            Glibc.exit(code.rawValue)
+        }
+    }
 }

@@ -46,14 +46,15 @@ struct MigrationOptions: ParsableArguments {
 
     /// Writes a line to standard error.
     static func note(_ line: String) {
-        _ = unsafe write(STDERR_FILENO, line + "\n", line.utf8.count + 1)
+        let text = TerminalText.field(line) + "\n"
+        _ = unsafe write(STDERR_FILENO, text, text.utf8.count)
     }
 
     private func show(_ keyspace: KeyspaceTransfer, _ comparison: Comparison?) throws {
         let phase = try Checkpoint.read(from: keyspace)?.phase
         guard json else {
             let state = comparison?.summary ?? phase?.advice ?? "no copy yet: run `migrate copy`"
-            return print("revision \(keyspace.revision): \(state)")
+            return print(TerminalText.field("revision \(keyspace.revision): \(state)"))
         }
         var members: [JSON.Member] = [
             .init("phase", .string(phase?.rawValue ?? "none")),
@@ -68,6 +69,6 @@ struct MigrationOptions: ParsableArguments {
                     .array(comparison.examples.map { .object([.init("key", bytes: $0)]) })),
             ]
         }
-        print(JSON.object(members).text)
+        print(TerminalText.field(JSON.object(members).text))
     }
 }

@@ -79,7 +79,7 @@ struct Serve: AsyncParsableCommand {
         let client = try cluster.connect(on: group.next())
         let server = try await GatewayServer(settings, client, on: group, log: log.write)
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)
-        print("listening on \(server.url)")
+        print(TerminalText.field("listening on \(server.url)"))
         fflush(nil)
         await withTaskGroup { tasks in
             tasks.addTask { for await _ in signals { server.stop() } }
@@ -153,7 +153,7 @@ private final class GatewayLog: Sendable {
 
     func write(_ text: String) {
         guard space.wait(timeout: .now()) == .success else { return }
-        let line = "\(WallTime.now.secondsText) \(text)\n"
+        let line = "\(WallTime.now.secondsText) \(TerminalText.field(text))\n"
         queue.async { [space] in
             _ = unsafe Glibc.write(STDERR_FILENO, line, line.utf8.count)
             space.signal()

@@ -106,7 +106,8 @@ struct SnapshotOptions: ParsableArguments {
             "revision": .integer(revision), "keys": .integer(keys), "leases": .integer(leases),
             "sha256": .string(summary.digest.hexadecimalText),
         ]
-        print(json ? object.text : "\(state): revision \(revision), keys \(keys), leases \(leases)")
+        let line = "\(state): revision \(revision), keys \(keys), leases \(leases)"
+        print(TerminalText.field(json ? object.text : line))
     }
 
     private var lastFailure: SnapshotProblem {

@@ -52,7 +52,7 @@ package struct DestructionCertificate: Sendable {
             TextTable(header: ["node", "finished", "destroyed keys"], rows: rows).description,
             "may remain:",
         ]
-        return (head + mayRemain.map { "  - \($0)" }).joined(separator: "\n")
+        return (head + mayRemain.map { "  - \(TerminalText.field($0))" }).joined(separator: "\n")
     }
 
     /// The content that the officer signs.

@@ -1,6 +1,7 @@
 package import Foundation
 import Glibc
 import TenonClient
+import TenonText
 
 /// Messages for the person at the terminal. They go to standard error, because standard output is
 /// for results.
@@ -9,16 +10,26 @@ package enum Console {
     /// questions.
     package static var isTerminal: Bool { isatty(STDERR_FILENO) == 1 }
 
+    /// Whether standard output is a terminal. Only then are results escaped: scripts need the bytes.
+    package static let showsResults = isatty(STDOUT_FILENO) == 1
+
     /// Writes an error message. The message names the failure and the remedy.
     package static func error(_ message: String) { note("error: \(message)") }
 
-    /// Writes a line to standard error.
-    package static func note(_ line: String) { write(line + "\n") }
+    /// Writes a message to standard error. On a terminal, its further lines are indented, so that
+    /// no text within the message looks like a message of its own.
+    package static func note(_ message: String) {
+        let lines = message.unicodeScalars.split(separator: "\n", omittingEmptySubsequences: false)
+        report(lines.map { String($0) }.joined(separator: isTerminal ? "\n    " : "\n"))
+    }
+
+    /// Writes several lines, such as a table, to standard error.
+    package static func report(_ text: String) { write(TerminalText.lines(text.utf8) + "\n") }
 
     /// Replaces the current line of the terminal. Does nothing if standard error is not a terminal.
     package static func progress(_ text: String) {
         guard isTerminal else { return }
-        write("\r\u{1B}[K" + text)
+        write("\r\u{1B}[K" + TerminalText.field(text))
     }
 
     /// Clears the line that ``progress(_:)`` has written.

@@ -1,6 +1,7 @@
 import Dispatch
 import Glibc
 import TenonCore
+import TenonText
 
 /// A write to standard output has failed, usually because the reader has closed the pipe.
 package enum OutputFailure: Error {
@@ -31,8 +32,9 @@ package final class OutputStream: Sendable {
     package init() {}
 
     /// Adds bytes to the buffer. If the buffer is then too large, waits until all bytes are
-    /// written.
+    /// written. A terminal gets the bytes escaped, so they must not end within a character.
     package func write(_ bytes: [UInt8]) async throws(OutputFailure) {
+        let bytes = Console.showsResults ? Array(TerminalText.lines(bytes).utf8) : bytes
         let (isToStart, isToWait) = state.withLock { state in
             guard state.failure == nil else { return (false, false) }
             state.buffer += bytes

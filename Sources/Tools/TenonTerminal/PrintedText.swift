@@ -1,4 +1,12 @@
 @unsafe @preconcurrency import Glibc
+import TenonText
+
+/// Prints results, and escapes them for a terminal. In each file that imports this module, the
+/// function replaces that of the standard library.
+package func print(_ items: Any..., separator: String = " ", terminator: String = "\n") {
+    let text = items.map { "\($0)" }.joined(separator: separator)
+    Swift.print(Console.showsResults ? TerminalText.lines(text.utf8) : text, terminator: terminator)
+}
 
 /// The text that `print` has written to standard output.
 ///

@@ -7,6 +7,7 @@
 // ## Invariants
 //
 // - Results go to standard output. Errors and progress go to standard error.
+// - No control character of a user's text reaches a terminal. A pipe gets results unchanged.
 // - If the outcome of a write is unknown, the exit code is 3.
 //
 // ## Where to read first

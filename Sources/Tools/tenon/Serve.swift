@@ -143,6 +143,7 @@ struct Serve: AsyncParsableCommand {
         do {
             settings = try await ServeSettings.load(
                 flags: flags, file: config, fileKeys: try fileKeys())
+            try settings.checkNameOfNewNode()
         } catch let error as SettingError {
             throw ValidationError("\(error)")
         }

@@ -103,12 +103,27 @@ struct Tenon: AsyncParsableCommand {
             Console.error("argument \(place) is not UTF-8: encode it in base64 and use --base64")
             Foundation.exit(Exit.usage.rawValue)
         }
-        await main(nil)
-        // The command has succeeded. After an error, `main(nil)` does not return.
+        await runCommand()
         if case .failed(let reason)? = PrintedText.flush() {
             Console.error("cannot write to standard output: \(reason); the output is incomplete")
             // Exit code 2 would mean that the command has changed nothing.
             Foundation.exit(Exit.unknown.rawValue)
+        }
+    }
+
+    /// Returns only if the command succeeds. ArgumentParser would print errors without escapes.
+    private static func runCommand() async {
+        do {
+            var command = try await asyncParseAsRoot()
+            guard var waiting = command as? any AsyncParsableCommand else {
+                return try command.run()
+            }
+            try await waiting.run()
+        } catch {
+            let (code, text) = (exitCode(for: error), fullMessage(for: error))
+            if code.isSuccess || text.isEmpty { exit(withError: error) }
+            Console.note(text)
+            Foundation.exit(code.rawValue)
         }
     }
 

@@ -34,5 +34,5 @@ extension PlacementPolicy {
 extension PlacementPolicy.Home {
     fileprivate var prefixText: String { String(decoding: prefix.array, as: UTF8.self) }
 
-    package var text: String { "\(prefixText)=\(city)" }
+    package var text: String { "\(TerminalText.field(prefix))=\(TerminalText.field(city))" }
 }

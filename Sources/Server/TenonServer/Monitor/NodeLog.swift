@@ -61,8 +61,8 @@ package struct NodeLog: LogHandler {
         }
     }
 
-    /// Writes a line as it is, after all earlier lines.
-    package func append(plain line: String) { output.append(line) }
+    /// Writes a line without a time and a level, after all earlier lines.
+    package func append(plain line: String) { output.append(TerminalText.field(line)) }
 
     /// Blocks until the waiting lines are written. Gives up after two seconds, so that a stalled
     /// reader cannot keep the process from ending.
@@ -86,13 +86,13 @@ extension NodeLog.Format {
                 "event": .string(name ?? "message"), "node": .string(node),
                 "fields": .object(members), "text": .string(message),
             ]
-            return json.text
+            return TerminalText.field(json.text)
         }
         // The text of a notice already contains its fields. A text from another process must not
         // begin a line of its own.
         let rest = name == nil ? fields.map { " \($0)=\($1)" }.sorted().joined() : ""
         let text = (message + rest).split(whereSeparator: \.isNewline)
-        return "\(time.text) \(level.rawValue) \(text.joined(separator: " "))"
+        return "\(time.text) \(level.rawValue) " + TerminalText.field(text.joined(separator: " "))
     }
 }
 

@@ -7,9 +7,11 @@ struct ControlGroups {
 
     /// The smallest limit of memory in bytes; nil without a limit.
     var memoryBytes: Int? {
-        numbers(of: "memory", v1: ["memory.limit_in_bytes"], v2: ["memory.max", "memory.high"])
-            // Version 1 has a huge number for "no limit".
-            .joined().filter { $0 < 1 << 60 }.min()
+        let limits = numbers(
+            of: "memory", v1: ["memory.limit_in_bytes", "memory.stat"],
+            v2: ["memory.max", "memory.high"])
+        // Version 1 has a huge number for "no limit".
+        return limits.joined().filter { $0 < 1 << 60 }.min()
     }
 
     /// Returns the positive numbers in some files, for each group and each of its parents.
@@ -29,7 +31,11 @@ struct ControlGroups {
     }
 
     private func numbers(in path: String) -> [Int] {
-        let words = (textOfFile(path) ?? "").split(whereSeparator: \.isWhitespace)
+        var words = (textOfFile(path) ?? "").split(whereSeparator: \.isWhitespace)[...]
+        if path.hasSuffix("/memory.stat") {
+            // Only this line shows the limit of a parent that a container cannot see.
+            words = words.drop { $0 != "hierarchical_memory_limit" }.prefix(2)
+        }
         return words.compactMap { Int($0) }.filter { $0 > 0 }
     }
 }

@@ -57,15 +57,7 @@ final class DrillClaim: Sendable {
             if needsRepair, let lift, !lift.isEmpty {
                 lines.append("this also restores the rule of \(lift.joined(separator: ", "))")
             }
-            return lines.map(Self.printable).joined(separator: "\n")
-        }
-
-        /// Escapes the characters with which a command could hide a part of itself.
-        private static func printable(_ text: String) -> String {
-            text.unicodeScalars.map {
-                [.control, .format].contains($0.properties.generalCategory)
-                    ? $0.escaped(asASCII: true) : String($0)
-            }.joined()
+            return lines.map(TerminalText.field).joined(separator: "\n")
         }
     }
 

@@ -32,6 +32,11 @@ struct PlannedLoss: Sendable {
         let ids = Set(places.flatMap { topology.nodes(in: $0) }.map(\.id))
         self.places = places.sorted()
         nodes = directory.nodes.filter { ids.contains($0.id) }
+        if let node = nodes.first(where: { $0.name.contains(where: \.isWhitespace) }) {
+            throw InputError(
+                "the name \"\(TerminalText.field(node.name))\" would be several words in "
+                    + "TENON_DRILL_NODES: replace this node by one with another name")
+        }
     }
 
     var ids: Set<NodeID> { Set(nodes.map(\.id)) }

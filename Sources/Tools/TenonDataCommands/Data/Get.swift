@@ -68,7 +68,7 @@ struct Get: AsyncParsableCommand {
             try await printing(json: json) {
                 let (answer, value) = try await read(key, in: keyspace)
                 isFound = value != nil
-                let text = try json ? nil : value.map { try form.text(of: $0.bytes, "value") }
+                let text = try json ? nil : value.map { try form.field(of: $0.bytes, "value") }
                 return (answer, text)
             }
             guard isFound else {

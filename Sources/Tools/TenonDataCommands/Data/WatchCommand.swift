@@ -136,7 +136,7 @@ struct HistoryCommand: AsyncParsableCommand {
     }
 
     private func line(_ past: PastValue) throws -> String {
-        let value = try past.bytes.map { "put\t" + (try form.text(of: $0, "value")) }
+        let value = try past.bytes.map { "put\t" + (try form.field(of: $0, "value")) }
         return "\(past.version)\t\(past.version.wallTime.text)\t\(value ?? "delete")"
     }
 }

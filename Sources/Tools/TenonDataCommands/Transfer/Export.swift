@@ -88,6 +88,11 @@ struct Export: AsyncParsableCommand {
                 var record = TransferRecord(key: item.key, value: item.value.bytes)
                 record.expiresAt = try await lifetimes?.expiry(of: item)
                 try disguise?(&record)
+                if format == .csv, Console.showsResults {
+                    // Only CSV has no escape for a line feed.
+                    record.key = Bytes(TerminalText.field(record.key))
+                    record.value = Bytes(TerminalText.field(record.value))
+                }
                 writer.write(record, to: &lines)
             }
             try await output.write(lines)

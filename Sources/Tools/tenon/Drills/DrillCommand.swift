@@ -1,5 +1,6 @@
 import ArgumentParser
 import TenonDrillSuite
+import TenonTerminal
 import TenonText
 
 /// `tenon drill`: faults under load, with measured reports.

@@ -104,7 +104,10 @@ struct PurgeCommand: AsyncParsableCommand {
                 let lines =
                     [checked.text, "the signatures of \(officer) and of the nodes are valid"]
                     + gaps + (isClean ? ["\(subject) is found in \(places)"] : [])
-                print(json ? answer.text : (lines + findings).joined(separator: "\n"))
+                print(
+                    json
+                        ? answer.text
+                        : (lines + findings.map(TerminalText.field)).joined(separator: "\n"))
                 guard checked.isComplete, findings.isEmpty else { throw Exit.negative }
             }
         }

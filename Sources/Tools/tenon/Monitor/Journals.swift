@@ -62,7 +62,7 @@ struct Events: AsyncParsableCommand {
                 let more = event.repeats > 0 ? " (and \(event.repeats) similar events)" : ""
                 let line =
                     "\(event.time.text)  \(node)  \(event.notice.level)  \(event.notice.text)"
-                print(options.json ? event.json(on: node).text : line + more)
+                print(options.json ? event.json(on: node).text : TerminalText.field(line + more))
             }
         }
     }

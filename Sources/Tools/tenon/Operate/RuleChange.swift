@@ -1,5 +1,6 @@
 import TenonClient
 import TenonCore
+import TenonTerminal
 import TenonWire
 
 /// Waits until the tablets of a keyspace commit by its new acknowledgement rule.

@@ -202,7 +202,7 @@ struct TabletRow {
 
     private static func text(of key: Bytes?) -> String {
         guard let key, !key.isEmpty else { return "-" }
-        return String(decoding: key.array, as: UTF8.self)
+        return TerminalText.field(key)
     }
 
     var cells: [String] {

@@ -110,8 +110,8 @@ struct ConfirmationOptions: ParsableArguments {
     func require(_ plan: RecoveryPlan) throws {
         var typed = confirm
         if typed == nil, Console.isTerminal {
-            Console.note(plan.text)
-            Console.note("\nTo continue, type: \(plan.confirmation)")
+            Console.report(plan.text)
+            Console.report("\nTo continue, type: \(plan.confirmation)")
             typed = readLine()
         }
         guard let typed else {

@@ -38,7 +38,7 @@ struct RecoverApprove: AsyncParsableCommand {
         try await reportingErrors(isOrder: false) {
             let plan = try RecoveryFile.plan(at: path)
             let approval = try RecoveryConsent(to: plan).approval(by: signer(), reason: reason)
-            Console.note(plan.text)
+            Console.report(plan.text)
             print(approval)
         }
     }

@@ -4,6 +4,7 @@ import TenonLocalCluster
 import TenonNode
 import TenonRecovery
 import TenonServer
+import TenonTerminal
 import TenonText
 
 struct RecoverInspect: AsyncParsableCommand {

@@ -3,6 +3,7 @@ import TenonDrillSuite
 import TenonLocalCluster
 import TenonNode
 import TenonRecovery
+import TenonTerminal
 import TenonText
 
 struct RecoverLocal: AsyncParsableCommand {

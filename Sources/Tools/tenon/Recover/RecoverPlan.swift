@@ -1,6 +1,7 @@
 import ArgumentParser
 import TenonNode
 import TenonRecovery
+import TenonTerminal
 import TenonText
 
 struct RecoverPlan: AsyncParsableCommand {

@@ -106,7 +106,7 @@ struct AccessVerdict {
             reason =
                 "role \(role) \(isAllowed ? "allows" : "allowed") '\(rule.text)'"
                 + (end == .never ? "" : " until \(end.secondsText)")
-                + (rule.purpose.isEmpty ? "" : " for \(rule.purpose)")
+                + (rule.purpose.isEmpty ? "" : " for \(TerminalText.field(rule.purpose))")
         } else if let (role, rule) = ever.first(where: { fits($1) && $1.keyspaceName == keyspace })
         {
             reason = "role \(role) allows '\(rule.text)' only for a dropped keyspace of this name"

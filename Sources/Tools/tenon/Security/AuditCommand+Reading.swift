@@ -234,10 +234,7 @@ struct EventLine {
             keyspace ?? "", event.detail, event.repeats > 1 ? "(\(event.repeats) times)" : "",
         ]
         // Clients choose parts of the detail, so a control character could forge a line.
-        let scalars = fields.filter { !$0.isEmpty }.joined(separator: "  ").unicodeScalars
-        return scalars.map {
-            [.control, .format].contains($0.properties.generalCategory) ? "?" : String($0)
-        }.joined()
+        return TerminalText.field(fields.filter { !$0.isEmpty }.joined(separator: "  "))
     }
 
     var json: JSON {
