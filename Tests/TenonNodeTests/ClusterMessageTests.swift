@@ -32,7 +32,7 @@ import Testing
         .locality("city=sh"),
         .load(load),
         .disk(.init(spareBytes: 1, reserveBytes: 2, largestReplicaBytes: 3, isFull: true)),
-        .vacated(knowing: Timestamp(7)),
+        .vacated(knowing: Timestamp(7)), .vitals(vitals),
         .quotaUse(
             QuotaUse(
                 demands: [.init(keyspace: KeyspaceID(3), rate: 4)],
@@ -51,6 +51,13 @@ import Testing
                 id: TabletID(2), generation: Generation(4), rate: 9,
                 cuts: [.init(key: "m", percentBelow: 50)])
         ], otherRate: 7)
+
+    private static let vitals = Vitals(
+        logWait: .milliseconds(258), lostPercent: 3, lastingPercent: 4, freezes: 5)
+
+    @Test func `the vitals of a node have a fixed layout`() {
+        #expect(encoded(.vitals(ClusterMessages.vitals)) == [23, 2, 1, 0, 0, 3, 4, 5])
+    }
 
     @Test func `a report of load has a fixed layout, and no cut without a side`() {
         let bytes = encoded(.load(ClusterMessages.load))

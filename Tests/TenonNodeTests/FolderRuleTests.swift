@@ -138,6 +138,31 @@ struct FolderRuleTests {
         #expect(cluster.text(of: "a") == "new")
     }
 
+    @Test func `the newest folder serves again after an image met a frozen node`() throws {
+        // Node 2 runs, but misses the last boot of node 3.
+        cluster.run(for: .seconds(2))
+        part(2, 3)
+        let (old, newest) = (image(of: 3), cluster.host(3).disk)
+        cluster.crash(3)
+        cluster.start(3)
+        cluster.run(for: .seconds(4))
+        restore(old, on: 3)
+        cluster.run(for: .milliseconds(100))
+        cluster.pause(1)
+        cluster.heal()
+        cluster.start(3)
+        cluster.run(for: .seconds(2))
+        try check(cluster.host(2).node?.registry.speaker(of: NodeID(3)) != nil, "the image greets")
+        cluster.resume(1)
+        try checkEndsForGood(3)
+        restore(newest, on: 3)
+        cluster.start(3)
+        cluster.run(for: .seconds(2))
+        try check(cluster.host(3).isRunning, "the newest folder serves")
+        cluster.crash(1)
+        #expect(cluster.put("a", "new") != nil)
+    }
+
     @Test func `an operator can accept an old folder, also twice`() throws {
         try rollBack()
         let old = image(of: 3)

@@ -42,6 +42,8 @@
             case .deadNodeKeepsVoters, .repairLowersSurvival, .repairIgnoresDanger: true
             case .repairCopiesLostCity, .repairIgnoresMaintenance, .placementIgnoresSpace: true
             case .crashLoopLeads, .removalTrustsRecords: true
+            case .sickNodePassesForHealthy, .overloadCondemnsNodes, .hotLeadershipCircles: true
+            case .frozenNodeUnawaited: true
             case .loadSplitsUnasked, .loadSplitsStay, .closedKeyspaceServes, .dropLeavesMajority:
                 true
             case .approvalFitsNamesake, .agentApprovedByOne: true

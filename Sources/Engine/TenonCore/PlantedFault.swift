@@ -452,6 +452,14 @@ package enum PlantedFault: Sendable {
     case identityMigratedFirst
     /// The agent of a backup leaves out a page, and asks no second replica (Rule B1).
     case backupSkipsPage
+    /// No node is judged by its progress (Rule R8).
+    case sickNodePassesForHealthy
+    /// A node is judged without a comparison with its peers (Rule R8).
+    case overloadCondemnsNodes
+    /// Each node that takes over a hot tablet is judged slow in turn (Rule R8).
+    case hotLeadershipCircles
+    /// An inquiry gives up on a node that has only just fallen silent (Rule I2).
+    case frozenNodeUnawaited
 }
 
 /// Whether `fault` is planted in this process. Always `false` without the trait `PlantedFaults`.

@@ -2,7 +2,7 @@ package import TenonCore
 package import TenonPlacement
 package import TenonWire
 
-/// Finds dead nodes, crash loops and full disks (Rules R2 to R4).
+/// Finds dead and sick nodes, crash loops and full disks (Rules R2 to R4, R8).
 ///
 /// Every node runs a detector, so a new leader of the directory does not begin to count anew. The
 /// detector uses no wall clock.
@@ -14,6 +14,8 @@ package struct FailureDetector: Sendable {
     package struct Finding: Hashable, Sendable {
         package var troubles: RepairRecord.Troubles = []
         package var isHeard = true
+        /// Whether the node's log has been stalled for the delay of a repair.
+        package var isStalledTooLong = false
         package var disk: DiskReport?
     }
 
@@ -24,6 +26,8 @@ package struct FailureDetector: Sendable {
         var silence = TimeSpan.zero
         /// The part of the silence that a drain or the loss of the whole city explains.
         var excused = TimeSpan.zero
+        /// The last look at which a drain or the loss of the whole city held a repair back.
+        var excusedAt: Instant?
         /// The time for which the last boot has answered.
         var uptime = TimeSpan.zero
         /// The number of boots in a row that ended before ``FailureDetector/stableUptime``.
@@ -52,6 +56,8 @@ package struct FailureDetector: Sendable {
 
     /// The earliest time of the next ``look(at:hearsLeader:now:boot:)``.
     package private(set) var nextLook = Instant.zero
+    /// The verdicts about nodes that answer.
+    package var sickness = SicknessJudge()
     private var lastLook: Instant?
     private var tracks: [NodeID: Track] = [:]
 
@@ -91,6 +97,7 @@ package struct FailureDetector: Sendable {
                 // The nodes of a site start one by one, so each gets the whole delay again.
                 if Self.isExcused(node.id, directory.repair) { track.excused = track.silence }
             }
+            if Self.isExcused(node.id, directory.repair) { track.excusedAt = now }
             // Restarts during maintenance are no crashes.
             if node.state != .serving || directory.repair.pausedUntil != nil {
                 track.shortBoots = 0
@@ -153,8 +160,14 @@ package struct FailureDetector: Sendable {
             {
                 troubles.insert(.nearlyFull)
             }
+            // A silent node has its own words and its own delay.
+            if !troubles.contains(.absent) { troubles.formUnion(sickness.troubles(of: node.id)) }
+            let isStalledTooLong =
+                sickness.isStalled(node.id, for: record.delay)
+                && track.excusedAt.map { now >= $0 + record.delay } ?? true
             findings[node.id] = Finding(
-                troubles: troubles, isHeard: track.isHeard, disk: track.disk)
+                troubles: troubles, isHeard: track.isHeard, isStalledTooLong: isStalledTooLong,
+                disk: track.disk)
         }
         return findings
     }

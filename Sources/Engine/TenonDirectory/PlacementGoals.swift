@@ -51,10 +51,12 @@ extension Directory {
         let goals = PlacementGoals(self)
         let places = nodes.map { node in
             let troubles = repair.troubles(of: node.id)
-            let works = !down.contains(node.id) && troubles.isDisjoint(with: [.full, .absent])
+            let works =
+                !down.contains(node.id) && troubles.isDisjoint(with: [.full, .absent, .stalled])
             var place = Placement.Node(node, isAlive: works)
             place.health.hasLowSpace = troubles.contains(.lowSpace)
             place.health.isInCrashLoop = troubles.contains(.crashLoop)
+            place.health.isSick = !troubles.isDisjoint(with: [.stalled, .slow])
             return place
         }
         let dropped = Set(keyspaces.filter(\.isDropped).map(\.id))

@@ -14,13 +14,15 @@ struct RepairRound {
     func planned(_ node: Directory.Node, isAlive: Bool) -> Placement.Node {
         let finding = findings[node.id] ?? FailureDetector.Finding()
         // The links to a frozen process stay open.
-        var planned = Placement.Node(node, isAlive: isAlive && !finding.troubles.contains(.absent))
+        let works = finding.troubles.isDisjoint(with: [.absent, .stalled])
+        var planned = Placement.Node(node, isAlive: isAlive && works)
         planned.health.losesVoters = phase(of: node, finding.troubles) == .copying
         planned.health.isExpectedBack =
-            !finding.isHeard
+            !finding.isWorking
             && [.off, .paused, .drained, .cityLost].contains(phase(of: node, .absent))
         planned.health.hasLowSpace = finding.troubles.contains(.lowSpace)
         planned.health.isInCrashLoop = finding.troubles.contains(.crashLoop)
+        planned.health.isSick = !finding.troubles.isDisjoint(with: [.stalled, .slow])
         planned.health.disk = finding.disk
         return planned
     }
@@ -28,7 +30,8 @@ struct RepairRound {
     private func phase(of node: Directory.Node, _ troubles: RepairRecord.Troubles)
         -> RepairRecord.Phase
     {
-        guard !troubles.isDisjoint(with: [.absent, .nearlyFull]), node.state != .leaving else {
+        let isOut = !troubles.isDisjoint(with: [.absent, .stalled])
+        guard isOut || troubles.contains(.nearlyFull), node.state != .leaving else {
             return .unneeded
         }
         guard directory.repair.delay > .zero, !isPlanted(.deadNodeKeepsVoters) else { return .off }
@@ -36,9 +39,10 @@ struct RepairRound {
             if directory.repair.pausedUntil != nil { return .paused }
             if node.state != .serving { return .drained }
         }
-        guard troubles.contains(.absent) else { return .copying }
+        guard isOut else { return .copying }
         if isCityLost(of: node), !isPlanted(.repairCopiesLostCity) { return .cityLost }
-        return troubles.contains(.dead) ? .copying : .waiting
+        let isLost = troubles.contains(.dead) || findings[node.id]?.isStalledTooLong == true
+        return isLost ? .copying : .waiting
     }
 
     private func isCityLost(of node: Directory.Node) -> Bool {
@@ -47,7 +51,8 @@ struct RepairRound {
         }
         guard let own = city(node) else { return false }
         return !directory.nodes.contains {
-            findings[$0.id]?.isHeard == true && (node.isWitness || !$0.isWitness) && city($0) == own
+            findings[$0.id]?.isWorking == true && (node.isWitness || !$0.isWitness)
+                && city($0) == own
         }
     }
 
@@ -75,6 +80,11 @@ struct RepairRound {
         }
         return record == directory.repair ? nil : record
     }
+}
+
+extension FailureDetector.Finding {
+    /// Whether the node answers, and its log makes progress.
+    var isWorking: Bool { isHeard && !troubles.contains(.stalled) }
 }
 
 extension Placement.Step {
@@ -109,7 +119,7 @@ extension DirectoryState {
     {
         let staying = directory.nodes.filter { $0.state != .leaving && !$0.isWitness }
         let broken = staying.filter {
-            !directory.repair.troubles(of: $0.id).isDisjoint(with: [.absent, .full])
+            !directory.repair.troubles(of: $0.id).isDisjoint(with: [.absent, .full, .stalled])
         }
         let working = staying.filter { !broken.contains($0) }
         let left = working.count { node in !leaving.contains { $0.id == node.id } }

@@ -7,7 +7,7 @@ extension Planner {
     mutating func transferFromNodesThatMayNotLead() {
         for place in tablets.indices {
             guard let leader = node(tablets[place].leader),
-                !leader.mayLead || leader.health.isInCrashLoop,
+                !leader.mayLead || !leader.health.isFitToLead,
                 let to = bestLeader(for: tablets[place])
             else { continue }
             transfer(place, to: to)
@@ -92,8 +92,8 @@ extension Planner {
         func rank(_ place: Int) -> (Int, Int, Int) {
             (view.rank(of: place), leaderCounts[place], place)
         }
-        // A node in a crash loop takes over only from a node that must not lead (Rule R4).
-        let stable = able.filter { !nodes[$0].health.isInCrashLoop }
+        // An unfit node takes over only from a node that must not lead.
+        let stable = able.filter { nodes[$0].health.isFitToLead }
         let isForced = stable.isEmpty && node(tablet.leader)?.mayLead == false
         return (isForced ? able : stable).min { rank($0) < rank($1) }
     }
@@ -106,4 +106,9 @@ extension Planner {
         tablets[place].leader = nodes[node].id
         steps.append(.transfer(tablets[place].id, to: nodes[node].id))
     }
+}
+
+extension Placement.Health {
+    /// Whether the node is neither in a crash loop (Rule R4) nor sick (Rule R8).
+    var isFitToLead: Bool { !isInCrashLoop && !isSick }
 }

@@ -8,8 +8,8 @@ package enum LeaderPriority: UInt8, Hashable, Sendable {
     /// A short delay, so that a voter in the tablet's home usually wins. The delay is shorter than
     /// an election timeout. So if the whole home is lost, the group does not wait long.
     case remote
-    /// A delay of one election timeout. The node is drained or leaving, so the directory would soon
-    /// move the leadership away.
+    /// A delay of one election timeout. The node is drained, leaving or sick, so the directory would
+    /// soon move the leadership away.
     case drained
     /// A delay of two election timeouts. The node should not lead, because its clock is wrong
     /// (Rule S2).

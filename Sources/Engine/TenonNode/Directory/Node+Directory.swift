@@ -166,12 +166,12 @@ extension Node {
 
     /// The election priority of this node's replicas.
     ///
-    /// Replicas of a drained node stand for election late, because the directory would soon move
-    /// their leadership away. If the node's clock is wrong, its replicas stand last (Rule S2).
+    /// Replicas of a drained or sick node stand for election late, because the directory would soon
+    /// move their leadership away. If the node's clock is wrong, they stand last (Rule S2).
     var leaderPriority: LeaderPriority {
         if clock.agreed.state.isOwnClockWrong { return .last }
         let isServing = cluster.directory.node(id).map { $0.state == .serving } ?? true
-        guard isServing else { return .drained }
+        guard isServing, sickness == nil else { return .drained }
         return cluster.directory.repair.troubles(of: id).contains(.crashLoop) ? .remote : .first
     }
 

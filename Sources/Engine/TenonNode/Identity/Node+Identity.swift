@@ -68,6 +68,12 @@ extension Node {
     /// The time after its start for which a node waits for its first handshakes in an inquiry.
     private static let handshakesMax = TimeSpan.seconds(3)
 
+    /// The silence up to which a connected node is only frozen, so that an inquiry waits for it.
+    ///
+    /// An old folder that is accepted meanwhile votes. The newest folder lacks these votes, and
+    /// would be refused for good.
+    private static let freezeMax = TimeSpan.seconds(3)
+
     /// The time for which an inquiry waits for a silent node.
     private var inquiryPatience: TimeSpan {
         configuration.timers.electionMin + heartbeats.roundTrips.longestLag * 2
@@ -175,10 +181,13 @@ extension Node {
     /// the messages of the peer.
     func continueInquiries(now: Instant) {
         guard !inquiries.isEmpty else { return }
-        if now.since(schedule.started) < Node.handshakesMax {
-            let until = now + inquiryPatience
+        let isStarting = now.since(schedule.started) < Node.handshakesMax
+        inquiries.prolong(until: now + inquiryPatience) { node in
+            guard let link = peers[node] else { return false }
             // No distance is known yet, and an answer also needs the handshake of the link back.
-            inquiries.prolong(until: until) { peers[$0].map { $0.isUntried || $0.isUp } ?? false }
+            if isStarting { return link.isUntried || link.isUp }
+            return link.isUp && heartbeats.isFresh(node, now: now, bound: Node.freezeMax)
+                && !isPlanted(.frozenNodeUnawaited)
         }
         for inquiry in inquiries.takeFinished(now: now) {
             let peer = inquiry.hello.identity

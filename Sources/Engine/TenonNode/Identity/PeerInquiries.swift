@@ -13,8 +13,9 @@ package import TenonWire
 /// 2. Until they have answered, the node holds the peer's messages.
 /// 3. The node then accepts the peer, or refuses the peer because of an answer.
 ///
-/// The node does not wait for nodes that refuse the connection, and for a silent node only the
-/// shortest election timeout. Otherwise, two of three nodes could not start while the third is down.
+/// The node does not wait for nodes that refuse the connection. It waits a few seconds for a node
+/// that has just fallen silent, and for any other silent node only the shortest election timeout.
+/// Otherwise, two of three nodes could not start while the third is down.
 /// But the inquiry lasts while a node deals with a *rival*: another process of the same peer
 /// (Docs/Design/Membership.md).
 package struct PeerInquiries: Sendable {

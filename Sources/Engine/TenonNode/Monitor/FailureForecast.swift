@@ -4,6 +4,9 @@ import TenonCore
 ///
 /// A disk or a network card often becomes slow before it fails. The node is *ailing* if all its
 /// syncs, or all its round trips, have been far above their usual time for 10 s.
+///
+/// A longer route or a new load looks the same. So a forecast only lowers the node's ``Fitness``,
+/// and never makes the node sick (Rule R8).
 struct FailureForecast {
     /// The shortest time between two hand-overs. A load peak slows all nodes, and must not move
     /// leaders in circles.

@@ -17,6 +17,7 @@ struct NodeMonitor {
     var assigned = AssignedReplicas()
     var contact = QuorumContact()
     var forecast = FailureForecast()
+    var vitals: VitalsMeter
 }
 
 /// Metrics, readiness, and the prediction of this node's failure.
@@ -62,6 +63,7 @@ extension Node {
         if let state = cluster.directory.node(id)?.state, state != .serving {
             reasons.append("the node is \(state.name)")
         }
+        if let sickness { reasons.append(sickness) }
         if !monitor.contact.isRecent(now: now) {
             reasons.append("the node has reached no majority for 3 s")
         } else if isCatchingUp(now: now) {
@@ -123,9 +125,9 @@ extension Node {
     private func transferReason(of tablet: Tablet) -> NodeMetrics.TransferReason {
         if stopping.isUnderWay { return .stop }
         if leaderPriority == .last { return .clock }
-        if leaderPriority == .drained { return .drain }
+        if leaderPriority == .drained, sickness == nil { return .drain }
         if tablet.raft.isStalled || tablet.raft.isLogFull { return .disk }
-        return monitor.forecast.symptom == nil ? .placement : .predictedFailure
+        return fitness(of: id) == .well ? .placement : .predictedFailure
     }
 
     /// Notes the end of a write of the log, before ``log`` takes its result.
@@ -145,6 +147,9 @@ extension Node {
     /// Notes a turn of the event loop, which only the server can measure.
     package func observe(turn span: TimeSpan, cpuMicroseconds: UInt64, bytesSent: Int) {
         monitor.metrics.loopTurns.record(span)
+        if cpuMicroseconds > 0 {
+            monitor.vitals.note(work: min(span, .microseconds(Int(clamping: cpuMicroseconds))))
+        }
         monitor.counters.networkBytesSent += UInt64(bytesSent)
         monitor.counters.longestTurnMicroseconds = max(
             monitor.counters.longestTurnMicroseconds, span.nanoseconds / 1_000)
@@ -183,6 +188,7 @@ extension Node {
         noteContact(now: now)
         reviewAssignedReplicas(now: now)
         updateForecast(now: now)
+        reportVitals(now: now)
         effects.slowOperations = monitor.requests.takeSlow(at: clock.eventTime, salt: keySalt)
     }
 
@@ -255,16 +261,11 @@ extension Node {
                 notice(.info, .failureUnlikely, "the delays of this node are as usual again")
             }
         }
-        guard monitor.forecast.symptom != nil, answering.contains(where: { !isAiling($0) }),
+        guard monitor.forecast.symptom != nil,
+            answering.contains(where: { fitness(of: $0) == .well }),
             monitor.forecast.beginHandOver(now: now)
         else { return }
-        for tablet in tablets.all where tablet.raft.role == .leader {
-            wake(tablet, now: now)
-            tablet.handOver(now: now) {
-                !self.isAiling($0) && self.cluster.directory.node($0)?.state == .serving
-            }
-        }
-        wantTurn()
+        handOverToFitterNodes(now: now)
     }
 
     /// The text of a predicted failure; nil if the node is not ailing.

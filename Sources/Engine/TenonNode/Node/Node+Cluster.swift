@@ -50,6 +50,8 @@ struct MemberWork {
     var ownMessages: [ClusterMessage] = []
     /// Finds the members that the directory should replace or avoid.
     var detector = FailureDetector()
+    /// The time at which this node hands over its leaderships, if it is still slow then.
+    var nextHandOver = Instant.zero
 }
 
 extension Node {
@@ -75,6 +77,7 @@ extension Node {
                 report, from: node, threshold: configuration.balanceAboveRate,
                 patience: configuration.balancePatience, now: now)
         case .disk(let report): members.detector.take(report, from: node, now: now)
+        case .vitals(let vitals): members.detector.sickness.take(vitals, from: node, now: now)
         case .vacated(let version):
             if prepareController() { controller.note(vacated: node, knowing: version) }
         case .quotaUse(let use): admission.note(use, of: node, now: now)
@@ -143,7 +146,7 @@ extension Node {
         let directory = cluster.directory
         func mayLead(_ node: NodeID) -> Bool { directory.node(node)?.state == .serving }
         let isServing = mayLead(self.id)
-        if isServing, isAiling(node), !isAiling(self.id) { return }
+        if isServing, fitness(of: node) < fitness(of: self.id) { return }
         // A node with a wrong clock would hand the leadership back at once (Rule S2).
         if isServing, heartbeats.isClockDoubtful(on: node) { return }
         if isServing, wouldLoseDirectQuorum(tablet, under: node, now: now) { return }

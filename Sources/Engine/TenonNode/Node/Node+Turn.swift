@@ -10,6 +10,7 @@ extension Node {
     package func turn(now: Instant, wallTime: WallTime) -> Effects {
         let areRoundsDue = schedule.beginTurn(now: now)
         monitor.requests.now = now
+        monitor.vitals.beginTurn(now: now)
         let time = readClock(now: now, wallTime: wallTime)
         continueInquiries(now: now)
         if isFormed {
@@ -35,6 +36,8 @@ extension Node {
         if log.mayHaveWork(now: now) { effects.logWork = log.takeWork(now: now) }
         if isFormed {
             continueHeartbeats(now: now)
+            if monitor.vitals.isStrained { heartbeats.hurry() }
+            monitor.vitals.expectTurn(by: heartbeats.pace.next, now: now)
             callWaitingElections()
             continueRelays(now: now)
         }

@@ -105,7 +105,8 @@ package final class Node {
         audit = AuditQueue(of: start.identity.node, start.configuration)
         monitor = NodeMonitor(
             requests: RequestMeter(slowBound: start.configuration.slowBound),
-            replicasAtStart: start.tablets.count)
+            replicasAtStart: start.tablets.count,
+            vitals: VitalsMeter(freezeMin: start.configuration.timers.electionMin))
         for tablet in start.tablets {
             tablet.tally.isBehindSinceStart = true
             tablets.insert(tablet)

@@ -74,7 +74,9 @@ struct LoadRound {
     /// Returns the nodes that the policy prefers as much as the best voter of a tablet.
     private mutating func possibleLeaders(of tablet: Placement.Tablet) -> [Int] {
         let view = planner.view(of: tablet)
-        let able = planner.ableToTake.filter { planner.nodes[$0].mayLead && view.admits($0) }
+        let able = planner.ableToTake.filter {
+            planner.nodes[$0].mayLead && planner.nodes[$0].health.isFitToLead && view.admits($0)
+        }
         if isPlanted(.loadIgnoresPolicy) { return able }
         let best = planner.places(tablet.voters).filter(able.contains).map(view.rank).min()
         return able.filter { view.rank(of: $0) == best }

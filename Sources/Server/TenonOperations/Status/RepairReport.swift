@@ -45,19 +45,27 @@ package struct RepairReport: Sendable {
     private func outlook(of node: RepairRecord.Node, named name: String) -> String {
         let count = "\(node.copies - node.copiesLeft) of \(node.copies) copies are replaced"
         let removal = "if it is lost for good, run `tenon node remove \(name)`"
-        let isAbsent = node.troubles.contains(.absent)
+        let isStalled = node.troubles.contains(.stalled)
+        let isOut = isStalled || node.troubles.contains(.absent)
         return switch node.phase {
         case .unneeded where node.troubles.contains(.crashLoop):
             "it gets no leaderships until it has run for a minute"
+        case .unneeded where node.troubles.contains(.slow):
+            "it gets no leaderships or copies; check its processor quota and its host"
         case .unneeded: "new replicas avoid it"
+        case .waiting where isStalled:
+            "its \(node.copiesLeft) copies are replaced after \(record.delay.text) without "
+                + "progress; check its disk"
         case .waiting:
             "its \(node.copiesLeft) copies are replaced after \(record.delay.text) of silence"
         case .copying: count
-        case .done: "no tablet needs it" + (isAbsent ? "; \(removal)" : "")
+        case .done: "no tablet needs it" + (isOut ? "; \(removal)" : "")
         case .blocked: "\(count); the others lack a fitting node or a majority: add a node"
         case .off: "\(count); repair is off"
         case .paused: "\(count); repair is paused"
         case .drained: "it is drained, so it keeps its copies; \(removal)"
+        case .cityLost where isStalled:
+            "no node of its city works, so it keeps its copies; \(removal)"
         case .cityLost: "its whole city is silent, so it keeps its copies; \(removal)"
         }
     }
@@ -83,8 +91,11 @@ extension RepairRecord.Troubles {
     /// The words for each problem, the worst first.
     fileprivate static let words: [(trouble: Self, name: String, text: String)] = [
         (.dead, "dead", "is dead"), (.absent, "absent", "is silent"),
+        (.stalled, "stalled", "has a stalled disk"),
         (.full, "full", "has a full disk"), (.nearlyFull, "nearlyFull", "has a nearly full disk"),
-        (.crashLoop, "crashLoop", "is in a crash loop"), (.lowSpace, "lowSpace", "is low on space"),
+        (.crashLoop, "crashLoop", "is in a crash loop"),
+        (.slow, "slow", "is much slower than its peers"),
+        (.lowSpace, "lowSpace", "is low on space"),
     ]
 
     fileprivate var named: [(trouble: Self, name: String, text: String)] {
@@ -98,12 +109,13 @@ extension MetricsPage {
         page.gauge(
             "repair_enabled", "1 unless repair is off or paused.",
             RepairReport(reading.directory).state == "on" ? 1 : 0)
-        page.begin(.gauge, "repair_copies_left", "Voters on silent or nearly full nodes.")
+        page.begin(.gauge, "repair_copies_left", "Voters on silent, stalled or nearly full nodes.")
         for phase in RepairRecord.Phase.allCases where phase != .unneeded && phase != .done {
             let left = nodes.filter { $0.phase == phase }.reduce(0) { $0 + $1.copiesLeft }
             page.add(left, ["phase": "\(phase)"])
         }
-        page.begin(.gauge, "nodes_troubled", "Nodes that are silent, short of space, or crashing.")
+        page.begin(
+            .gauge, "nodes_troubled", "Nodes that are silent, sick, short of space, or crashing.")
         for (trouble, name, _) in RepairRecord.Troubles.words {
             page.add(nodes.count { $0.troubles.contains(trouble) }, ["trouble": name])
         }
