@@ -25,6 +25,7 @@ import Testing
         ("key,value\n-,EUR\na,1\nb,2\n", 2, "units"), ("key,value\na,1\na,2\n", 3, "line 2"),
         ("key,value\na\u{A0},1\n", 2, "invisible"), ("key,value,x\na,1,2\n", 1, "not stored"),
         (#"{"key":"a","value":1,"ttl":5}"#, 1, "not stored"), ("key,a,a\n1,2,3\n", 1, "twice"),
+        ("key,value\n6.22202E+18,1\n", 2, "rounded"), ("key;value\n6,2E+18;1\n", 2, "rounded"),
     ]
 
     @Test(arguments: refused)

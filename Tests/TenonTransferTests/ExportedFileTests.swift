@@ -48,12 +48,26 @@ import Testing
         Reading("b\t\"1\"\na\tx\\ny\rz") { $0.format = .tsv }.expect("b=\"1\"", "a=x\ny\rz")
     }
 
-    @Test(arguments: ["=1+1", "+1", "-1", "@A1", "\t=1", " =1", "'a"])
+    @Test(arguments: ["=1+1", "+1", "-1", "@A1", "\t1", " =1", "'a"])
     func `a spreadsheet gets no formula`(cell: String) {
         let file = export([TransferRecord(key: Bytes(cell), value: Bytes(cell))], as: .csv)
         #expect(
             String(decoding: file, as: UTF8.self).hasSuffix("\r\n\"'\(cell)\",\"'\(cell)\",,\r\n"))
         Reading("key,value\na,'\(cell)").expect("a='\(cell)")
+    }
+
+    @Test(arguments: ["x;=1+1;y", "\t=1", "x\t@A1", "x\r\n-1+1", "x; \"+1\""])
+    func `no formula appears where other delimiters split the cell`(cell: String) {
+        for record in [
+            TransferRecord(key: Bytes(cell), value: "1"),
+            TransferRecord(key: "a", value: Bytes(cell)),
+        ] {
+            let file = export([record], as: .csv)
+            #expect(String(decoding: file, as: UTF8.self).hasSuffix(",base64\r\n"))
+            #expect(Reading(bytes: file).records == [record])
+        }
+        let harmless = export([TransferRecord(key: "a;b", value: "x=1;y=-2")], as: .csv)
+        #expect(String(decoding: harmless, as: UTF8.self).contains(#""a;b","x=1;y=-2""#))
     }
 
     @Test(arguments: TransferFormat.allCases)

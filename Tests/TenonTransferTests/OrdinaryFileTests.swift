@@ -44,6 +44,19 @@ import Testing
         Reading(bytes: [0x50, 0x4B, 3, 4, 0]).expectError(line: nil, "save the table as CSV")
     }
 
+    @Test func `a file in UTF-8 is not garbled in silence by another encoding`() {
+        let long = "key,value\na,\(String(repeating: "x", count: 70_000))\nb,1\nc,"
+        for (start, line) in [("key,value\na,", 2), (long, 4)] {
+            Reading(start + "上海浦东发展银行") { $0.encoding = "gb18030" }
+                .expectError(line: line, "omit --encoding")
+            Reading(start + "Köln") { $0.encoding = "windows-1252" }
+                .expectWarning(line: line, "omit --encoding")
+        }
+        let right = Array("key,value\na,".utf8) + [0xC3, 0xB6, 0xD5, 0xC5]
+        #expect(Reading(bytes: right) { $0.encoding = "gb18030" }.warnings == [])
+        #expect(Reading("key,value\na,Köln") { $0.encoding = "utf-8" }.warnings == [])
+    }
+
     @Test func `options choose the columns, and numbers keep their digits`() {
         let table = "List by,id\nid,sum,note\n007,12345678901234567890.10,\"a,\"\"b\"\"\nc\"\n"
         Reading(table) { $0.key = "ID" }

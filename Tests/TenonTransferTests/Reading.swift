@@ -30,6 +30,7 @@ struct Reading: Equatable {
                 for found in try reader.read(Array(bytes[start..<end])) {
                     add(found)
                 }
+                while reader.isPaused { for found in try reader.resume() { add(found) } }
             } catch {
                 errors.append(error.description)
                 return

@@ -7,11 +7,13 @@ extension UInt8 {
     static var quote: UInt8 { 0x22 }
     static var apostrophe: UInt8 { 0x27 }
     static var comma: UInt8 { 0x2C }
+    static var dot: UInt8 { 0x2E }
     static var backslash: UInt8 { 0x5C }
 
     var isLineEnd: Bool { self == .lineFeed || self == .carriageReturn }
     var isBlank: Bool { self == .space || self == .tab || isLineEnd }
     var isDigit: Bool { self >= 0x30 && self <= 0x39 }
+    var lowercased: UInt8 { self >= 0x41 && self <= 0x5A ? self + 0x20 : self }
 }
 
 extension BidirectionalCollection<UInt8> {
@@ -24,6 +26,11 @@ extension BidirectionalCollection<UInt8> {
     /// Whether the bytes look like an amount or a date.
     var isNumeric: Bool {
         contains { $0.isDigit } && allSatisfy { $0.isDigit || $0.isBlank || (0x2B...0x2F) ~= $0 }
+    }
+
+    /// Whether the bytes equal `word`, apart from the case of ASCII letters.
+    func equals(lowercase word: [UInt8]) -> Bool {
+        count == word.count && elementsEqual(word) { $0.lowercased == $1 }
     }
 
     /// The bytes without white space at both ends.

@@ -21,11 +21,26 @@ struct KeyReview {
         } else if lines.count < Self.keysMax, key.count <= Self.keyBytesMax {
             lines[key] = line
         }
+        if Self.isRounded(key.array) {
+            findings.warn(
+                .roundedKey, line: line,
+                "the key \(text.cited) looks like a long number that a spreadsheet has rounded; "
+                    + "export the column as text, or choose another --key")
+        }
         if let scalar = text.unicodeScalars.first(where: Self.invisible.contains) {
             findings.warn(
                 .invisible, line: line,
                 "the key is stored with the invisible character \(scalar.escaped(asASCII: true)); "
                     + "remove it, or check the --encoding")
         }
+    }
+
+    /// Whether the key has the form `6.22202E+18`, with any decimal mark.
+    private static func isRounded(_ key: [UInt8]) -> Bool {
+        guard let plus = key.lastIndex(of: UInt8(ascii: "+")), plus >= 2,
+            key[plus - 1].lowercased == UInt8(ascii: "e")
+        else { return false }
+        let exponent = key[(plus + 1)...].prefix { $0 != UInt8(ascii: "/") }.trimmed
+        return key[..<(plus - 1)].isNumeric && exponent.count >= 2 && exponent.allSatisfy(\.isDigit)
     }
 }

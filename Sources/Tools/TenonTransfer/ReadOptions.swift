@@ -26,7 +26,7 @@ package struct ReadOptions: Sendable {
     package var trims: Bool?
     /// Whether rows may have fewer or more cells than the header.
     package var isRagged: Bool?
-    /// Whether totals and rows with only their first cell are skipped.
+    /// Whether totals and notes are skipped.
     package var skipsNotes: Bool?
     /// Whether each key of a table ends with the number of its line.
     package var appendsLine = false

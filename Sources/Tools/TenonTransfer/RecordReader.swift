@@ -3,8 +3,10 @@ package import TenonText
 /// Reads the records of a file from a stream of bytes.
 ///
 ///     var reader = RecordReader(options)
-///     for piece in pieces { handle(try reader.read(piece)) }
-///     handle(try reader.read([]))
+///     for piece in pieces + [[]] {
+///         handle(try reader.read(piece))
+///         while reader.isPaused { handle(try reader.resume()) }
+///     }
 package struct RecordReader {
     /// The largest text of a record, in bytes. The largest value fits, even as `\u00XX` escapes.
     static let recordBytesMax = 64 << 20
@@ -22,6 +24,8 @@ package struct RecordReader {
     private var start: [UInt8] = []
     private var sampleEnd = SampleEnd()
     private var decoder: TextDecoder?
+    private var evidence: UTF8Evidence?
+    private var isAtEnd = false
     private var parser: (any RecordParser)?
     private var findings = Findings()
 
@@ -33,16 +37,29 @@ package struct RecordReader {
     package mutating func read(_ piece: [UInt8]) throws(InputError) -> [Finding] {
         let isLast = piece.isEmpty
         var rest = piece
+        isAtEnd = isLast
         if parser == nil {
             start += piece
-            let found = sampleEnd.find(in: start, isTSV: options.likelyFormat == .tsv)
+            let found = sampleEnd.find(in: start, options)
             guard let end = found ?? (isLast ? start.count : nil) else { return [] }
             rest = Array(start[end...])
             let text = try chooseParser(for: Array(exchange(&start, with: [])[..<end]))
             try parser?.read(text, isLast: false, into: &findings)
         }
-        let text = decoder?.decode(rest, isLast: isLast) ?? rest
-        try parser?.read(text, isLast: isLast, into: &findings)
+        try evidence?.read(rest, isLast: isLast, into: &findings)
+        return try parse(decoder?.decode(rest, isLast: isLast) ?? rest)
+    }
+
+    /// Whether the last piece has more findings. Under a wide header, short rows give large
+    /// records, so they arrive in portions.
+    package var isPaused: Bool { parser?.isPaused == true }
+
+    /// Returns the next findings of the last piece.
+    package mutating func resume() throws(InputError) -> [Finding] { try parse([]) }
+
+    private mutating func parse(_ text: [UInt8]) throws(InputError) -> [Finding] {
+        try parser?.read(text, isLast: isAtEnd, into: &findings)
+        if isAtEnd, !isPaused { findings.finish() }
         return findings.take()
     }
 
@@ -55,7 +72,11 @@ package struct RecordReader {
             if let foreign = Self.foreignFiles.first(where: { sample.starts(with: $0.start) }) {
                 throw InputError(foreign.problem)
             }
-            if let encoding { decoder = try TextDecoder(encoding: encoding) }
+            if let encoding {
+                decoder = try TextDecoder(encoding: encoding)
+                evidence = UTF8Evidence(against: encoding)
+                try evidence?.read(sample, isLast: false, into: &findings)
+            }
         }
         var text = decoder?.decode(sample, isLast: false) ?? sample
         let hasMark = text.starts(with: TextDecoder.mark)
@@ -67,6 +88,9 @@ package struct RecordReader {
         if hasMark, decoder == nil { text.removeFirst(TextDecoder.mark.count) }
         if let json = try JSONRecordParser(sample: text, options) {
             parser = json
+        } else if sample.count == SampleEnd.bytesMax, !text.contains(where: \.isLineEnd) {
+            throw InputError(
+                line: 1, "the line has over \(SampleEnd.bytesMax) bytes: name the --format")
         } else {
             parser = try TableParser(sample: text, options, &findings)
         }
@@ -77,21 +101,28 @@ package struct RecordReader {
 /// The search for the end of the sample.
 private struct SampleEnd {
     /// A single line is cut here. The longest line of a TSV export is shorter.
-    private static let bytesMax = 9 << 20
+    static let bytesMax = 9 << 20
 
     private var searched = RecordReader.sampleBytes
 
     /// Returns the length of the sample; nil if more bytes are needed.
-    mutating func find(in start: [UInt8], isTSV: Bool) -> Int? {
+    mutating func find(in start: [UInt8], _ options: ReadOptions) -> Int? {
         guard start.count >= RecordReader.sampleBytes else { return nil }
-        // Only an export needs whole lines. Other files may have no line feed at all.
-        let tabs = start.prefix(RecordReader.sampleBytes).prefix { $0 != .lineFeed }
-            .count { $0 == .tab }
-        guard tabs <= TabSeparated.tabsMax, tabs > 0 || isTSV else {
-            return RecordReader.sampleBytes
-        }
+        let isTSV = options.likelyFormat == .tsv
+        let isTable = isTSV || options.likelyFormat == .csv
+        let isJSON = options.records != nil || options.likelyFormat != nil && !isTable
+        let head = start.prefix(RecordReader.sampleBytes)
+        let tabs = head.prefix { $0 != .lineFeed }.count { $0 == .tab }
+        let mayBeExport = tabs <= TabSeparated.tabsMax && (tabs > 0 || isTSV)
+        // JSON may have no line end at all. A table needs whole lines, since one is its header.
+        let opening = head.first { $0 > .space && $0 < 0x80 }
+        let opensJSON = opening == UInt8(ascii: "[") || opening == UInt8(ascii: "{")
+        if !mayBeExport, isJSON || opensJSON && !isTable { return RecordReader.sampleBytes }
         let bounded = start.prefix(Self.bytesMax)
-        if let end = bounded.dropFirst(searched).firstIndex(of: .lineFeed) { return end + 1 }
+        let end = bounded.dropFirst(searched).firstIndex {
+            $0 == .lineFeed || $0 == .carriageReturn && !mayBeExport
+        }
+        if let end { return end + 1 }
         searched = start.count
         return bounded.count == Self.bytesMax ? bounded.count : nil
     }

@@ -31,6 +31,7 @@
 // - `RecordReader.swift`: the choice of the encoding and of the format.
 // - `Lines/TSVEvidence.swift`: the difference between an export and a spreadsheet's TSV.
 // - `Tables/TableSample.swift`: the search for the delimiter and the header.
+// - `Tables/RowJudge.swift`: the difference between a record, a note and a damaged row.
 
 /// The file formats of imports and exports.
 package enum TransferFormat: String, CaseIterable, Sendable {

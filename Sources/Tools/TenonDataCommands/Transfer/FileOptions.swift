@@ -37,7 +37,7 @@ struct FileOptions: ParsableArguments {
     var trim: Bool?
     @Flag(inversion: .prefixedNo, help: "Accept or refuse rows with missing or further cells.")
     var ragged: Bool?
-    @Flag(inversion: .prefixedNo, help: "Skip or read totals, and rows with only a first cell.")
+    @Flag(inversion: .prefixedNo, help: "Skip or read the rows that look like totals or notes.")
     var skipNotes: Bool?
     @Flag(help: "End each key with the number of its line, for tables without a unique column.")
     var appendLine = false

@@ -33,6 +33,10 @@ struct ImportSource {
             while let finding = findings.popFirst() {
                 if let record = try take(finding) { return record }
             }
+            if reader.isPaused {
+                findings = try reader.resume()[...]
+                continue
+            }
             guard !isAtEnd else { break }
             let piece = try await input.nextPiece()
             isAtEnd = piece.isEmpty

@@ -9,13 +9,14 @@ struct Columns {
     /// The names from the header. A column without a name has its number.
     private(set) var names: [String]
     /// The number of cells in the header, with the unnamed cells at its end; 0 without a header.
-    private let headerCells: Int
+    let headerCells: Int
     private let options: ReadOptions
     /// A name that several columns have.
     private(set) var repeated: String?
     private(set) var key = 0
     /// Nil if the whole row becomes the value.
-    private var value: Int?
+    private(set) var value: Int?
+    private var object = RowObject(names: [])
     private var expiry: Int?
     /// Whether the table is a CSV export.
     let isExport: Bool
@@ -80,6 +81,7 @@ struct Columns {
         let unique = Self.numberingRepeats(names)
         repeated = zip(names, unique).first { $0 != $1 }?.0
         names = unique
+        object = RowObject(names: unique)
     }
 
     /// Returns the names with `Sum (2)` in the place of a second `Sum`.
@@ -121,23 +123,21 @@ struct Columns {
     }
 
     /// Returns the record in a row.
-    func record(of given: Row, _ findings: inout Findings) throws(InputError) -> TransferRecord {
-        guard given.cells.allSatisfy({ $0.isUTF8 }) else { throw .notText }
-        guard !given.hasStrayQuote, !given.hasInnerQuotes || !isExport else {
+    func record(of row: Row, _ findings: inout Findings) throws(InputError) -> TransferRecord {
+        guard row.cells.allSatisfy({ $0.isUTF8 }) else { throw .notText }
+        guard !row.hasStrayQuote, !row.hasInnerQuotes || !isExport else {
             throw InputError("text follows a closing quote (--dialect plain reads quotes as text)")
         }
-        try checkWidth(of: given, &findings)
-        var row = given
-        while row.cells.count < max(names.count, headerCells) { row.cells.append([]) }
+        try checkWidth(of: row, &findings)
         var record = try isExport ? ExportedCSV.record(of: row) : plainRecord(of: row)
-        if let expiry, !row.cells[expiry].isBlank {
-            try record.setExpiry(row.cells[expiry].trimmed.lossyText)
+        if let expiry, !row[expiry].isBlank {
+            try record.setExpiry(row[expiry].trimmed.lossyText)
         }
         return record
     }
 
     private func plainRecord(of row: Row) throws(InputError) -> TransferRecord {
-        var cell = row.cells[key]
+        var cell = row[key]
         if options.appendsLine {
             let digits = String(row.line)
             cell += "/\(String(repeating: "0", count: max(0, 9 - digits.count)))\(digits)".utf8
@@ -147,12 +147,12 @@ struct Columns {
                 "the key in column \(key + 1) is empty: choose another --key, or use --append-line")
         }
         return TransferRecord(
-            key: Bytes(cell), value: Bytes(value.map { row.cells[$0] } ?? object(of: row)))
+            key: Bytes(cell), value: Bytes(value.map { row[$0] } ?? object(of: row)))
     }
 
     private func object(of row: Row) -> [UInt8] {
-        let further = stride(from: names.count, to: row.width, by: 1).map { "\($0 + 1)" }
-        let all = further.isEmpty ? names : Self.numberingRepeats(names + further)
-        return JSON.object(zip(all, row.cells).map { JSON.Member($0, .string($1.lossyText)) }).bytes
+        guard row.width > names.count else { return object.bytes(of: row.cells) }
+        let further = (names.count..<row.width).map { "\($0 + 1)" }
+        return RowObject(names: Self.numberingRepeats(names + further)).bytes(of: row.cells)
     }
 }

@@ -17,6 +17,7 @@ enum ExportedCSV {
         let isText =
             record.isText && !record.key.array.isBlank && !record.key.array.contains(0)
             && !record.value.array.contains(0)
+            && !hidesFormula(record.key.array) && !hidesFormula(record.value.array)
         let shown = isText ? record : record.inBase64
         for cell in [shown.key.array, shown.value.array] {
             output.append(.quote)
@@ -44,6 +45,17 @@ enum ExportedCSV {
     private static func bytes(of cell: [UInt8]) -> Bytes {
         let isGuarded = cell.first == .apostrophe && needsApostrophe(cell.dropFirst())
         return Bytes(isGuarded ? Array(cell.dropFirst()) : cell)
+    }
+
+    /// Whether a formula begins within the cell, for a spreadsheet that splits at semicolons or
+    /// tabs. The quotes then protect nothing, and an apostrophe could not be told from the data.
+    private static func hidesFormula(_ cell: [UInt8]) -> Bool {
+        var isAtStart = false
+        for byte in cell where byte != .space && byte != .quote {
+            if isAtStart, "=+-@".utf8.contains(byte) { return true }
+            isAtStart = byte == UInt8(ascii: ";") || byte.isBlank
+        }
+        return false
     }
 
     private static func needsApostrophe(_ cell: ArraySlice<UInt8>) -> Bool {

@@ -1,14 +1,8 @@
 /// Tells totals, rules and footers from the records of a table.
 ///
 /// A payee can be called Total, and a cut record has one cell. So without the user's statement, a
-/// row is skipped only on two signs.
+/// row is skipped only on several signs. A word for a total is one sign, beside those of its shape.
 struct NoteRows {
-    private static let totals: Set<String> = [
-        "total", "totals", "subtotal", "grand total", "total amount", "sum", "summe", "gesamt",
-    ]
-    private static let totalWords = ["合计", "总计", "小计", "合計", "總計", "小計"]
-    private static let labelBytesMax = 36
-
     private let skipsNotes: Bool?
     private let columnCount: Int
     /// The column that the user has chosen for the keys; nil in a list of keys and values.
@@ -18,39 +12,55 @@ struct NoteRows {
     /// Whether the last row was a total, a rule or a note.
     private var isInFooter = false
 
-    init(body: [Row], _ columns: Columns?, _ options: ReadOptions) {
-        let columnCount = columns?.names.count ?? 0
-        key = options.usesOwnColumns ? nil : columns?.key
+    init(body: [Row], _ columns: Columns, _ options: ReadOptions) {
+        let columnCount = columns.names.count
+        key = options.usesOwnColumns ? nil : columns.key
         skipsNotes = options.skipsNotes
         self.columnCount = columnCount
         let records = body.filter {
-            !Self.hasTotalLabel($0) && $0.width * 3 > columnCount && $0.width > 1
+            !$0.hasTotalLabel && $0.width * 3 > columnCount && $0.width > 1
         }
         filled =
             records.isEmpty
             ? [] : (0..<columnCount).filter { column in records.allSatisfy { $0.fills(column) } }
     }
 
-    /// Whether the row is no record. Reports each such row.
-    mutating func skips(_ row: Row, _ findings: inout Findings) -> Bool {
-        guard skipsNotes != false else { return false }
-        let isTotal = Self.hasTotalLabel(row)
+    /// Returns why the row is no record; nil if it can be one.
+    mutating func reasonToSkip(_ row: Row, _ signs: RowSigns) -> String? {
+        guard skipsNotes != false else { return nil }
+        let isTotal = signs.hasTotalLabel
         let lacksCell = !filled.allSatisfy(row.fills) && !(isTotal && mayBeRecord(row))
-        let hasOwnKey = isTotal && key != nil && mayBeRecord(row)
         isInFooter =
-            isTotal ? lacksCell || skipsNotes == true && !hasOwnKey : lacksCell && isNote(row)
-        if isInFooter {
-            findings.skip(
-                line: row.line,
-                "\(row.label.lossyText.cited) is \(isTotal ? "a total" : "a note")"
-                    + (skipsNotes == nil ? "; --no-skip-notes reads it as a record" : ""))
-        } else if isTotal {
-            findings.warn(
-                .total, line: row.line,
-                "the row is stored, but looks like a total; confirm with --no-skip-notes, or "
-                    + (hasOwnKey ? "remove it" : "use --skip-notes"))
-        }
-        return isInFooter
+            lacksCell && (isTotal || isNote(row)) || hasShapeOfNote(row, signs)
+            || skipsNotes == true && skipsOnRequest(row, signs)
+        guard isInFooter else { return nil }
+        return
+            "\(row.label.lossyText.cited) is \(isTotal || signs.sum != nil ? "a total" : "a note")"
+            + (skipsNotes == nil ? "; --no-skip-notes reads it as a record" : "")
+    }
+
+    /// Whether `--skip-notes` skips the row.
+    func skipsOnRequest(_ row: Row, _ signs: RowSigns) -> Bool {
+        if signs.hasTotalLabel { return key == nil || !mayBeRecord(row) }
+        if row.width == 1 { return !filled.allSatisfy(row.fills) }
+        guard !hasOwnKey(row, signs) else { return false }
+        let isLabelled = signs.opening != .none
+        return signs.sum != nil && (isLabelled || signs.lacking > 0)
+            || signs.isSparse && (isLabelled || key.map(row.fills) == false)
+    }
+
+    /// Whether words stand in the place of a figure, cells are missing, and a third sign agrees.
+    private func hasShapeOfNote(_ row: Row, _ signs: RowSigns) -> Bool {
+        guard key != nil, signs.opening == .certain, signs.lacking > 0, !hasOwnKey(row, signs),
+            let first = signs.first, signs.cells[first].kind == .words
+        else { return false }
+        return signs.sum != nil
+            || signs.isSparse && (signs.opensAmongDates || row.label.contains(.space))
+    }
+
+    /// Whether the row has a key besides its first cell.
+    private func hasOwnKey(_ row: Row, _ signs: RowSigns) -> Bool {
+        key.map { $0 != signs.first && CellShape(row[$0]).kind != .blank } ?? false
     }
 
     /// Whether a row has all columns, and a key besides its label. In a list, any word is a key.
@@ -70,17 +80,26 @@ struct NoteRows {
         return isInFooter
             || ["---", "===", "***", "# "].contains { row.label.starts(with: $0.utf8) }
     }
-
-    private static func hasTotalLabel(_ row: Row) -> Bool {
-        let label = row.label
-        guard label.count <= labelBytesMax, !label.contains(where: \.isDigit) else { return false }
-        let text = label.lossyText.lowercased().filter { $0 != ":" && $0 != "：" }
-        return totals.contains(text)
-            || totalWords.contains { text.hasPrefix($0) || text.hasSuffix($0) }
-    }
 }
 
 extension Row {
+    private static let totals: Set<String> = [
+        "total", "totals", "subtotal", "grand total", "total amount", "sum", "summe", "gesamt",
+    ]
+    private static let totalWords = ["合计", "总计", "小计", "合計", "總計", "小計"]
+    private static let labelBytesMax = 36
+
+    /// Whether the row begins with a common word for a total.
+    var hasTotalLabel: Bool {
+        let label = label
+        guard label.count <= Self.labelBytesMax, !label.contains(where: \.isDigit) else {
+            return false
+        }
+        let text = label.lossyText.lowercased().filter { $0 != ":" && $0 != "：" }
+        return Self.totals.contains(text)
+            || Self.totalWords.contains { text.hasPrefix($0) || text.hasSuffix($0) }
+    }
+
     /// The first cell that is not blank.
     fileprivate var label: ArraySlice<UInt8> { cells.first { !$0.isBlank }?.trimmed ?? [] }
 

@@ -20,6 +20,9 @@ struct Row {
     /// The cells as names of columns.
     var names: [String] { cells.prefix(width).map { ($0.textOfFormula ?? $0.trimmed).lossyText } }
 
+    /// Returns a cell, which is empty behind the end of the row.
+    subscript(column: Int) -> [UInt8] { column < cells.count ? cells[column] : [] }
+
     /// Returns the index of the cell with this name. The letter case counts only if it decides.
     func column(named name: String) -> Int? {
         let names = names
@@ -105,7 +108,8 @@ struct RowSplitter {
     private mutating func endCell() throws(InputError) {
         guard row.cells.count < Self.cellsMax else {
             throw InputError(
-                line: row.line, "the row has over \(Self.cellsMax) cells: name the --format")
+                line: row.line,
+                "the row has over \(Self.cellsMax) cells: remove columns, or name the --format")
         }
         if place == .closed { endTail() }
         if place == .cellStart || place == .unquoted { trimCell() }

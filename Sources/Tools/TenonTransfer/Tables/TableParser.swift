@@ -11,7 +11,10 @@ struct TableParser: RecordParser {
     /// Whether quotes and backslashes can have another meaning, because TSV has no standard.
     private let doubtsDialect: Bool
     private let guards: CellGuards
-    private var notes: NoteRows
+    /// Nil for an export, whose rows are all records.
+    private var judge: RowJudge?
+    /// The rows that are split, and wait for room in the findings.
+    private var waiting: ArraySlice<Row> = []
     private var keys = KeyReview()
 
     init(sample text: [UInt8], _ given: ReadOptions, _ findings: inout Findings) throws(InputError)
@@ -47,32 +50,57 @@ struct TableParser: RecordParser {
         doubtsDialect = sample.delimiter == .tab && options.dialect == nil
         let body = sample.rows.filter { $0.line > header?.line ?? 0 }
         guards = CellGuards(body: body, options)
-        notes = NoteRows(body: body, columns, options)
+        if let columns, !columns.isExport {
+            judge = RowJudge(
+                header: header, body: body, columns, delimiter: sample.delimiter, options)
+        }
         review(sample, &findings)
     }
+
+    var isPaused: Bool { !waiting.isEmpty }
 
     mutating func read(_ text: [UInt8], isLast: Bool, into findings: inout Findings)
         throws(InputError)
     {
-        for var row in try splitter.split(text, isLast: isLast) where row.line > header?.line ?? 0 {
-            guard row.width > 0 || row.hasStrayQuote else { continue }
-            guard let columns else {
-                throw InputError(
-                    line: row.line,
-                    "no row ends within the first \(RecordReader.sampleBytes) bytes: "
-                        + "begin the file with a header")
+        let rows = try splitter.split(text, isLast: isLast)
+        if waiting.isEmpty { waiting = rows[...] } else { waiting += rows }
+        while !findings.isFull, let row = waiting.popFirst() {
+            if let header, row.line <= header.line {
+                if row.line == header.line { try checkWhole(header, row) }
+            } else if row.width > 0 || row.hasStrayQuote {
+                try take(row, &findings)
             }
-            guard row.cells != header?.cells else {
-                findings.warn(.repeatedHeader, line: row.line, "the repeated header is skipped")
-                continue
-            }
-            if !columns.isExport {
-                guards.remove(from: &row, &findings)
-                if notes.skips(row, &findings) { continue }
-            }
+        }
+        if isLast, waiting.isEmpty { judge?.finish(&findings) }
+    }
+
+    /// Throws an error if the sample has ended within the header.
+    private func checkWhole(_ header: Row, _ row: Row) throws(InputError) {
+        guard row.names != header.names else { return }
+        throw InputError(
+            line: row.line, "the header is too long: shorten it, or omit a title with --skip-lines")
+    }
+
+    private mutating func take(_ given: Row, _ findings: inout Findings) throws(InputError) {
+        guard let columns else {
+            throw InputError(
+                line: given.line,
+                "no row ends within the first \(RecordReader.sampleBytes) bytes: "
+                    + "begin the file with a header")
+        }
+        var row = given
+        let isHeader = row.cells == header?.cells
+        if !isHeader, !columns.isExport { guards.remove(from: &row, &findings) }
+        switch isHeader ? .repeatedHeader : judge?.verdict(on: row) {
+        case .repeatedHeader?:
+            findings.warn(.repeatedHeader, line: row.line, "the repeated header is skipped")
+        case .skipped(let reason)?: findings.skip(line: row.line, reason)
+        case .refused(let problem)?: findings.add(line: row.line) { _ in throw InputError(problem) }
+        case nil: findings.add(line: row.line) { try columns.record(of: row, &$0) }
+        case .record(let signs)?:
             findings.add(line: row.line) { findings in
                 let record = try columns.record(of: row, &findings)
-                guard !columns.isExport else { return record }
+                judge?.accept(row, signs, &findings)
                 review(row, &findings)
                 keys.review(record.key, line: row.line, &findings)
                 return record

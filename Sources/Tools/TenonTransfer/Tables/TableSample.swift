@@ -20,11 +20,19 @@ struct TableSample {
     /// Splits `text` at the delimiter that reveals the header, or else gives the most even rows.
     init(_ text: [UInt8], _ options: ReadOptions) throws(InputError) {
         let named = options.delimiter ?? (options.format == .tsv ? .tab : nil)
-        var all = (named.map { [$0] } ?? Self.delimiters).map { delimiter in
-            var splitter = RowSplitter(delimiter: delimiter, options)
-            let rows = try? splitter.split(text + [.lineFeed], isLast: false, rowsMax: Self.rowsMax)
-            return TableSample(rows: rows ?? [], delimiter: delimiter)
+        var all: [TableSample] = []
+        var failure: InputError?
+        for delimiter in named.map({ [$0] }) ?? Self.delimiters {
+            var (splitter, rows) = (RowSplitter(delimiter: delimiter, options), [Row]())
+            do {
+                rows = try splitter.split(text + [.lineFeed], isLast: false, rowsMax: Self.rowsMax)
+            } catch {
+                failure = error
+            }
+            all.append(TableSample(rows: rows, delimiter: delimiter))
         }
+        // The only delimiter that splits the rows gives too many cells.
+        if let failure, all.allSatisfy({ $0.evenRows == 0 }) { throw failure }
         if options.likelyFormat != .tsv,
             all.dropFirst().contains(where: { $0.explains(tabs: all[0]) })
         {
@@ -123,7 +131,7 @@ struct TableSample {
     /// Whether the first of several rows has only words and years, as a header has. A word such as
     /// `sha256` counts, unless the next row has the same word with other digits.
     private var hasOnlyLabels: Bool {
-        let stems = rows[1].names.map { $0.filter { !$0.isNumber } }
+        let stems = Set(rows[1].names.map { $0.filter { !$0.isNumber } })
         return rows[0].names.allSatisfy { name in
             let stem = name.filter { !$0.isNumber }
             return stem == name || (1900...2100).contains(Int(name) ?? 0)

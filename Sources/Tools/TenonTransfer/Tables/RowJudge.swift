@@ -1,0 +1,171 @@
+/// Decides whether a row is a record, by its shape beside the other rows of the file.
+///
+/// Several signs together skip or refuse a row. One clear sign causes a warning. A faint sign
+/// counts only in the first and the last records, where balances and totals stand.
+///
+///     switch judge.verdict(on: row) { case .record(let signs): judge.accept(row, signs, &findings)
+struct RowJudge {
+    enum Verdict {
+        case record(RowSigns)
+        case repeatedHeader
+        case skipped(String)
+        case refused(String)
+    }
+
+    /// The most last records that are reported for a faint sign.
+    private static let tailMax = 5
+
+    private let options: ReadOptions
+    private let columns: Columns
+    private let echo: HeaderEcho
+    private var shape: TableShape
+    private var notes: NoteRows
+    private var isFirst = true
+    /// The latest records, if each has a faint sign. They are not yet part of the shape.
+    private var tail: [(line: Int, reason: String, signs: RowSigns)] = []
+
+    init(header: Row?, body: [Row], _ columns: Columns, delimiter: UInt8, _ options: ReadOptions) {
+        let echo = HeaderEcho(header: header, key: columns.key)
+        let records = body.filter { !$0.hasTotalLabel && echo.match($0) == .none }
+        (self.options, self.columns, self.echo) = (options, columns, echo)
+        shape = TableShape(body: records, columns, delimiter: delimiter)
+        notes = NoteRows(body: body, columns, options)
+    }
+
+    /// Judges the next row.
+    mutating func verdict(on row: Row) -> Verdict {
+        let signs = shape.compare(row)
+        switch options.skipsNotes == false ? .none : echo.match(row) {
+        case .sameOrder: return .repeatedHeader
+        case .otherOrder where signs.labels > 0:
+            return .refused(
+                "the row is a second header, with other columns: split the file, or read the "
+                    + "second table with --skip-lines \(row.line - 1); --no-skip-notes reads the "
+                    + "row as a record")
+        default: break
+        }
+        if let reason = notes.reasonToSkip(row, signs) {
+            shape.endSection()
+            return .skipped(reason)
+        }
+        // `Columns` refuses text behind the last column.
+        if case .cut? = signs.shift, row.width <= columns.names.count,
+            options.isRagged.map({ !$0 }) ?? signs.hasSurplus, let shift = shift(in: row, signs)
+        {
+            return .refused("\(shift); --ragged reads the row as it is")
+        }
+        return .record(signs)
+    }
+
+    /// Warns of the signs in a row that has become a record.
+    mutating func accept(_ row: Row, _ signs: RowSigns, _ findings: inout Findings) {
+        defer { isFirst = false }
+        if let shift = shift(in: row, signs) {
+            return findings.warnOfRow(.shift, line: row.line, "the row is stored, but \(shift)")
+        }
+        if options.skipsNotes != false, let reason = clearSign(in: row, signs) {
+            let remedy = notes.skipsOnRequest(row, signs) ? "use --skip-notes" : "remove it"
+            warnOfNote(line: row.line, reason, remedy: remedy, &findings)
+            guard signs.lacking == 0, signs.sum == nil, !signs.hasTotalLabel else {
+                return shape.endSection()
+            }
+            // A column with several words among its numbers is a mixed one.
+            shape.learn(signs)
+            return shape.addToSums(signs)
+        }
+        if options.isRagged != true { reviewCount(of: row, signs, &findings) }
+        shape.addToSums(signs)
+        let reason = options.skipsNotes == false ? nil : faintSign(in: row, signs)
+        if let reason, isFirst { return warnOfNote(line: row.line, reason, &findings) }
+        while tail.count > (reason == nil ? 0 : Self.tailMax - 1) {
+            shape.learn(tail.removeFirst().signs)
+        }
+        if let reason { tail.append((row.line, reason, signs)) } else { shape.learn(signs) }
+    }
+
+    /// Warns of the last records, at the end of the file.
+    mutating func finish(_ findings: inout Findings) {
+        for row in exchange(&tail, with: []) { warnOfNote(line: row.line, row.reason, &findings) }
+    }
+
+    private func warnOfNote(
+        line: Int, _ reason: String, remedy: String = "remove it", _ findings: inout Findings
+    ) {
+        guard !findings.hasWarned(of: .header, line: line) else { return }
+        findings.warnOfRow(
+            .note, line: line,
+            "the row is stored, but \(reason); confirm with --no-skip-notes, or \(remedy)")
+    }
+
+    private func shift(in row: Row, _ signs: RowSigns) -> String? {
+        switch signs.shift {
+        case nil: nil
+        case .cut(let column)?:
+            "\(row.cited(column)) and \(row.cited(column + 1)) look like one cell, which the "
+                + "delimiter has cut: put quotes around that cell"
+        case .gap(let column)?:
+            "a cell seems to be missing before \(row.cited(column)): add its delimiter"
+        }
+    }
+
+    private func reviewCount(of row: Row, _ signs: RowSigns, _ findings: inout Findings) {
+        let isShort = signs.hasRareCount && signs.cellCount < signs.usualCount
+        guard isShort || signs.hasSurplus, !findings.hasWarned(of: .shortRow, line: row.line),
+            !findings.hasWarned(of: .unnamedColumn, line: row.line)
+        else { return }
+        let text =
+            "the row is stored, but has \(isShort ? "fewer" : "more") cells than other rows, so "
+            + "they can be shifted; confirm with --ragged, or check its delimiters"
+        if signs.hasRareCount {
+            findings.warnOfRow(.cellCount, line: row.line, text)
+        } else {
+            findings.warn(.surplus, line: row.line, text)
+        }
+    }
+
+    private func clearSign(in row: Row, _ signs: RowSigns) -> String? {
+        if signs.hasTotalLabel { return "looks like a total" }
+        let isLabelled = signs.opening != .none
+        if let sum = signs.sum, isLabelled || signs.lacking > 0 { return total(in: row, sum) }
+        if signs.isSparse || signs.lacking > 0 && (isLabelled || row.isPhrase) {
+            return "looks like a note: it lacks \(signs.lacking) of the \(signs.usual) usual cells"
+        }
+        let labels = signs.certainLabels
+        if signs.hasOnlyWords,
+            signs.labels > 1 || !labels.isEmpty || echo.match(row) == .otherOrder
+        {
+            return "has only words, like a header or a note"
+        }
+        let chosen = labels.first { $0 == signs.first || $0 == columns.key || $0 == columns.value }
+        return chosen.map { label(in: row, $0) }
+    }
+
+    private func faintSign(in row: Row, _ signs: RowSigns) -> String? {
+        if let sum = signs.sum { return total(in: row, sum) }
+        if let column = signs.onlyBlank {
+            return "can be a balance or a total: the other rows fill \(columns.cited(column))"
+        }
+        return signs.certainLabels.first.map { label(in: row, $0) }
+    }
+
+    private func total(in row: Row, _ column: Int) -> String {
+        "looks like a total: \(row.cited(column)) is the sum of the rows above"
+    }
+
+    private func label(in row: Row, _ column: Int) -> String {
+        "\(row.cited(column)) is unlike the other cells of \(columns.cited(column))"
+    }
+}
+
+extension Row {
+    fileprivate func cited(_ column: Int) -> String { cells[column].lossyText.cited }
+
+    /// Whether the row has only a first cell, with several words.
+    fileprivate var isPhrase: Bool { width == 1 && cells[0].trimmed.contains(.space) }
+}
+
+extension Columns {
+    fileprivate func cited(_ column: Int) -> String {
+        "the column " + (column < names.count ? names[column] : "\(column + 1)").cited
+    }
+}

@@ -1,0 +1,102 @@
+import TenonCore
+import TenonTransfer
+import Testing
+
+/// Rows that differ from the other rows of their file.
+@Suite struct RowShapeTests {
+    private static let payments =
+        "date,text,channel,amount\n2026-01-01,Tea,card,1.50\n2026-01-02,Rent,bank,700.00\n"
+        + "2026-01-03,Tea,card,2.25\n2026-01-04,Bus,cash,-3.00\n"
+
+    private func read(_ text: String, _ more: (inout ReadOptions) -> Void = { _ in }) -> Reading {
+        Reading(text) {
+            ($0.key, $0.value) = (String(text.prefix { $0 != "," }), "amount")
+            more(&$0)
+        }
+    }
+
+    @Test(arguments: [
+        "Transactions Total,,,10.00", "Kontostand,--,--,10.00", "共4笔,,,10.00",
+        "Date downloaded 01/24/2026 10:28 am,,,", "Итого,all,,700.75", "Alle Angaben ohne Gewähr",
+    ])
+    func `a footer is skipped in any language, unless the user wants it`(row: String) {
+        let reading = read(Self.payments + row)
+        #expect(reading.records.count == 4 && reading.errors == [])
+        reading.expectWarning(line: 6, "--no-skip-notes")
+        let wanted = read(Self.payments + row) { ($0.skipsNotes, $0.isRagged) = (false, true) }
+        #expect(wanted.records.count == 5 && wanted.warnings == [])
+    }
+
+    @Test(arguments: [
+        ("Pending,Tea,,4.00", "lacks 1"), ("2026-01-31,Closing balance,,80.00", "\"channel\""),
+        ("2026-01-31,All,all,700.75", "sum of the rows"), ("Tag,Text,Weg,Betrag", "header"),
+    ])
+    func `a row that can be a payment is stored and named`(row: String, words: String) {
+        for skipsNotes in [nil, true] {
+            let reading = read(Self.payments + row) { $0.skipsNotes = skipsNotes }
+            #expect(reading.records.count == 5)
+            reading.expectWarning(line: 6, words)
+        }
+    }
+
+    @Test func `the option skips a total that has no sure sign`() {
+        let file = "name,city,amount\nAl,Oslo,10\nBo,Rome,25\nCy,Bern,31\nEverybody,,66\n"
+        read(file).expectWarning(line: 5, "use --skip-notes")
+        read(file) { $0.skipsNotes = true }.expect("Al=10", "Bo=25", "Cy=31")
+    }
+
+    @Test func `a second header is skipped only if its columns are the same`() {
+        read(Self.payments + "date,amount,text,channel\n").expectError(line: 6, "--skip-lines 5")
+        let joined = read(Self.payments + "\u{FEFF}Date,Text,Channel,Amount\n")
+        #expect(joined.records.count == 4)
+        joined.expectWarning(line: 6, "repeated header")
+    }
+
+    @Test func `a cut cell is refused, and a needless delimiter is only named`() {
+        let start = "ref,payee,amount,note\nr1,Tea,1.00,\nr2,Tea,2.00,\n"
+        for row in ["r3,Rent,1,200.00,", "r3,ACME CO.,LTD,348.00,"] {
+            read(start + row).expectError(line: 4, "--ragged")
+            read(start + row) { $0.isRagged = true }.expectWarning(line: 4, "has cut")
+        }
+        let needless = read(start + "r3,Rent,3.00,May,")
+        needless.expect("r1=1.00", "r2=2.00", "r3=3.00")
+        needless.expectWarning(line: 4, "more cells")
+    }
+
+    @Test func `a missing cell is named, also among rows that omit their empty end`() {
+        read("ref,amount,balance,note\nr1,1.00,1.00,late\nr2,2.00,3.00\nr3,6.00,late\n")
+            .expectWarning(line: 4, "seems to be missing")
+    }
+
+    @Test func `shifts that are frequent do not look usual`() {
+        let rows = (1...40).map { $0 % 4 == 0 ? "r\($0),Tea,2.00," : "r\($0),Rent,1,200.00," }
+        let reading = read("ref,payee,amount,note\n" + rows.joined(separator: "\n"))
+        #expect(reading.errors.count == 30 && reading.pairs.allSatisfy { $0.hasSuffix("=2.00") })
+    }
+
+    @Test func `many odd rows are counted, and the last ones are named`() {
+        let rows = (1...750).map { $0 % 30 == 0 ? "r\($0),,,1" : "r\($0),Tea,card,0.25" }
+        let reading = read("ref,text,channel,amount\n" + rows.joined(separator: "\n"))
+        #expect(reading.records.count == 750 && reading.warnings.count == 21)
+        reading.expectWarning(line: 751, ": 5, the last in the lines 631, 661, 691, 721, 751")
+    }
+
+    @Test(arguments: Damage.allCases)
+    func `a statement with a damaged row is read right, or the row is named`(damage: Damage) {
+        var random = SeededGenerator(seed: 92)
+        for _ in 0..<12 {
+            let statement = GeneratedStatement(&random)
+            let clean = statement.read(statement.lines)
+            #expect(clean.records.count == statement.rows.count && clean.errors == [])
+            #expect(clean.warnings.allSatisfy { $0.contains("missing cells at the end") })
+            let (lines, line) = statement.damaged(by: damage, &random)
+            let reading = statement.read(lines)
+            let isNamed = (reading.errors + reading.warnings).contains {
+                $0.hasPrefix("line \(line): ")
+            }
+            #expect(
+                isNamed || reading.records == clean.records && reading.errors == [],
+                "line \(line) of \(lines.joined(separator: "\n"))")
+        }
+    }
+}
