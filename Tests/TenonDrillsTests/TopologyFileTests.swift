@@ -15,11 +15,13 @@ struct TopologyFileTests {
         "roundTrips": [{"between": ["sh", "bj"], "milliseconds": 15}], "roundTripBetweenDatacenters": 2}
         """
 
-    private func read(_ text: String) throws -> TopologyFile {
+    private func read(_ text: String, isOnlyPlan: Bool = false, warn: (String) -> Void = { _ in })
+        throws -> TopologyFile
+    {
         let path = NSTemporaryDirectory() + "tenon-topology-\(UUID().uuidString)"
         defer { try? FileManager.default.removeItem(atPath: path) }
         try text.write(toFile: path, atomically: true, encoding: .utf8)
-        return try TopologyFile.read(from: path)
+        return try TopologyFile.read(from: path, isOnlyPlan: isOnlyPlan, warn: warn)
     }
 
     private func complaint(_ text: String) -> String {
@@ -61,12 +63,31 @@ struct TopologyFileTests {
             ("15}", "51}", "50 at the most"), ("\"b\"", "\"b,rack=1\"", "leave the comma out"),
             ("15}", "\"far\"}", "\"milliseconds\""),
             ("{\"nodes\"", "\"nodes\"", "not JSON"),
+            ("\"b\"}", "\"b\", \"Witness\": true}", "place 2; the nearest field is \"witness\""),
+            ("Datacenters", "DataCenters", "the nearest field is \"roundTripBetweenDatacenters\""),
+            ("15}", "0.8}", "place 1 must be a whole number, not 0.8"),
+            ("\"n3\",", "\"n3\"", "at line 2, column 15"),
         ])
     func complaints(place: String, wrong: String, words: String) {
         let text = TopologyFileTests.places.replacingOccurrences(of: place, with: wrong)
         #expect(text != TopologyFileTests.places)
         let said = complaint(text)
         #expect(said.contains(words), "\(said)")
+    }
+
+    @Test func `notes keep a file working, and a long line gets a warning`() throws {
+        let noted = Self.places.replacing("\"b\"}", with: "\"b\", \"rack\": 7, \"_note\": 1,}")
+        var warnings: [String] = []
+        #expect(try read("// Plan\n" + noted) { warnings.append($0) } == read(Self.places))
+        _ = try read(Self.places.replacing("15", with: "300"), isOnlyPlan: true) {
+            warnings.append($0)
+        }
+        _ = try read(Self.places.replacing("15", with: "301"), isOnlyPlan: true) {
+            warnings.append($0)
+        }
+        try #require(warnings.count == 2)
+        #expect(warnings[0].contains("\"rack\" is unknown in \"nodes\", place 2"))
+        #expect(warnings[1].contains("at most 300 ms"))
     }
 
     @Test(

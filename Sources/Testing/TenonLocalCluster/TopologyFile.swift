@@ -1,5 +1,6 @@
-internal import Foundation
 internal import TenonCore
+internal import TenonSecurity
+internal import TenonText
 
 /// The simulated places of the nodes of a local cluster, and the distances between the places.
 ///
@@ -57,21 +58,44 @@ package struct TopologyFile: Codable, Hashable, Sendable {
     private static let plannedNodesMax = 100
     /// The longest round trip in such a file. Nodes cannot compare their clocks over a longer one.
     private static let plannedMillisecondsMax: UInt32 = 500
+    /// The longest round trip that Tenon supports.
+    private static let supportedMillisecondsMax: UInt32 = 300
 
-    /// - Parameter isOnlyPlan: whether the file starts no local cluster. It may then have more
-    ///   nodes, any names, and longer round trips.
-    package static func read(from path: String, isOnlyPlan: Bool = false) throws(ClusterError)
-        -> TopologyFile
-    {
-        let text = try LocalFile.read(path)
-        let file: TopologyFile
+    /// - Parameters:
+    ///   - isOnlyPlan: whether the file starts no local cluster. It may then have more nodes, any
+    ///     names, and longer round trips.
+    ///   - warn: gets each field that is ignored, and a round trip that is not supported.
+    package static func read(
+        from path: String, isOnlyPlan: Bool = false, warn: (String) -> Void = { _ in }
+    ) throws(ClusterError) -> TopologyFile {
+        let bytes: Bytes
+        do { bytes = try PrivateFile(path: path).read() } catch { throw .badSetting("\(error)") }
+        let json: JSONField
         do {
-            file = try JSONDecoder().decode(TopologyFile.self, from: Data(text.utf8))
+            json = try JSONFile.parse(written: bytes.array)
         } catch {
-            throw .badFile(path: path, reason: "no topology: \(TopologyFile.words(for: error))")
+            throw .badFile(path: path, reason: "not JSON: \(error)")
         }
-        if let problem = file.problem(isOnlyPlan) { throw .badFile(path: path, reason: problem) }
-        return file
+        var reader = TopologyReader()
+        let file = Result { () throws(JSONError) in try reader.topology(in: json) }
+        for field in reader.ignored { warn("\(path): \(field)") }
+        switch file {
+        case .failure(let error): throw .badFile(path: path, reason: "\(error)")
+        case .success(let file):
+            if let problem = file.problem(isOnlyPlan) {
+                throw .badFile(path: path, reason: problem)
+            }
+            if file.longestRoundTrip > supportedMillisecondsMax {
+                warn(
+                    "\(path): a round trip takes \(file.longestRoundTrip) ms, but Tenon supports "
+                        + "at most \(supportedMillisecondsMax) ms")
+            }
+            return file
+        }
+    }
+
+    private var longestRoundTrip: UInt32 {
+        roundTrips.map(\.milliseconds).reduce(roundTripBetweenDatacenters ?? 0, max)
     }
 
     var cities: [String] { Set(nodes.map(\.city)).sorted() }
@@ -163,28 +187,7 @@ package struct TopologyFile: Codable, Hashable, Sendable {
                 return "no round trip is given between \(one) and \(other)"
             }
         }
-        let longest =
-            (roundTrips.map(\.milliseconds) + [roundTripBetweenDatacenters ?? 0]).max() ?? 0
-        return longest > most
-            ? "a round trip of \(longest) ms: \(most) at the most" : nil
-    }
-
-    /// Describes a missing field or a value of the wrong type, with its position in the file.
-    private static func words(for error: any Error) -> String {
-        switch error {
-        case Swift.DecodingError.keyNotFound(let key, let context):
-            "\"\(key.stringValue)\" is missing\(place(of: context.codingPath))"
-        case Swift.DecodingError.typeMismatch(_, let context),
-            Swift.DecodingError.valueNotFound(_, let context):
-            "\(context.debugDescription)\(place(of: context.codingPath))"
-        default: "it is not JSON of the right form"
-        }
-    }
-
-    private static func place(of path: [any CodingKey]) -> String {
-        let names = path.map { key in
-            key.intValue.map { "place \($0 + 1)" } ?? "\"\(key.stringValue)\""
-        }
-        return names.isEmpty ? "" : " in " + names.joined(separator: ", ")
+        return longestRoundTrip > most
+            ? "a round trip of \(longestRoundTrip) ms: \(most) at the most" : nil
     }
 }

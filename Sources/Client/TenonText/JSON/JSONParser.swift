@@ -34,33 +34,48 @@ package struct JSONParser {
     package static func parse(_ bytes: ArraySlice<UInt8>, valuesMax: Int = .max) throws(JSONError)
         -> JSON
     {
-        var parser = JSONParser(bytes, valuesMax: valuesMax)
-        let value = try parser.value(depth: 0)
-        parser.skipSpace()
-        guard parser.offset == bytes.endIndex else { throw parser.error("more than one value") }
-        return value
+        try parse(bytes, valuesMax: valuesMax, keepsRepeats: false) {
+            "byte \($0 - bytes.startIndex + 1)"
+        }
     }
 
-    private mutating func value(depth: Int) throws(JSONError) -> JSON {
-        guard depth <= JSONParser.depthMax else { throw error("nested too deep") }
-        guard valuesLeft > 0 else { throw error("too many values") }
+    /// - Parameters:
+    ///   - keepsRepeats: whether an object may contain a name twice, which the caller then judges.
+    ///   - place: describes the index of an error.
+    static func parse(
+        _ bytes: ArraySlice<UInt8>, valuesMax: Int, keepsRepeats: Bool, place: (Int) -> String
+    ) throws(JSONError) -> JSON {
+        var parser = JSONParser(bytes, valuesMax: valuesMax)
+        do throws(JSONError) {
+            let value = try parser.value(depth: 0, keepsRepeats)
+            parser.skipSpace()
+            guard parser.offset == bytes.endIndex else { throw JSONError("more than one value") }
+            return value
+        } catch {
+            throw JSONError("\(error), at \(place(parser.offset))")
+        }
+    }
+
+    private mutating func value(depth: Int, _ keepsRepeats: Bool) throws(JSONError) -> JSON {
+        guard depth <= JSONParser.depthMax else { throw JSONError("nested too deep") }
+        guard valuesLeft > 0 else { throw JSONError("too many values") }
         valuesLeft -= 1
         skipSpace()
         switch peek {
-        case UInt8(ascii: "{"): return try object(depth)
-        case UInt8(ascii: "["): return try array(depth)
+        case UInt8(ascii: "{"): return try object(depth, keepsRepeats)
+        case UInt8(ascii: "["): return try array(depth, keepsRepeats)
         case UInt8(ascii: "\""): return .string(try string())
         case UInt8(ascii: "t"): return try word("true", .bool(true))
         case UInt8(ascii: "f"): return try word("false", .bool(false))
         case UInt8(ascii: "n"): return try word("null", .null)
-        case nil: throw error("the text ends too early")
+        case nil: throw JSONError("the text ends too early")
         case let byte? where byte == UInt8(ascii: "-") || JSONParser.isDigit(byte):
             return try number()
-        default: throw error("no JSON value")
+        default: throw JSONError("no JSON value")
         }
     }
 
-    private mutating func object(_ depth: Int) throws(JSONError) -> JSON {
+    private mutating func object(_ depth: Int, _ keepsRepeats: Bool) throws(JSONError) -> JSON {
         offset += 1
         var members: [JSON.Member] = []
         var laterNames: Set<[UInt8]> = []
@@ -68,47 +83,44 @@ package struct JSONParser {
         if take("}") { return .object(members) }
         repeat {
             skipSpace()
-            guard peek == UInt8(ascii: "\"") else { throw error("a member's name is missing") }
+            guard peek == UInt8(ascii: "\"") else { throw JSONError("a member's name is missing") }
             let name = try string()
             // Names are compared as bytes. For Swift, two encodings of an accented letter are
             // equal, but for JSON they differ.
             let compared = JSONParser.comparedNamesMax
-            guard
-                !members.prefix(compared).contains(where: { $0.name.utf8.elementsEqual(name.utf8) }
-                ),
-                members.count < compared || laterNames.insert(Array(name.utf8)).inserted
-            else {
-                throw error("\"\(name)\" stands there twice")
-            }
+            let isNew =
+                !members.prefix(compared).contains { $0.name.utf8.elementsEqual(name.utf8) }
+                && (members.count < compared || laterNames.insert(Array(name.utf8)).inserted)
+            guard isNew || keepsRepeats else { throw JSONError("\"\(name)\" stands there twice") }
             guard members.count < JSONParser.membersMax else {
-                throw error("an object of over \(JSONParser.membersMax) members")
+                throw JSONError("an object of over \(JSONParser.membersMax) members")
             }
             skipSpace()
-            guard take(":") else { throw error("a colon is missing") }
-            members.append(JSON.Member(name, try value(depth: depth + 1)))
+            guard take(":") else { throw JSONError("a colon is missing") }
+            members.append(JSON.Member(name, try value(depth: depth + 1, keepsRepeats)))
             skipSpace()
         } while take(",")
-        guard take("}") else { throw error("a closing brace is missing") }
+        guard take("}") else { throw JSONError("a comma or a closing brace is missing") }
         return .object(members)
     }
 
-    private mutating func array(_ depth: Int) throws(JSONError) -> JSON {
+    private mutating func array(_ depth: Int, _ keepsRepeats: Bool) throws(JSONError) -> JSON {
         offset += 1
         var items: [JSON] = []
         skipSpace()
         if take("]") { return .array(items) }
         repeat {
-            items.append(try value(depth: depth + 1))
+            items.append(try value(depth: depth + 1, keepsRepeats))
             skipSpace()
         } while take(",")
-        guard take("]") else { throw error("a closing bracket is missing") }
+        guard take("]") else { throw JSONError("a comma or a closing bracket is missing") }
         return .array(items)
     }
 
     private mutating func word(_ word: StaticString, _ value: JSON) throws(JSONError) -> JSON {
         let end = offset + word.utf8CodeUnitCount
         guard end <= bytes.endIndex, bytes[offset..<end].elementsEqual("\(word)".utf8) else {
-            throw error("no JSON value")
+            throw JSONError("no JSON value")
         }
         offset = end
         return value
@@ -129,7 +141,7 @@ package struct JSONParser {
     private mutating func digits() throws(JSONError) {
         let start = offset
         while let byte = peek, JSONParser.isDigit(byte) { offset += 1 }
-        guard offset > start else { throw error("a digit is missing") }
+        guard offset > start else { throw JSONError("a digit is missing") }
     }
 
     private mutating func string() throws(JSONError) -> String {
@@ -150,22 +162,22 @@ package struct JSONParser {
             switch byte {
             case UInt8(ascii: "\""): return try text(unescaped[...])
             case UInt8(ascii: "\\"): try escape(into: &unescaped)
-            case 0..<0x20: throw error("a control character in a string")
+            case 0..<0x20: throw JSONError("a control character in a string")
             default: unescaped.append(byte)
             }
         }
-        throw error("a string does not end")
+        throw JSONError("a string does not end")
     }
 
     private func text(_ utf8: ArraySlice<UInt8>) throws(JSONError) -> String {
         guard let text = String(validating: utf8, as: UTF8.self) else {
-            throw error("a string is not UTF-8 (use key64 and value64 for other bytes)")
+            throw JSONError("a string is not UTF-8 (use key64 and value64 for other bytes)")
         }
         return text
     }
 
     private mutating func escape(into output: inout [UInt8]) throws(JSONError) {
-        guard let byte = peek else { throw error("a string does not end") }
+        guard let byte = peek else { throw JSONError("a string does not end") }
         offset += 1
         switch byte {
         case UInt8(ascii: "\""), UInt8(ascii: "\\"), UInt8(ascii: "/"): output.append(byte)
@@ -175,7 +187,7 @@ package struct JSONParser {
         case UInt8(ascii: "r"): output.append(0x0D)
         case UInt8(ascii: "t"): output.append(0x09)
         case UInt8(ascii: "u"): output += String(try scalar()).utf8
-        default: throw error("an unknown escape")
+        default: throw JSONError("an unknown escape")
         }
     }
 
@@ -184,12 +196,14 @@ package struct JSONParser {
         let first = try fourDigits()
         var code = UInt32(first)
         if (0xD800..<0xDC00).contains(first) {
-            guard take("\\"), take("u") else { throw error("half a surrogate pair") }
+            guard take("\\"), take("u") else { throw JSONError("half a surrogate pair") }
             let second = try fourDigits()
-            guard (0xDC00..<0xE000).contains(second) else { throw error("half a surrogate pair") }
+            guard (0xDC00..<0xE000).contains(second) else {
+                throw JSONError("half a surrogate pair")
+            }
             code = 0x10000 + (UInt32(first) - 0xD800) << 10 + (UInt32(second) - 0xDC00)
         }
-        guard let scalar = Unicode.Scalar(code) else { throw error("half a surrogate pair") }
+        guard let scalar = Unicode.Scalar(code) else { throw JSONError("half a surrogate pair") }
         return Character(scalar)
     }
 
@@ -198,7 +212,7 @@ package struct JSONParser {
             bytes[offset..<offset + 4].allSatisfy({ Character(Unicode.Scalar($0)).isHexDigit }),
             let code = UInt16(
                 String(decoding: bytes[offset..<offset + 4], as: UTF8.self), radix: 16)
-        else { throw error("four hexadecimal digits are missing") }
+        else { throw JSONError("four hexadecimal digits are missing") }
         offset += 4
         return code
     }
@@ -221,9 +235,5 @@ package struct JSONParser {
         {
             offset += 1
         }
-    }
-
-    private func error(_ message: String) -> JSONError {
-        JSONError("\(message), at byte \(offset - bytes.startIndex + 1)")
     }
 }

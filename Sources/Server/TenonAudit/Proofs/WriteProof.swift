@@ -118,9 +118,9 @@ extension WriteProof {
     package init(file: Bytes) throws(Flaw) {
         let json: JSON
         do {
-            json = try JSONParser.parse(file.withoutTextMarks.array[...], valuesMax: 1_024)
+            json = try JSONFile.parse(file.array, valuesMax: 1_024)
         } catch {
-            throw Flaw("it is no JSON in UTF-8: \(error)")
+            throw Flaw("it is no JSON: \(error)")
         }
         func text(_ json: JSON?) -> String? {
             if case .string(let text)? = json { text } else { nil }

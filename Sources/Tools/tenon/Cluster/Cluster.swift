@@ -94,7 +94,7 @@ struct ClusterStart: AsyncParsableCommand {
     func run() async throws {
         try await reportingClusterErrors {
             let places = try topology.map { path throws(ClusterError) in
-                try TopologyFile.read(from: path)
+                try TopologyFile.read(from: path) { Console.note("warning: \($0)") }
             }
             let cluster = try await withInterruptCleanUp {
                 try? LocalCluster.open(directory: folder.directory).kill()

@@ -49,7 +49,7 @@ enum RecoveryFile {
     {
         let bytes = try bytes(of: path)
         if SealedBox.key(of: bytes) != .plain { return try sealedPlan(at: path, masterKey) }
-        let isText = Bytes(bytes).withoutTextMarks.array.first == UInt8(ascii: "{")
+        let isText = JSONFile.beginsWithObject(bytes)
         let record = isText ? try record(in: try parse(bytes, path), path) : bytes
         do throws(DecodingError) {
             return try RecoveryPlan(decoding: record)
@@ -82,7 +82,7 @@ enum RecoveryFile {
 
     private static func parse(_ bytes: [UInt8], _ path: String) throws(InputError) -> JSON {
         do throws(JSONError) {
-            return try JSONParser.parse(Bytes(bytes).withoutTextMarks.array[...])
+            return try JSONFile.parse(bytes)
         } catch {
             throw InputError("\(path) is no JSON: \(error)")
         }

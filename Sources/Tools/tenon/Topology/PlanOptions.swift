@@ -50,7 +50,9 @@ struct PlanOptions: ParsableArguments {
 
     /// Reads the file, and compares the policies that its nodes could keep.
     func compare() throws -> PolicyComparison {
-        let file = try TopologyFile.read(from: topology ?? "", isOnlyPlan: true)
+        let file = try TopologyFile.read(from: topology ?? "", isOnlyPlan: true) {
+            Console.note("warning: \($0)")
+        }
         let nodes = file.nodes.enumerated().map {
             Directory.Node(
                 id: NodeID(UInt32($0 + 1)), name: $1.name, address: "", locality: $1.locality,
