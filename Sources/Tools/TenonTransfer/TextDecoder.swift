@@ -14,10 +14,6 @@ internal import TenonText
         ([0x84, 0x31, 0x95, 0x33], "GB18030"),
     ]
 
-    /// The bytes that iconv gets after an invalid character. It converts far ahead of an error, so
-    /// with the whole piece, each invalid character would cost as much as the piece.
-    private static let windowBytesMin = 16
-
     private let converter: iconv_t
     /// The number of bytes to skip at an invalid character.
     private let unitBytes: Int
@@ -56,30 +52,26 @@ internal import TenonText
     /// Returns the UTF-8 of the next piece.
     func decode(_ piece: [UInt8], isLast: Bool) -> [UInt8] {
         var input = pending + piece
-        var (output, offset, window) = ([UInt8](), 0, input.count)
+        var (output, offset) = ([UInt8](), 0)
         while offset < input.count {
-            let end = min(input.count, offset + window)
-            let failure = convert(&input, from: &offset, upTo: end, to: &output)
-            if failure == EINVAL, end == input.count, !isLast { break }
-            if failure == 0 || failure == E2BIG || failure == EINVAL && end < input.count {
-                window = min(input.count, window * 2)
-            } else {
+            let failure = convert(&input, from: &offset, to: &output)
+            if failure == EINVAL, !isLast { break }
+            if failure != 0, failure != E2BIG {
                 output.append(0xFF)
                 offset = min(input.count, offset + unitBytes)
-                window = Self.windowBytesMin
             }
         }
         // Some encodings hold a letter back, because an accent could follow.
-        if isLast { _ = convert(&input, from: &offset, upTo: input.count, to: &output) }
+        if isLast { _ = convert(&input, from: &offset, to: &output) }
         pending = Array(input[offset...])
         return output
     }
 
     /// Calls iconv once, and returns its error number or 0. Without input, flushes the converter.
-    private func convert(
-        _ input: inout [UInt8], from offset: inout Int, upTo end: Int, to output: inout [UInt8]
-    ) -> Int32 {
-        var (inputLeft, roomLeft) = (end - offset, room.count)
+    private func convert(_ input: inout [UInt8], from offset: inout Int, to output: inout [UInt8])
+        -> Int32
+    {
+        var (inputLeft, roomLeft) = (input.count - offset, room.count)
         let failure = unsafe input.withUnsafeMutableBytes { source in
             unsafe room.withUnsafeMutableBytes { target -> Int32 in
                 var from = unsafe source.baseAddress?.assumingMemoryBound(to: CChar.self)
@@ -88,7 +80,8 @@ internal import TenonText
                 return unsafe iconv(converter, &from, &inputLeft, &to, &roomLeft) == -1 ? errno : 0
             }
         }
-        offset = end - inputLeft
+        offset = input.count - inputLeft
+        // Here, `dropLast` would be that of sequences, which walks the whole buffer in each call.
         output += room[..<(room.count - roomLeft)]
         return failure
     }
