@@ -34,9 +34,9 @@ struct RecoverLocal: AsyncParsableCommand {
         try await reportingRecoveryErrors {
             let cluster = try LocalCluster.open(directory: folder.directory)
             guard let confirm, !consent.dryRun else {
-                let plan = try await plan(
-                    for: cluster, try cluster.survivorReports(lost: loss.names))
-                print(json ? plan.json.text : plan.text)
+                let reports = try cluster.survivorReports(lost: loss.names)
+                let plan = try await plan(for: cluster, reports)
+                print(json ? plan.json.text : plan.text(KeyspaceNames(reports)))
                 if consent.dryRun { try requireConsent(to: plan, in: cluster) }
                 if !json { print("\nTo apply the plan, add: --confirm '\(plan.confirmation)'") }
                 return

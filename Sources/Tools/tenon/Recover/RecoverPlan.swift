@@ -30,9 +30,10 @@ struct RecoverPlan: AsyncParsableCommand {
 
     func run() async throws {
         try await reportingRecoveryErrors {
-            let plan = try await loss.plan(try reports.flatMap(RecoveryFile.reports))
+            let reports = try reports.flatMap(RecoveryFile.reports)
+            let plan = try await loss.plan(reports)
             if let out { try RecoveryFile.write(plan, to: out) }
-            print(json ? plan.json.text : plan.text)
+            print(json ? plan.json.text : plan.text(KeyspaceNames(reports)))
             if !json {
                 print(
                     "",

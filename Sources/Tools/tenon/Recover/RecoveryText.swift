@@ -39,8 +39,11 @@ extension TornTransaction {
 }
 
 extension RecoveryPlan {
-    /// The plan as text for the operator.
-    var text: String {
+    /// The plan as text for the operator, from its record alone.
+    var text: String { text(KeyspaceNames([])) }
+
+    /// Returns the plan as text, with the keyspace of each tablet.
+    func text(_ keyspaces: KeyspaceNames) -> String {
         let names = { (nodes: [Node]) in nodes.map(\.name).joined(separator: ", ") }
         let numbers = { (tablets: [TabletID]) in tablets.map { "\($0)" }.joined(separator: ", ") }
         var lines = [
@@ -52,7 +55,7 @@ extension RecoveryPlan {
                 "MISSING: \(names(missing)): neither lost nor reported. Writes that only they have "
                     + "are lost, and they cannot take part until the plan is applied to them.")
         }
-        lines += ["", table, ""] + problems
+        lines += ["", table(keyspaces), ""] + problems
         let outdated = tablets.filter(\.isOutdated).map(\.tablet)
         if !outdated.isEmpty {
             lines.append(
@@ -61,8 +64,11 @@ extension RecoveryPlan {
                     + "inspect its folder, and plan again.")
         }
         if !abandoned.isEmpty {
+            let losing = Set(abandoned.compactMap { keyspaces[$0] }).sorted()
             lines.append(
-                "GIVEN UP, because no copy is left: tablet \(numbers(abandoned)). After the "
+                "GIVEN UP, because no copy is left: tablet \(numbers(abandoned))"
+                    + (losing.isEmpty ? "" : " of \(losing.joined(separator: ", "))")
+                    + ". After the "
                     + "recovery, `tenon tablet abandon` makes the keys usable again.")
         }
         if !newTablets.isEmpty {
@@ -136,16 +142,19 @@ extension RecoveryPlan {
             }
     }
 
-    private var table: String {
-        let header = [
-            "tablet", "continues from", "last entry", "voters", "may be lost from", "until",
-        ]
+    private func table(_ keyspaces: KeyspaceNames) -> String {
+        // The column is last, so that the other columns keep their places.
+        let isNamed = tablets.contains { keyspaces[$0.tablet] != nil }
+        let header =
+            [
+                "tablet", "continues from", "last entry", "voters", "may be lost from", "until",
+            ] + (isNamed ? ["keyspace"] : [])
         let rows = tablets.map { tablet in
             [
                 "\(tablet.tablet)", name(of: tablet.chosen.node),
                 "\(tablet.lastIndex) of term \(tablet.lastTerm)",
                 tablet.voters.map { name(of: $0) }.joined(separator: ","),
-            ] + window(of: tablet)
+            ] + window(of: tablet) + (isNamed ? [keyspaces[tablet.tablet] ?? "?"] : [])
         }
         return TextTable(header: header, rows: rows).description
     }
