@@ -4,7 +4,7 @@ import re
 
 from browser import LOOKS, SCREENS, Browser
 from cluster import ROOT, ClusterTest
-from commands import eventually
+from commands import Failure, eventually
 
 
 class ConsoleTest(ClusterTest):
@@ -42,6 +42,7 @@ class ThreeNodes(ConsoleTest):
         self.addCleanup(self.cluster.heal)
         self.cluster.cut_off("n1")
         self.browser.expect("n1 is not ready: the node has reached no majority")
+        self.browser.expect("Next: start n2, n3, or repair the network")
         self.browser.show("network")
         self.browser.expect("do not hear n1")
         self.assertEqual(self.browser.violations(), [])
@@ -63,6 +64,10 @@ class ThreeNodes(ConsoleTest):
         self.browser.open(self.link(), "up")
         self.browser.show("tablets")
         self.assertNotIn(key, self.browser.text)
+
+    def test_a_verification_counts_as_a_comparison(self) -> None:
+        eventually(lambda: self.cluster.tenon("verify") or True, despite=(Failure,), pause=0.5)
+        self.browser.open(self.link(), "replicas equal")
 
     def test_a_link_leads_to_its_runbook(self):
         self.browser.open(self.cluster.origins["n1"] + "/console/runbooks#a-disk-is-slow", "A disk is slow")

@@ -10,13 +10,17 @@ import Testing
         .deletingLastPathComponent().deletingLastPathComponent()
 
     /// Returns the lines of a node that has a series of each metric.
-    private func page(tablets: UInt64 = 1, keyspace name: String = "k", hasCities: Bool = true)
+    private func page(
+        tablets: UInt64 = 1, keyspace name: String = "k", hasCities: Bool = true,
+        down: [UInt32] = []
+    )
         -> [Substring]
     {
         var directory = Sample.directory(tablets: tablets)
         for place in directory.nodes.indices where !hasCities {
             directory.nodes[place].locality = "city=sh,dc=\(place)"
         }
+        directory.tablets[0].lower = ""
         directory.drills = [
             DrillRecord(name: "d", level: .city, hasPassed: true, gap: .zero, lost: 0)
         ]
@@ -35,7 +39,8 @@ import Testing
         server.certificates = [("node", Sample.time)]
         let reading = NodeReading(
             summary: summary, replicas: replicas, metrics: metrics, directory: directory)
-        let page = MetricsPage(reading, TopologyCheck(directory, down: []), server, events: [:])
+        let check = TopologyCheck(directory, down: Set(down.map { NodeID($0) }))
+        let page = MetricsPage(reading, check, server, events: [:])
         return String(decoding: page.bytes, as: UTF8.self).split(separator: "\n")
     }
 
@@ -57,6 +62,12 @@ import Testing
     @Test func `the drill of a city raises no alert in a single city`() {
         let series = page(hasCities: false).filter { $0.hasPrefix("tenon_drill_") }
         #expect(series == [#"tenon_drill_passed_timestamp_seconds{drill="(none)",level="dc"} 0"#])
+    }
+
+    @Test(arguments: [0, 1]) func `the metrics have the findings of the status`(stops: Int) {
+        let lines = page(down: stops == 1 ? [2, 3, 4] : [2])
+        #expect(lines.contains(#"tenon_keyspace_stopped{keyspace="k"} \#(stops)"#))
+        #expect(lines.contains(#"tenon_findings{kind="noMajority",severity="stopped"} \#(stops)"#))
     }
 
     @Test func `a name cannot end its label`() {

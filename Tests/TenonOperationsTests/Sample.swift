@@ -38,6 +38,7 @@ enum Sample {
         var status = NodeStatus(
             node: node.id, name: node.name, cluster: .none, boot: BootNumber(1), epoch: .first,
             state: "serving")
+        status.clock.state = "agreed"
         status.tablets = directory.tablets.map {
             var replica = NodeStatus.Tablet(
                 tablet: $0.id, role: node.id == NodeID(1) ? "leader" : "follower")

@@ -71,6 +71,128 @@ tests:
       - {series: 'tenon_spare_failures{job="tenon",instance="n2",keyspace="accounts",level="node"}', values: '1x5'}
     alert_rule_test: [{alertname: TenonNoSpareFailure, eval_time: 3m, exp_alerts: []}]
 
+  - name: TenonKeyspaceStopped fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_keyspace_stopped{job="tenon",instance="n1",keyspace="accounts"}', values: '0 1x20'}
+    alert_rule_test:
+      - alertname: TenonKeyspaceStopped
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon, keyspace: accounts}
+            exp_annotations: {summary: 'accounts takes no writes: `tenon status` names the next step', runbook_url: 'Runbooks.md#a-keyspace-is-stopped'}
+  - name: TenonKeyspaceStopped is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_keyspace_stopped{job="tenon",instance="n1",keyspace="accounts"}', values: '1x20'}
+      - {series: 'tenon_keyspace_stopped{job="tenon",instance="n2",keyspace="accounts"}', values: '0x20'}
+    alert_rule_test: [{alertname: TenonKeyspaceStopped, eval_time: 20m, exp_alerts: []}]
+
+  - name: TenonDiskFull fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_disk_short{job="tenon",instance="n1"}', values: '0 1x70'}
+    alert_rule_test:
+      - alertname: TenonDiskFull
+        eval_time: 70m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon, instance: n1}
+            exp_annotations: {summary: 'The disk of n1 is full', runbook_url: 'Runbooks.md#a-disk-fills-up'}
+  - name: TenonDiskFull is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_disk_short{job="tenon",instance="n1"}', values: '1x10 0x10'}
+    alert_rule_test: [{alertname: TenonDiskFull, eval_time: 20m, exp_alerts: []}]
+
+  - name: TenonDiskStalled fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="diskStalled"}', values: '0 1x20'}
+    alert_rule_test:
+      - alertname: TenonDiskStalled
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: page, job: tenon}
+            exp_annotations: {summary: 'The disk of a node hangs', runbook_url: 'Runbooks.md#a-node-is-sick'}
+  - name: TenonDiskStalled is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="diskStalled"}', values: '1x10 0x10'}
+    alert_rule_test: [{alertname: TenonDiskStalled, eval_time: 20m, exp_alerts: []}]
+
+  - name: TenonNodeSlow fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="nodeSlow"}', values: '0 1x20'}
+    alert_rule_test:
+      - alertname: TenonNodeSlow
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon}
+            exp_annotations: {summary: 'A node is much slower than its peers', runbook_url: 'Runbooks.md#a-node-is-sick'}
+  - name: TenonNodeSlow is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="nodeSlow"}', values: '1x10 0x10'}
+    alert_rule_test: [{alertname: TenonNodeSlow, eval_time: 20m, exp_alerts: []}]
+
+  - name: TenonTooFewCopies fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="tooFewCopies"}', values: '0 1x20'}
+    alert_rule_test:
+      - alertname: TenonTooFewCopies
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon}
+            exp_annotations: {summary: 'A keyspace has too few copies', runbook_url: 'Runbooks.md#a-keyspace-has-no-spare'}
+  - name: TenonTooFewCopies is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="tooFewCopies"}', values: '1x20'}
+      - {series: 'tenon_findings{job="tenon",instance="n2",kind="tooFewCopies"}', values: '0x20'}
+    alert_rule_test: [{alertname: TenonTooFewCopies, eval_time: 20m, exp_alerts: []}]
+
+  - name: TenonMoveBlocked fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="moveBlocked"}', values: '0 1x20'}
+    alert_rule_test:
+      - alertname: TenonMoveBlocked
+        eval_time: 20m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon}
+            exp_annotations: {summary: 'A move of replicas does not end', runbook_url: 'Runbooks.md#a-move-does-not-end'}
+  - name: TenonMoveBlocked is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="moveBlocked"}', values: '1x20'}
+      - {series: 'tenon_findings{job="tenon",instance="n2",kind="moveBlocked"}', values: '0x20'}
+    alert_rule_test: [{alertname: TenonMoveBlocked, eval_time: 20m, exp_alerts: []}]
+
+  - name: TenonRestoreUnfinished fires
+    external_labels: {tenon_runbooks: Runbooks.md}
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="restoring"}', values: '0 1x800'}
+    alert_rule_test:
+      - alertname: TenonRestoreUnfinished
+        eval_time: 722m
+        exp_alerts:
+          - exp_labels: {severity: ticket, job: tenon}
+            exp_annotations: {summary: 'A keyspace has been closed for a restore for 12 hours', runbook_url: 'Runbooks.md#a-restore-is-unfinished'}
+  - name: TenonRestoreUnfinished is quiet
+    interval: 1m
+    input_series:
+      - {series: 'tenon_findings{job="tenon",instance="n1",kind="restoring"}', values: '1x20'}
+    alert_rule_test: [{alertname: TenonRestoreUnfinished, eval_time: 20m, exp_alerts: []}]
+
   - name: TenonDataDamaged fires
     external_labels: {tenon_runbooks: Runbooks.md}
     interval: 1m

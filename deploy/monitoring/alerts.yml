@@ -30,8 +30,16 @@ groups:
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-tablet-has-no-leader'
 
       # A node that is cut off counts all others as lost, so the best view of all nodes counts.
+      - alert: TenonKeyspaceStopped
+        expr: min by (job, keyspace) (tenon_keyspace_stopped) == 1
+        for: 30s
+        labels: {severity: page}
+        annotations:
+          summary: '{{ $labels.keyspace }} takes no writes: `tenon status` names the next step'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-keyspace-is-stopped'
+
       - alert: TenonNoSpareFailure
-        expr: max by (job, keyspace) (tenon_spare_failures{level="node"}) < 1
+        expr: max by (job, keyspace) (tenon_spare_failures{level="node"}) == 0
         for: 1m
         labels: {severity: page}
         annotations:
@@ -47,6 +55,22 @@ groups:
         annotations:
           summary: '{{ $labels.instance }} has found damaged or unequal data'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#data-is-damaged'
+
+      - alert: TenonDiskFull
+        expr: tenon_disk_short == 1
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: 'The disk of {{ $labels.instance }} is full'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-disk-fills-up'
+
+      - alert: TenonDiskStalled
+        expr: max by (job) (tenon_findings{kind="diskStalled"}) > 0
+        for: 1m
+        labels: {severity: page}
+        annotations:
+          summary: 'The disk of a node hangs'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-node-is-sick'
 
       - alert: TenonDiskFullWithinHours
         expr: predict_linear(tenon_disk_free_bytes[1h], 4 * 3600) <= 0
@@ -71,6 +95,38 @@ groups:
         annotations:
           summary: '{{ $labels.keyspace }} would not survive a loss that its policy names'
           runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-keyspace-has-no-spare'
+
+      - alert: TenonNodeSlow
+        expr: max by (job) (tenon_findings{kind="nodeSlow"}) > 0
+        for: 5m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A node is much slower than its peers'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-node-is-sick'
+
+      - alert: TenonTooFewCopies
+        expr: min by (job) (tenon_findings{kind="tooFewCopies"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A keyspace has too few copies'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-keyspace-has-no-spare'
+
+      - alert: TenonMoveBlocked
+        expr: min by (job) (tenon_findings{kind="moveBlocked"}) > 0
+        for: 15m
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A move of replicas does not end'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-move-does-not-end'
+
+      - alert: TenonRestoreUnfinished
+        expr: min by (job) (tenon_findings{kind="restoring"}) > 0
+        for: 12h
+        labels: {severity: ticket}
+        annotations:
+          summary: 'A keyspace has been closed for a restore for 12 hours'
+          runbook_url: '{{ $externalLabels.tenon_runbooks }}#a-restore-is-unfinished'
 
       # Set your own budget here. A commit between cities takes at least their round trip.
       - alert: TenonSlowPuts

@@ -32,5 +32,6 @@
 //
 // - `Observation/NodeObserver.swift`: the state that a node keeps for its observers.
 // - `Metrics/MetricsPage.swift`: all metrics with their meanings.
+// - `Findings/Finding.swift`: the problems that the status, the console and the alerts share.
 // - `Survival/TopologyCheck.swift`: the losses that each keyspace survives.
 // - `Overview/ClusterSurvey.swift`: the state of the whole cluster, as one node sees it.

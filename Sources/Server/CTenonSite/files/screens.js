@@ -41,10 +41,16 @@ function spareText(spare) {
   return new Intl.ListFormat('en', { type: 'disjunction' }).format(parts);
 }
 
-function healthOf(keyspace) {
-  if (keyspace.spare.node < 0) return ['bad', 'Not serving'];
-  if (keyspace.leaderless) return ['warn', `${plural(keyspace.leaderless, 'tablet')} without a leader`];
-  return keyspace.risks.length ? ['warn', 'At risk'] : ['good', `Survives a ${levels[keyspace.goal][0]}`];
+// Returns a finding with its next steps. The cluster marks commands with backticks.
+function finding({ severity, text, next, runbook: id }) {
+  const marked = words => words.split('`').map((part, place) => place % 2 ? h('code', part) : part);
+  return h('li', sign(severity === 'stopped' ? 'bad' : 'warn'),
+    h('div', h('p', marked(text), ' · ', runbook(id)), next.map(step => h('p.note', 'Next: ', marked(step.text)))));
+}
+
+function healthOf(keyspace, data) {
+  if (data.stopped.includes(keyspace.name)) return ['bad', 'Stopped'];
+  return data.atRisk.includes(keyspace.name) ? ['warn', 'At risk'] : ['good', `Survives a ${levels[keyspace.goal][0]}`];
 }
 
 // Overview
@@ -58,46 +64,55 @@ function backups(data) {
   });
 }
 
-// Returns the result of the scheduled comparison of replicas. The bounds are those of the alerts.
-function comparison({ comparison: record, timeMs }) {
+// Returns the result of the scheduled comparison of replicas, or of a later `tenon verify`.
+// The bounds are those of the alerts.
+function comparison({ comparison: record, verification, timeMs }) {
   const { last, running, dueAtMs } = record ?? {};
   const alarm = (tone, text) => badge(tone, runbook('replicas-differ-or-are-not-compared', text));
   const differing = Math.max(last?.differing ?? 0, running?.differing ?? 0);
   if (differing) return alarm('bad', `replicas differed in ${plural(differing, 'tablet')}`);
-  if (last?.incomplete) return alarm('warn', `${plural(last.incomplete, 'tablet')} not compared`);
+  const verified = verification?.timeMs > (last?.timeMs ?? 0) ? verification : null;
+  if (verified?.failed) return alarm('warn', `${plural(verified.failed, 'tablet')} not verified`);
+  if (last?.incomplete && !verified) return alarm('warn', `${plural(last.incomplete, 'tablet')} not compared`);
   if (dueAtMs && timeMs - dueAtMs > 86400e3) return alarm('warn', 'comparison of replicas overdue');
-  const result = last ? `replicas equal ${span(Math.max(0, timeMs - last.timeMs))} ago` : 'replicas not compared yet';
+  const newest = verified ?? last;
+  const result = newest ? `replicas equal ${span(Math.max(0, timeMs - newest.timeMs))} ago` : 'replicas not compared yet';
   return result + (running ? ', a comparison runs' : record && !dueAtMs ? ', comparison turned off' : '');
 }
 
 function verdict(data) {
   const silent = data.nodes.filter(node => !node.reachable);
   const lostCities = citiesOf(data).filter(city => city.name && city.nodes.every(node => !node.reachable));
-  const stopped = data.keyspaces.filter(keyspace => keyspace.spare.node < 0);
-  const risky = data.keyspaces.filter(keyspace => keyspace.risks.length && !keyspace.system);
-  const leaderless = sum(data.keyspaces.map(keyspace => keyspace.leaderless));
+  const { stopped, atRisk } = data;
+  const some = all => list(all.length > 4 ? [...all.slice(0, 3), `${count(all.length - 3)} more`] : all);
   const lost = [...names(lostCities), ...names(silent.filter(node => !names(lostCities).includes(node.city)))];
   const loss = lost.length ? `${list(lost)} ${lost.length > 1 ? 'do' : 'does'} not answer. ` : '';
-  const service = stopped.length ? `${plural(stopped.length, 'keyspace')} cannot serve.`
-    : leaderless ? `${plural(leaderless, 'tablet')} ${leaderless > 1 ? 'have' : 'has'} no leader.` : 'All data is served.';
-  const tone = stopped.length ? 'bad' : lost.length || leaderless || risky.length ? 'warn' : 'good';
+  const service = stopped.length ? `${some(stopped)} ${stopped.length > 1 ? 'take' : 'takes'} no writes.` : 'All data is served.';
+  const tone = stopped.length ? 'bad' : lost.length || atRisk.length ? 'warn' : 'good';
   const facts = [
     `${data.nodes.length - silent.length} of ${plural(data.nodes.length, 'node')} up`, plural(data.tabletCount, 'tablet'),
-    risky.length ? `at risk: ${list(names(risky).slice(0, 4))}` : 'no keyspace at risk', `security: ${data.security}`,
+    atRisk.length ? `at risk: ${some(atRisk)}` : 'no keyspace at risk', `security: ${data.security}`,
     `at rest: ${data.atRest}`];
-  const help = stopped.length ? 'a-tablet-has-no-leader' : lost.length ? 'a-node-is-down' : risky.length ? 'a-keyspace-has-no-spare' : null;
   return h('.verdict', sign(tone), h('.title', h('h1', loss + service),
-    h('p.note', facts.join(' · '), backups(data), ' · ', comparison(data), help && [' · ', runbook(help)])));
+    h('p.note', facts.join(' · '), backups(data), ' · ', comparison(data))));
 }
 
-function tiles({ history }) {
+function findings(data) {
+  const shown = data.findings.filter(({ severity }) => severity !== 'warning');
+  const hidden = data.findingCount - data.findings.length;
+  return shown.length > 0 && card('Findings', hidden > 0 ? `tenon status --json lists ${count(hidden)} more.` : '',
+    h('ul.remarks.findings', shown.map(finding)));
+}
+
+function tiles({ history, stopped }) {
   const tile = (label, values, format, kind, value = values.at(-1)) => h('.card.tile',
     h('h2', label), h('p.figure', values.length ? format(value) : '–'), sparkline(history.timeMs, values, kind));
-  const failures = history.refusals;
+  // Clients repeat most refused attempts without an error, so only a stop makes them an alarm.
+  const attempts = history.refusals;
   return h('.tiles',
     tile('Writes per second', history.writes, count, 'first'), tile('Reads per second', history.reads, count, 'second'),
     tile('Write latency, p99', history.writeP99Micros, value => value ? micros(value) : '–', 'first'),
-    tile('Refusals, last minute', failures, count, 'third', sum(failures.slice(-60))));
+    tile('Refused attempts, last minute', attempts, count, stopped.length ? 'third' : 'neutral', sum(attempts.slice(-60))));
 }
 
 // Returns the median round trip between two cities; null if no node of one hears a node of the other.
@@ -154,10 +169,9 @@ function nodeTable(data) {
   const onDisk = ({ logBytes, storeBytes }) =>
     h('span', { title: `${bytes(logBytes)} of log files, ${bytes(storeBytes)} of tables` }, bytes(logBytes + storeBytes));
   const used = node => node.diskSizeBytes ? 1 - node.diskFreeBytes / node.diskSizeBytes : 0;
-  const warnings = [...data.repair.remarks, ...new Set(data.nodes.flatMap(node => !node.reachable ? [] : [
-    ...node.warnings, ...node.unreadyReasons.map(reason => `${node.name} is not ready: ${reason}`),
-    ...node.clock === 'agreed' ? [] : [`${node.name}: clock ${node.clock}`],
-    ...node.faultInjection ? ['fault injection is enabled, which is only for tests'] : []]))];
+  const warnings = data.findings.filter(({ severity }) => severity === 'warning');
+  const remarks = [...data.repair.remarks, ...data.nodes.filter(node => node.reachable)
+    .flatMap(node => node.unreadyReasons.map(reason => `${node.name} is not ready: ${reason}`))];
   return card('Nodes', '“On disk” counts log files and tables. A silent node shows its last known figures.', table('Nodes', [
     ['Node', node => node.name], ['State', node => badge(...stateOf(node, data))], ['Address', node => h('code', node.addresses.join(' '))],
     ['Replicas', known(node => count(node.replicas)), 'number'], ['On disk', known(onDisk), 'number'],
@@ -165,13 +179,13 @@ function nodeTable(data) {
     ['Reserve', known(node => bytes(node.diskReserveBytes)), 'number'], ['Memory', known(node => bytes(node.memoryBytes)), 'number'],
     ['Processor', known(node => `${Math.round(node.cpuMicros / 1e4)} %`), 'number'],
     ['Up for', known(node => span(node.uptimeMs)), 'number'], ['Release', known(node => node.release)]], data.nodes),
-  warnings.length > 0 && h('ul.remarks', warnings.map(text => h('li', sign('warn'), text))));
+  warnings.length + remarks.length > 0 && h('ul.remarks', warnings.map(finding), remarks.map(text => h('li', sign('warn'), text))));
 }
 
 function overview(data) {
   const { history } = data;
   const lines = (writes, reads) => [{ name: 'Writes', values: writes, kind: 'first' }, { name: 'Reads', values: reads, kind: 'second' }];
-  return [verdict(data), tiles(data), places(data),
+  return [verdict(data), findings(data), tiles(data), places(data),
     h('.pair', chart('Operations per second', history.timeMs, lines(history.writes, history.reads), count),
       chart('Latency, p99', history.timeMs, lines(history.writeP99Micros, history.readP99Micros), micros)),
     nodeTable(data)];
@@ -195,10 +209,10 @@ function lossChoice(data, state) {
       h('.choices', { role: 'group', 'aria-label': label }, h('span.note', label), h('div', all.map(choice)))));
 }
 
-function outcomeOf(keyspace, state) {
+function outcomeOf(keyspace, data, state) {
   if (!state.lost.length) {
     const spare = spareText(keyspace.spare);
-    if (keyspace.spare.node < 0) return ['bad', 'Does not serve now.', 'Too few voters answer.'];
+    if (data.stopped.includes(keyspace.name)) return ['bad', 'Takes no writes now.', 'The overview names the cause and the next step.'];
     return spare ? ['plain', 'Serves now.', `It survives the further loss of ${spare}.`]
       : ['warn', 'Serves now.', 'The next loss can stop it.'];
   }
@@ -235,7 +249,7 @@ function spaceFacts({ liveBytes, reclaimableBytes, retainedBytes, tombstones, he
 
 function keyspaces(data, state) {
   const box = keyspace => {
-    const [tone, head, rest] = outcomeOf(keyspace, state);
+    const [tone, head, rest] = outcomeOf(keyspace, data, state);
     const { commit } = keyspace;
     const facts = [plural(keyspace.tablets, 'tablet'), plural(keyspace.voters, 'voter'), `${bytes(keyspace.bytes)} in tables`,
       `${count(keyspace.requestsPerSecond)} requests/s`,
@@ -244,7 +258,7 @@ function keyspaces(data, state) {
       keyspace.quota.weight > 1 && `weight ${keyspace.quota.weight}`,
       commit && `a commit on ${commit.leader} waits for ${commit.node}, ${micros(commit.roundTripMicros)}`];
     return h('section.card.keyspace',
-      h('.card-head', h('h2', keyspace.name), badge(...healthOf(keyspace)),
+      h('.card-head', h('h2', keyspace.name), badge(...healthOf(keyspace, data)),
         keyspace.holds.map(name => h('span.tag.hold', `Legal hold: ${name}`))),
       h('p.note', facts.filter(Boolean).join(' · ')),
       h('p.note', spaceFacts(keyspace.space)), placement(keyspace, data, state),

@@ -5,7 +5,7 @@ import TenonWire
 /// The metrics about replicas, other nodes, survival and upkeep.
 extension MetricsPage {
     /// Groups `parts` by the label of their keyspace.
-    private func byLabel<Part>(_ parts: [Part], _ keyspace: (Part) -> KeyspaceID)
+    func byLabel<Part>(_ parts: [Part], _ keyspace: (Part) -> KeyspaceID)
         -> [(name: String, parts: [Part])]
     {
         let named = Set(metrics.keyspaces.compactMap(\.id))

@@ -32,6 +32,7 @@ struct MetricsPage {
         addTransactions()
         addPeers()
         addSurvival()
+        addFindings()
         addRepair()
         addDamage()
         addComparison()

@@ -5,9 +5,10 @@ package import TenonWire
 
 /// The data of the console. Its size does not depend on the number of tablets.
 struct Overview: Sendable {
-    /// The largest numbers of keyspaces and events.
+    /// The largest numbers of keyspaces, events and findings.
     static let keyspacesMax = 200
     private static let eventsMax = 200
+    private static let findingsMax = 50
 
     fileprivate let members: [JSON.Member]
     fileprivate let tablets: [TabletRow]
@@ -18,6 +19,8 @@ struct Overview: Sendable {
         let keyspaces = survey.check.keyspaces
         let ordered = keyspaces.filter { !$0.id.isSystem } + keyspaces.filter(\.id.isSystem)
         let encryption = EncryptionReport(survey.directory.encryption, survey.status.nodes)
+        let verdict = survey.status.verdict()
+        let findings = verdict?.findings ?? []
         tablets = TabletRow.mostNotable(of: rows)
         members = [
             .init("timeMs", .integer(survey.time.milliseconds)),
@@ -27,6 +30,10 @@ struct Overview: Sendable {
             .init("security", .string(survey.own.security)),
             .init("atRest", .string(encryption.summary)),
             .init("mode", .string(ClusterMode(survey.check).rawValue)),
+            .init("findings", .array(findings.prefix(Self.findingsMax).map(\.json))),
+            .init("findingCount", .integer(findings.count)),
+            .init("stopped", .strings(verdict?.keyspaces(.stopped) ?? [])),
+            .init("atRisk", .strings(verdict?.keyspaces(.atRisk) ?? [])),
             .init("repair", RepairReport(survey.directory).json),
             .init("tabletCount", .integer(rows.count)),
             .init("keyspaceCount", .integer(keyspaces.count)),
@@ -44,6 +51,7 @@ struct Overview: Sendable {
             ),
             .init("backups", .array(survey.directory.backups.map { $0.json(at: survey.time) })),
             .init("comparison", survey.directory.comparison?.json ?? .null),
+            .init("verification", survey.directory.verification?.json ?? .null),
             .init("events", .array(Self.events(of: survey))),
             .init("history", survey.history.json),
         ]
@@ -147,6 +155,12 @@ extension HistoryPoint {
             default: self[series] += other[series]
             }
         }
+    }
+}
+
+extension VerificationRecord {
+    fileprivate var json: JSON {
+        ["failed": .integer(failed), "timeMs": .integer(ranAt.milliseconds)]
     }
 }
 

@@ -6,7 +6,10 @@ extension StatusReport {
     /// The report as JSON, for scripts.
     package var json: JSON {
         let security = nodes.lazy.compactMap { $0.status?.security }.first ?? "unknown"
+        let verdict = verdict()
         return [
+            "verdict": verdict.map { .string($0.name) } ?? .null,
+            "findings": .array(verdict?.findings.map(\.json) ?? []),
             "security": .string(security), "mode": mode.map { .string($0.rawValue) } ?? .null,
             "cluster": nodes.lazy.compactMap { $0.status?.cluster }.first
                 .map { .string($0.description) } ?? .null,

@@ -3,21 +3,23 @@ import TenonText
 import TenonWire
 
 extension StatusReport {
-    /// The report as text: the nodes, their problems, their space, and the replicas.
+    /// The report as text: the verdict, the nodes, their problems, their space, and the replicas.
     package var table: String {
         let security = nodes.lazy.compactMap { $0.status?.security }.first ?? "unknown"
-        let problems = nodes.filter { $0.status == nil }.map {
-            "\($0.node.name): \($0.problem)"
-                + (lost.contains($0.node.id) ? "" : "; the other nodes reach it")
+        let verdict = verdict()
+        var (general, ofNodes) = ([Finding](), [Finding]())
+        for finding in verdict?.findings ?? [] where finding.kind.severity == .warning {
+            switch finding.kind {
+            case .node, .faultInjection: general.append(finding)
+            default: ofNodes.append(finding)
+            }
         }
         let holders = nodes.flatMap { $0.status?.tablets ?? [] }.holderLines
         let parts: [[String]] =
             [
-                ["security: \(security)"], encryptionLine, modeLine, warnings, faultInjection,
-                repair?.remarks ?? [],
-                comparisonLine, ["", nodeTable],
-                problems,
-                linkProblems, clockProblems, ["", spaceTable], holders, ["", tabletTable],
+                ["security: \(security)"], verdict?.lines ?? [], encryptionLine, modeLine,
+                general.lines, repair?.remarks ?? [], comparisonLine, ["", nodeTable],
+                ofNodes.lines, ["", spaceTable], holders, ["", tabletTable],
             ]
         return parts.joined().joined(separator: "\n")
     }
@@ -33,42 +35,9 @@ extension StatusReport {
         mode.flatMap { $0 == .normal ? nil : ["mode: \($0.rawValue)"] } ?? []
     }
 
-    /// The warnings of all nodes, each once.
-    private var warnings: [String] { Set(nodes.flatMap { $0.status?.warnings ?? [] }).sorted() }
-
-    /// A warning that names the nodes with fault injection, which is only for tests.
-    private var faultInjection: [String] {
-        let open = nodes.compactMap { node -> String? in
-            guard let count = node.status?.counters.faultInjection, count > 0 else { return nil }
-            return "\(node.node.name) (\(count - 1) in force)"
-        }
-        return open.isEmpty ? [] : ["fault injection: on at " + open.joined(separator: ", ")]
-    }
-
-    /// The missing links between nodes that both answer, with the reasons.
-    private var linkProblems: [String] {
-        nodes.flatMap { node -> [String] in
-            (node.status?.peers ?? []).compactMap { peer in
-                let other = nodes.first { $0.node.id == peer.node }
-                guard !peer.isConnected, other?.status != nil else { return nil }
-                return "\(node.node.name) has no link to \(other?.node.name ?? "\(peer.node)"): "
-                    + peer.problem
-            }
-        }
-    }
-
-    /// The nodes whose clock is wrong, and the nodes whose agreed clock is unknown or stopped
-    /// (Rule S2).
-    private var clockProblems: [String] {
-        nodes.compactMap { node in
-            guard let clock = node.status?.clock, clock.state != "agreed" else { return nil }
-            return "\(node.node.name): clock \(clock.state)"
-        }
-    }
-
     private var nodeTable: String {
         var rows = [
-            ["node", "address", "state", "boot", "disk free", "log", "tablets", "longest turn"]
+            ["node", "address", "state", "boot", "disk free", "log", "flushed", "longest turn"]
         ]
         for node in nodes {
             guard let status = node.status else {

@@ -33,10 +33,11 @@ package struct StatusReport: Sendable {
     /// The highest applied index of each tablet. The lag of a replica is the distance to this
     /// index.
     private let appliedMax: [TabletID: UInt64]
+    private let directory: Directory?
 
     /// Requests the status of every node in the directory, all at the same time.
     package init(asking client: TenonClient) async throws(TenonError) {
-        let directory = try await client.describe()
+        var directory = try await client.describe()
         let answers = await client.askEach(directory.nodes) { node throws(TenonError) in
             try await client.status(of: node.id)
         }
@@ -47,11 +48,20 @@ package struct StatusReport: Sendable {
             case .failure(let error): Node(node: node, status: nil, problem: error.message)
             }
         }
+        // A principal without rights to data sees the keyspaces only in the layout.
+        if directory.isClipped,
+            let source = nodes.compactMap(\.status).filter({ $0.programLogic >= .combining })
+                .min(by: { $0.unreadyReasons.count < $1.unreadyReasons.count }),
+            let layout = try? await client.layout(of: source.node)
+        {
+            (directory.keyspaces, directory.tablets) = (layout.keyspaces, layout.tablets)
+            directory.isClipped = false
+        }
         self.init(nodes, in: directory)
     }
 
     package init(_ nodes: [Node], in directory: Directory? = nil) {
-        self.nodes = nodes
+        (self.nodes, self.directory) = (nodes, directory)
         encryption = EncryptionReport(directory?.encryption, nodes)
         let down = nodes.lost
         lost = down
@@ -63,6 +73,11 @@ package struct StatusReport: Sendable {
             appliedMax[tablet.tablet] = max(appliedMax[tablet.tablet] ?? 0, tablet.applied)
         }
         self.appliedMax = appliedMax
+    }
+
+    /// Returns the findings; nil without a directory. - Complexity: O(tablets + replicas).
+    package func verdict() -> Verdict? {
+        directory.map { Verdict($0, TopologyCheck($0, as: self), nodes) }
     }
 
     func lag(_ tablet: NodeStatus.Tablet) -> UInt64 {

@@ -2,16 +2,20 @@ package import TenonCore
 package import TenonWire
 
 /// Voters that the directory lists, but that cannot acknowledge a write now: their replica is
-/// absent, damaged or far behind, or their disk is full (Rule R3).
+/// absent, damaged or far behind, or their disk is full or stalled (Rule R3).
 ///
 /// Commands that compute which losses a tablet survives count these voters as lost.
 package struct MissingReplicas: Sendable {
+    enum Cause: Sendable { case absent, damaged, lagging, full, stalled }
+
     package struct Voter: Hashable, Sendable {
         package let node: NodeID
+        let cause: Cause
         /// The end of a sentence that begins with the node's name, such as `has no replica yet`.
         package let reason: String
+
         /// Whether the replica still votes, so that its tablet needs no recovery.
-        var votes = false
+        var votes: Bool { cause == .full || cause == .lagging }
     }
 
     /// The age of a missing write from which a replica lags. Nodes answer at different moments, so
@@ -26,7 +30,7 @@ package struct MissingReplicas: Sendable {
     package init() {}
 
     /// - Parameter statuses: The statuses of the nodes that answered. Of other nodes, only the full
-    ///   disks in the directory count.
+    ///   and stalled disks in the directory count.
     package init(_ directory: Directory, _ statuses: [NodeStatus]) {
         let newest = Dictionary(statuses.flatMap(\.tablets).map { ($0.tablet, $0) }) {
             $0.applied >= $1.applied ? $0 : $1
@@ -36,7 +40,10 @@ package struct MissingReplicas: Sendable {
             let isFull =
                 status?.counters.diskShort == 1
                 || directory.repair.troubles(of: node.id).contains(.full)
-            guard status != nil || isFull else { continue }
+            let isStalled =
+                status?.hasStalledDisk == true
+                || directory.repair.troubles(of: node.id).contains(.stalled)
+            guard status != nil || isFull || isStalled else { continue }
             let replicas = Dictionary((status?.tablets ?? []).map { ($0.tablet, $0) }) { one, _ in
                 one
             }
@@ -47,7 +54,10 @@ package struct MissingReplicas: Sendable {
                 }
                 // The directory and witnesses may use the disk's reserve (Rule L6).
                 if isFull, tablet.id != .directory, !node.isWitness, voter?.votes != false {
-                    voter = Voter(node: node.id, reason: "has a full disk", votes: true)
+                    voter = Voter(node: node.id, cause: .full, reason: "has a full disk")
+                }
+                if isStalled {
+                    voter = Voter(node: node.id, cause: .stalled, reason: "has a stalled disk")
                 }
                 if let voter { byTablet[tablet.id, default: []].append(voter) }
             }
@@ -59,13 +69,14 @@ package struct MissingReplicas: Sendable {
     ) -> Voter? {
         let node = status.node
         guard let replica, let newest else {
-            return Voter(node: node, reason: "has no replica yet")
-        }
-        if replica.role == "quarantined" {
-            return Voter(node: node, reason: "is quarantined: \(replica.health)")
+            return Voter(node: node, cause: .absent, reason: "has no replica yet")
         }
         if replica.health.hasPrefix("repairing") {
-            return Voter(node: node, reason: "is \(replica.health)")
+            return Voter(node: node, cause: .damaged, reason: "is \(replica.health)")
+        }
+        // A replica that fails while its node runs keeps its role. A witness works despite its risk.
+        if replica.role == "quarantined" || replica.health != "whole" && replica.role != "witness" {
+            return Voter(node: node, cause: .damaged, reason: "is quarantined: \(replica.health)")
         }
         let behind = newest.applied - replica.applied
         let (own, last) = (replica.lastVersion.wallTime, newest.lastVersion.wallTime)
@@ -74,7 +85,7 @@ package struct MissingReplicas: Sendable {
             last.later(by: lagMin) < status.clock.time
                 || behind > burstEntriesMax && own.later(by: lagMin) < last
         else { return nil }
-        return Voter(node: node, reason: "lags by \(behind) entries", votes: true)
+        return Voter(node: node, cause: .lagging, reason: "lags by \(behind) entries")
     }
 
     package func voters(of tablet: TabletID) -> [Voter] { byTablet[tablet] ?? [] }

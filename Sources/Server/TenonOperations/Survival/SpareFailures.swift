@@ -8,6 +8,7 @@ extension TopologyCheck.Group {
         var voters: Set<NodeID>
         var witnesses: Set<NodeID>
         var missing: [NodeID]
+        var causes: [MissingReplicas.Cause]
         var impaired: [NodeID]
         var rule: AcknowledgementRule
     }
@@ -23,6 +24,7 @@ extension TopologyCheck.Group {
             let shape = Shape(
                 voters: Set(tablet.voters.map(\.node)), witnesses: Set(tablet.witnesses),
                 missing: missing.voters(of: tablet.id).map(\.node),
+                causes: missing.voters(of: tablet.id).map(\.cause),
                 impaired: missing.voters(of: tablet.id).filter {
                     $0.votes && !down.contains($0.node)
                 }.map(\.node),
@@ -35,7 +37,10 @@ extension TopologyCheck.Group {
             let survival = Survival(
                 voters: tablet.voters.map(\.node), witnesses: tablet.witnesses, keptUntil: goal,
                 acknowledgement: shape.rule, down: down.union(shape.missing), in: topology)
-            groups.append(Self(tablet: tablet, survival: survival, impaired: shape.impaired))
+            groups.append(
+                Self(
+                    tablet: tablet, survival: survival, impaired: shape.impaired,
+                    missing: missing.voters(of: tablet.id)))
         }
         return groups
     }

@@ -21,6 +21,8 @@ package struct TopologyCheck: Sendable {
         let survival: Survival
         /// The full and lagging voters, which count as lost although they vote.
         var impaired: [NodeID] = []
+        /// The voters without a working replica, whether or not they answer.
+        var missing: [MissingReplicas.Voter] = []
     }
 
     struct Keyspace {
@@ -58,7 +60,7 @@ package struct TopologyCheck: Sendable {
     /// Messages about missing and unreadable localities, and about drained majorities.
     let problems: [String]
     /// Messages about replicas outside the cities of their keyspace (Rule G3).
-    private let strays: [String]
+    let strays: [KeyspaceID: String]
 
     package init(
         _ directory: Directory, down: Set<NodeID>, missing: MissingReplicas = MissingReplicas()
@@ -68,7 +70,9 @@ package struct TopologyCheck: Sendable {
         self.topology = topology
         self.down = down
         self.problems = problems + TopologyCheck.unlabelled(topology) + directory.drainWarnings
-        strays = directory.keyspaces.compactMap(directory.residencyRisk)
+        strays = directory.keyspaces.reduce(into: [:]) {
+            $0[$1.id] = directory.residencyRisk(of: $1)
+        }
         var goals = PlacementGoals(directory)
         let named =
             [(KeyspaceID.directory, "(directory)"), (.audit, "(audit)")].map {
@@ -108,7 +112,14 @@ package struct TopologyCheck: Sendable {
     }
 
     /// Messages about the goals that the keyspaces do not reach now.
-    package var risks: [String] { keyspaces.flatMap(\.risks) + strays }
+    package var risks: [String] {
+        keyspaces.flatMap(\.risks) + strays.sorted { $0.key < $1.key }.map(\.value)
+    }
+
+    /// Returns the names of the known nodes among `nodes`.
+    func names(of nodes: Set<NodeID>) -> [String] {
+        topology.nodes.filter { nodes.contains($0.id) }.map(\.name)
+    }
 }
 
 extension TopologyCheck.Keyspace {

@@ -2,42 +2,31 @@ import TenonCore
 import TenonOperations
 import TenonWire
 
-/// The warnings of `tenon status`, as findings of the claims that they contradict.
+/// The findings of `tenon status`, under the claims that they contradict.
 extension StateEvidence {
-    /// Returns the claim that a warning contradicts.
-    private static func subject(of kind: NodeWarning.Kind) -> String {
+    /// Returns the claims with the findings about their subjects.
+    func addingFindings(to claims: [Claim]) -> [Claim] {
+        let findings = status.verdict()?.findings ?? []
+        return claims.map { claim in
+            // The access rules give the same finding with more detail.
+            if claim.id == "duties", !claim.evidence.isEmpty { return claim }
+            var claim = claim
+            claim.findings += findings.filter { Self.claim(of: $0.kind) == claim.id }.map(\.text)
+            return claim
+        }
+    }
+
+    /// Returns the claim that a finding contradicts; nil if a claim states the finding by itself.
+    private static func claim(of kind: Finding.Kind) -> String? {
         switch kind {
-        case .backupKey, .plainBackups: "backups"
-        case .masterKey, .certificate, .coreDumps: "encryption"
-        case .acknowledgement: "survival"
-        case .duties: "duties"
-        case .auditLog: "audit"
-        default: "layout"
+        case .nodeSilent, .faultInjection, .tooFewCopies, .policyMissed: nil
+        case .node(.backupKey), .node(.plainBackups): "backups"
+        case .node(.masterKey), .node(.certificate), .node(.coreDumps): "encryption"
+        case .node(.acknowledgement): "survival"
+        case .node(.duties): "duties"
+        case .node(.auditLog): "audit"
+        case .replicaDamaged: "verify"
+        default: kind.severity == .warning ? "layout" : "survival"
         }
-    }
-
-    /// Returns the claim with the warnings about its subject.
-    func addingWarnings(to claim: Claim) -> Claim {
-        // The access rules give the same finding with more detail.
-        if claim.id == "duties", !claim.evidence.isEmpty { return claim }
-        let found = status.nodes.compactMap(\.status).flatMap { warnings(of: $0, for: claim.id) }
-        var claim = claim
-        claim.findings += Set(found).sorted()
-        return claim
-    }
-
-    private func warnings(of node: NodeStatus, for claim: String) -> [String] {
-        var found = node.problems.filter { Self.subject(of: $0.kind) == claim }.map(\.text)
-        if claim == "verify", let replica = node.tablets.first(where: { $0.health != "whole" }) {
-            found.append("\(node.name), tablet \(replica.tablet): \(replica.health)")
-        }
-        guard claim == "layout" else { return found }
-        if node.clock.state != "agreed" { found.append("\(node.name): clock \(node.clock.state)") }
-        for peer in node.peers where !peer.isConnected {
-            guard let other = status.nodes.first(where: { $0.node.id == peer.node })?.status
-            else { continue }
-            found.append("\(node.name) has no link to \(other.name).")
-        }
-        return found
     }
 }

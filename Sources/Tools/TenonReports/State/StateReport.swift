@@ -35,10 +35,10 @@ package struct StateReport: Sendable {
     package init(_ evidence: StateEvidence) {
         (facts, time) = (evidence.facts, evidence.time)
         auditHead = try? evidence.audit.get().head.text
-        claims = [
+        claims = evidence.addingFindings(to: [
             evidence.layout, evidence.survival, evidence.drills, evidence.backups,
             evidence.verification, evidence.encryption, evidence.duties, evidence.auditLog,
-        ].map(evidence.addingWarnings)
+        ])
     }
 
     /// The report for scripts.
