@@ -1,5 +1,7 @@
 import NIOHTTP1
+import TenonClient
 import TenonCore
+import TenonOperations
 import TenonWire
 import Testing
 
@@ -10,7 +12,7 @@ import Testing
     private let time = WallTime(milliseconds: 0x0190_0000_0000)
 
     private func status(_ work: () throws -> Void) -> UInt {
-        do { try work() } catch { return (error as? Response)?.status.code ?? 0 }
+        do { try work() } catch { return (error as? TenonHTTP.Response)?.status.code ?? 0 }
         return 200
     }
 
@@ -55,7 +57,7 @@ import Testing
 
     @Test func `an idempotency key names one session for each principal`() throws {
         func session(_ key: String, of principal: String = "a") throws -> Session {
-            try IdempotencyKey(key).session(of: principal, at: time)
+            try IdempotencyKey(key).session(of: principal, at: ClusterMoment(time: time))
         }
         let key = "01900000-0000-7abc-8000-000000000001"
         #expect(try session(key) == session("\"\(key.uppercased())\""))
@@ -67,6 +69,32 @@ import Testing
         #expect(status { _ = try session("01900000-03e8-7abc-8000-000000000001") } == 200)
         #expect(status { _ = try session("01900000-03e9-7abc-8000-000000000001") } == 422)
         #expect(status { _ = try session("ffffffff-ffff-7fff-ffff-ffffffffffff") } == 422)
+    }
+
+    @Test func `a node that lacks the cluster's time does not blame the client's clock`() throws {
+        let key = try IdempotencyKey("01900000-03e9-7abc-8000-000000000001")
+        let moment = ClusterMoment(time: time, isAgreed: false)
+        #expect(status { _ = try key.session(of: "a", at: moment) } == 503)
+    }
+
+    @Test(arguments: [LogicVersion.combining, .judging])
+    func `a key of another logic version is tried once in each form`(logic: LogicVersion)
+        async throws
+    {
+        let key = try IdempotencyKey("01900000-0000-7abc-8000-000000000001")
+        var sequences: [UInt64] = []
+        let result = try await key.run(
+            .put(key: "a", value: "1", condition: .none), of: "a",
+            at: ClusterMoment(time: time, logic: logic)
+        ) { session throws(TenonError) in
+            sequences.append(session.sequence.rawValue)
+            throw TenonError(.invalid, .notApplied, WriteFingerprint.Conflict.otherForm.rawValue)
+        }
+        // Nodes of all releases must derive this number.
+        let marked: UInt64 = 0xF7B3_C767_C960_0000
+        #expect(sequences == (logic == .judging ? [marked, 1] : [1, marked]))
+        #expect(throws: TenonError.self) { try result.get() }
+        if case .failure(let error) = result { #expect(error.status == .conflict) }
     }
 
     @Test func `a new connection displaces the idlest, and never a running request`() {

@@ -51,7 +51,14 @@ import Testing
         let observer = NodeObserver(name: "n1", at: Sample.time)
         #expect(observer.isLive && observer.unreadyReasons.count == 1)
         #expect(await observer.metrics() == nil)
-        observer.pulse(unreadyReasons: [], at: Sample.time)
+        observer.pulse(unreadyReasons: [], at: ClusterMoment(time: Sample.time)) { .zero }
         #expect(observer.isLive && observer.unreadyReasons.isEmpty)
+    }
+
+    @Test func `the time of the cluster includes a stall within the last turn`() {
+        let (observer, stall) = (NodeObserver(name: "n1", at: Sample.time), TimeSpan.seconds(9_000))
+        #expect(!observer.moment.isAgreed)
+        observer.pulse(unreadyReasons: [], at: ClusterMoment(time: Sample.time)) { stall }
+        #expect(observer.time >= Sample.time.later(by: stall) && observer.moment.isAgreed)
     }
 }

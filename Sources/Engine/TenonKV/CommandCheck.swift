@@ -9,7 +9,7 @@ package struct CheckedCommand: Hashable, Sendable {
     package var keysRead: [KeyRead]
     /// The tablets that a prepare names; empty for every other command.
     package var participants: [Participant] = []
-    /// The logic version that a step of a transaction needs (Rule U1); nil if any version will do.
+    /// The logic version that the command needs (Rule U1); nil if any version will do.
     package var logicVersion: LogicVersion?
     /// Whether an addition keeps the lifetime of its value.
     package var keepsLifetime = false
@@ -54,6 +54,18 @@ extension StateMachine {
     /// - Complexity: O(1), or O(operations) for a transaction. Values are not read.
     package static func validate(
         _ command: Bytes, bounds: KeyInterval, from origin: CommandOrigin = .client
+    ) throws(CommandRefusal) -> CheckedCommand {
+        var checked = try check(command, in: bounds, origin)
+        if let session = checked.session, session.lowWaterMark == WriteFingerprint.mark,
+            WriteFingerprint(in: session.sequence) != nil
+        {
+            checked.logicVersion = max(checked.logicVersion ?? .first, .judging)
+        }
+        return checked
+    }
+
+    private static func check(
+        _ command: Bytes, in bounds: KeyInterval, _ origin: CommandOrigin
     ) throws(CommandRefusal) -> CheckedCommand {
         var reader = ByteReader(command)
         let header: CommandHeader

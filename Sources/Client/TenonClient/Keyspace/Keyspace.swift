@@ -190,9 +190,10 @@ public struct Keyspace: Sendable {
                 .unavailable, .unknown,
                 "the tablet no longer knows the outcome of this write: read the key")
         case .refused(let reason):
-            // The tablet refuses a put or a delete only if the condition failed, and the answer had
-            // no space for the current value.
-            if operation.isPutOrDelete { return nil }
+            // The tablet refuses a put or a delete only for its idempotency key, or if the
+            // condition failed, and the answer had no space for the current value.
+            let isForKey = WriteFingerprint.Conflict(rawValue: reason) != nil
+            if operation.isPutOrDelete, !isForKey { return nil }
             throw TenonError(.invalid, .notApplied, reason)
         case .rangesDeleted: throw outcome.unexpectedAnswer
         case .voted, .declined:

@@ -159,6 +159,10 @@ extension StateMachine {
             run.append(.notRun(.outsideTablet))
             sessions.forgo(session, client: client)
         case .run(let client):
+            if let no = try refuseReusedKey(of: command, session, client: client, at: version) {
+                run.append(no)
+                break
+            }
             guard let outcome = try runBody(header, &reader, at: version, &run) else {
                 run.verdict = .run(client: client)
                 return false

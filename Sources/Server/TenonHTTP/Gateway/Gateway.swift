@@ -2,6 +2,7 @@ import NIOHTTP1
 import TenonClient
 import TenonCore
 import TenonDispatch
+import TenonOperations
 import TenonRequests
 import TenonText
 import TenonWire
@@ -24,79 +25,98 @@ struct Gateway: Sendable {
         answers = AnswerPool(bytesMax: answerBytesMax)
     }
 
-    /// Runs a request for data. `time` is the time of the cluster.
+    /// Runs a request for data.
     ///
     /// - Parameter stream: takes the events of a watch; nil for all other requests.
-    func answer(_ request: AdmittedRequest, into stream: EventStream?, at time: WallTime)
+    func answer(_ request: AdmittedRequest, into stream: EventStream?, at moment: ClusterMoment)
         async throws(Response) -> Response
     {
         switch (request.resource, stream) {
         case (.watch(let keyspace), let stream?):
             let call = try WatchCall(request)
-            return try await using(keyspace, for: request, at: time) { keys, context in
+            return try await using(keyspace, for: request, at: moment) { keys, context in
                 await call.run(on: keys.with(context), into: stream)
             }
         case (.lock(let keyspace, let key), _):
             let call = try LockCall(request, key: key)
-            return try await using(keyspace, for: request, at: time) { keys, context in
-                await call.run(on: keys, context)
+            return try await using(keyspace, for: request, at: moment, writing: call.write) {
+                keys, context throws(TenonError) in try await call.run(on: keys, context)
             }
         default:
             let call = try Gateway.call(of: request)
-            return try await using(call.keyspace, for: request, at: time) { keys, context in
-                do throws(TenonError) {
-                    return try await Gateway.perform(call, on: keys.with(context), for: request)
-                } catch {
-                    return Response(error, id: call.id)
-                }
+            let work = Gateway.completed(call.work, by: request)
+            return try await using(
+                call.keyspace, for: request, id: call.id, at: moment, writing: work.write
+            ) { keys, context throws(TenonError) in
+                try await Gateway.perform(work, of: call, on: keys.with(context), for: request)
             }
         }
     }
 
     /// Runs `body` with the client of the request's token, and with the context from its headers.
+    ///
+    /// - Parameter write: the write that an idempotency key stands for; nil if there is none.
     private func using(
-        _ keyspace: String, for request: AdmittedRequest, at time: WallTime,
-        _ body: (Keyspace, CallContext) async -> Response
+        _ keyspace: String, for request: AdmittedRequest, id: JSON? = nil, at moment: ClusterMoment,
+        writing write: @autoclosure () -> Operation? = nil,
+        _ body: (Keyspace, CallContext) async throws(TenonError) -> Response
     ) async throws(Response) -> Response {
         let headers = request.head.headers
         let key = try headers.first(name: "Idempotency-Key").map(IdempotencyKey.init)
-        let context = CallContext(
-            session: try key?.session(of: request.visitor.name, at: time),
-            trace: headers.first(name: "traceparent").flatMap(TraceContext.init) ?? .none,
-            readBytesMax: Gateway.readBytesMax, claim: AnswerPool.Claim(on: answers))
+        let trace = headers.first(name: "traceparent").flatMap(TraceContext.init) ?? .none
         let entry = try clients.take(request.visitor.token)
-        defer {
-            context.claim?.releaseAll()
-            entry.giveBack()
+        defer { entry.giveBack() }
+        func attempt(_ session: Session?) async throws(TenonError) -> Response {
+            let context = CallContext(
+                session: session, trace: trace, readBytesMax: Gateway.readBytesMax,
+                claim: AnswerPool.Claim(on: answers))
+            defer { context.claim?.releaseAll() }
+            return try await body(entry.client.keyspace(keyspace), context)
         }
-        return await body(entry.client.keyspace(keyspace), context)
+        var result: Result<Response, TenonError>?
+        if let key, let write = write() {
+            result = try await key.run(write, of: request.visitor.name, at: moment, attempt)
+        }
+        do throws(TenonError) {
+            return if let result { try result.get() } else { try await attempt(nil) }
+        } catch {
+            return Response(error, id: id)
+        }
+    }
+
+    /// Returns the work with the parts of a request for a key that JSON has no cheap form for.
+    private static func completed(_ work: JSONRequest.Work, by request: AdmittedRequest)
+        -> JSONRequest.Work
+    {
+        guard case .key = request.resource else { return work }
+        var presence: Condition? { request.head.headers["If-Match"] == ["*"] ? .present : nil }
+        return switch work {
+        case .put(let key, _, let condition): .put(key, Bytes(request.body), presence ?? condition)
+        case .delete(let key, let condition): .delete(key, presence ?? condition)
+        default: work
+        }
     }
 
     private static func perform(
-        _ call: JSONRequest, on keys: Keyspace, for request: AdmittedRequest
-    )
-        async throws(TenonError) -> Response
-    {
+        _ work: JSONRequest.Work, of call: JSONRequest, on keys: Keyspace,
+        for request: AdmittedRequest
+    ) async throws(TenonError) -> Response {
         guard case .key = request.resource else {
             return Response(
                 json: JSONRequest.echoing(call.id, in: try await call.perform(on: keys)))
         }
-        // A JSON request has no form for this condition.
-        var presence: Condition? { request.head.headers["If-Match"] == ["*"] ? .present : nil }
-        switch call.work {
+        switch work {
         case .get(let key, let at, let staleness):
             let read = try await keys.read(key, at: at, staleness: staleness, timeout: call.timeout)
             guard let value = read.value else { return notFound }
             return answer(value, to: request.head.headers)
-        case .put(let key, _, let condition):
-            let written = try await keys.write(
-                key, Bytes(request.body), if: presence ?? condition, timeout: call.timeout)
+        case .put(let key, let value, let condition):
+            let written = try await keys.write(key, value, if: condition, timeout: call.timeout)
             var response = Response(json: AnswerJSON.written(written))
             response.version = written.value
             return response
         case .delete(let key, let condition):
-            let deleted = try await keys.delete(
-                key, if: presence ?? condition, timeout: call.timeout)
+            let deleted = try await keys.delete(key, if: condition, timeout: call.timeout)
             return Response(json: AnswerJSON.deleted(deleted))
         default: return Response(json: try await call.perform(on: keys))
         }
@@ -213,6 +233,28 @@ struct Gateway: Sendable {
             throw Response(
                 .unprocessableEntity, error: "invalid",
                 "a write accepts `If-Match: \"VERSION\"`, `If-Match: *` or `If-None-Match: *`")
+        }
+    }
+}
+
+extension JSONRequest.Work {
+    /// The operation whose digest is the fingerprint of this work; nil for a read. All releases
+    /// must derive the same operation, or a repetition at another node would be refused.
+    fileprivate var write: Operation? {
+        switch self {
+        case .put(let key, let value, let condition):
+            .put(key: key, value: value, condition: condition)
+        case .putExpiring(let key, let value, let lifetime, let condition):
+            .transaction(
+                Transaction(
+                    conditions: [KeyCondition(key: key, condition: condition)],
+                    then: [.putExpiring(key: key, value: value, lifetime: lifetime)]))
+        case .add(let addition): .add(addition)
+        case .delete(let key, let condition): .delete(key: key, condition: condition)
+        case .deleteRange(let from, let to): .deleteRange(from: from, to: to)
+        case .transaction(let conditions, let then, let otherwise):
+            .transaction(Transaction(conditions: conditions, then: then, else: otherwise))
+        case .get, .getWithLifetime, .getMany, .scan: nil
         }
     }
 }

@@ -1,5 +1,7 @@
 import NIOHTTP1
+import TenonClient
 import TenonCore
+import TenonOperations
 import TenonSecurity
 import TenonText
 
@@ -29,22 +31,67 @@ struct IdempotencyKey {
         time = WallTime(milliseconds: milliseconds)
     }
 
-    /// Returns the session of the write. Its client is derived from the principal, too. So no
-    /// principal can read the outcome of another principal's write by repeating its key.
-    func session(of principal: String, at now: WallTime) throws(Response) -> Session {
+    /// Runs `attempt` with the session of `write`, which has the write's fingerprint from logic
+    /// version 6 on.
+    ///
+    /// During an upgrade, the first request of the key may have had the other form of the session.
+    /// The tablet then refuses, and a second attempt in that form gets the first outcome.
+    func run(
+        _ write: Operation, of principal: String, at moment: ClusterMoment,
+        _ attempt: (Session) async throws(TenonError) -> Response
+    ) async throws(Response) -> Result<Response, TenonError> {
+        let plain = try session(of: principal, at: moment)
+        var marked = plain
+        let digest = Bytes(Command(operation: write).encoded()).sha256.array
+        marked.sequence = WriteFingerprint(digest: Self.number(digest[..<8])).firstSequence
+        for session in moment.logic >= .judging ? [marked, plain] : [plain, marked] {
+            do throws(TenonError) {
+                return .success(try await attempt(session))
+            } catch {
+                switch error.keyConflict {
+                case nil: return .failure(error)
+                case .otherForm: continue
+                case .otherWrite:
+                    let remedy = ": give each write a new Idempotency-Key, and repeat it unchanged"
+                    return .failure(TenonError(.invalid, error.outcome, error.message + remedy))
+                }
+            }
+        }
+        return .failure(
+            TenonError(
+                .sessionExpired, .unknown,
+                "two requests with this Idempotency-Key met during an upgrade: read their keys"))
+    }
+
+    /// Returns the session without a fingerprint. Its client is derived from the principal, too. So
+    /// no principal can read the outcome of another principal's write by repeating its key.
+    func session(of principal: String, at moment: ClusterMoment) throws(Response) -> Session {
+        let now = moment.time
         guard time <= now.later(by: Self.leadMax) else {
+            // The node's own clock may be the wrong one.
+            guard moment.isAgreed else { throw .starting }
             throw Response(
                 .unprocessableEntity, error: "invalid",
                 "the Idempotency-Key is ahead of the cluster's time, \(now.text): correct the "
                     + "client's clock")
         }
         let digest = Bytes("\(digits) \(principal)").sha256.array
-        func number(_ bytes: ArraySlice<UInt8>) -> UInt64 {
-            bytes.reduce(0) { $0 << 8 | UInt64($1) }
-        }
         return Session(
-            client: ClientID(high: number(digest[..<8]), low: number(digest[8..<16])),
+            client: ClientID(high: Self.number(digest[..<8]), low: Self.number(digest[8..<16])),
             sequence: SequenceNumber(1), firstIssue: Timestamp(time),
-            lowWaterMark: SequenceNumber(1))
+            lowWaterMark: WriteFingerprint.mark)
+    }
+
+    private static func number(_ bytes: ArraySlice<UInt8>) -> UInt64 {
+        bytes.reduce(0) { $0 << 8 | UInt64($1) }
+    }
+}
+
+extension TenonError {
+    /// The reason why a tablet has refused the idempotency key; nil for all other errors.
+    fileprivate var keyConflict: WriteFingerprint.Conflict? {
+        guard kind == .invalid else { return nil }
+        // The error of a partly applied call has a text before the reason.
+        return WriteFingerprint.Conflict.allCases.first { message.hasSuffix($0.rawValue) }
     }
 }

@@ -55,8 +55,17 @@ struct LockCall {
         return method == .PUT ? .renew(holder: Bytes(holder)) : .release(holder: Bytes(holder))
     }
 
+    /// The write that an idempotency key stands for. A repetition may have another lease and wait.
+    var write: Operation? {
+        switch step {
+        case .acquire: .putExpiring(key: key, value: Bytes(), lifetime: .zero)
+        case .renew: nil
+        case .release(let holder): .delete(key: key, condition: .value(holder))
+        }
+    }
+
     /// Runs the request. `keys` has no context, because a renewal must never get an old outcome.
-    func run(on keys: Keyspace, _ context: CallContext) async -> Response {
+    func run(on keys: Keyspace, _ context: CallContext) async throws(TenonError) -> Response {
         do throws(TenonError) {
             switch step {
             case .acquire(let wait): return try await acquire(on: keys, context, wait: wait)
@@ -69,7 +78,7 @@ struct LockCall {
             if case .acquire = step, error.kind == .conflict, error.outcome == .notApplied {
                 return Response(.locked, error: "conflict", error.message + ": wait with waitMs")
             }
-            return Response(error.kind == .conditionFailed ? Self.lost : error)
+            throw error.kind == .conditionFailed ? Self.lost : error
         }
     }
 

@@ -102,7 +102,7 @@ struct Site: Sendable {
     func answer(_ request: AdmittedRequest, into stream: EventStream? = nil) async -> Response {
         do {
             guard case .observation(let observation) = request.resource else {
-                return try await gateway.answer(request, into: stream, at: observer.time)
+                return try await gateway.answer(request, into: stream, at: observer.moment)
             }
             return try await answer(observation, request) ?? .starting
         } catch {

@@ -31,8 +31,8 @@ package final class NodeObserver: Sendable {
         var journal = Journal()
         var source: Source?
         var pulse: (at: ContinuousClock.Instant, unreadyReasons: [String])?
-        /// The time of the cluster at the last pulse.
-        var time: (at: WallTime, noted: ContinuousClock.Instant)
+        /// The moment of the last pulse, and the instant at which its time was right.
+        var moment: (was: ClusterMoment, at: ContinuousClock.Instant)
         var mode = ModeWatch()
         var check: (version: Timestamp, check: TopologyCheck)?
     }
@@ -48,7 +48,7 @@ package final class NodeObserver: Sendable {
 
     package init(name: String, at time: WallTime) {
         self.name = name
-        state = Locked(State(time: (time, .now)))
+        state = Locked(State(moment: (ClusterMoment(time: time, isAgreed: false), .now)))
     }
 
     // MARK: Called by the server
@@ -62,8 +62,13 @@ package final class NodeObserver: Sendable {
     }
 
     /// Notes that the node's event loop runs.
-    package func pulse(unreadyReasons: [String], at time: WallTime) {
-        state.withLock { ($0.pulse, $0.time) = ((.now, unreadyReasons), (time, .now)) }
+    ///
+    /// - Parameter age: measures the time since `moment`. A node can stall at any point of a turn.
+    package func pulse(unreadyReasons: [String], at moment: ClusterMoment, age: () -> TimeSpan) {
+        // The age is measured last, so a stall between the two lines cannot set the time back.
+        let now = ContinuousClock.now
+        let instant = now - .nanoseconds(age().nanoseconds)
+        state.withLock { ($0.pulse, $0.moment) = ((now, unreadyReasons), (moment, instant)) }
     }
 
     package func add(_ notice: Notice, at time: WallTime) {
@@ -90,8 +95,13 @@ package final class NodeObserver: Sendable {
     // MARK: Health
 
     /// The time of the cluster, or of this machine while the cluster's time is unknown.
-    package var time: WallTime {
-        state.withLock { $0.time.at.later(by: TimeSpan(.now - $0.time.noted)) }
+    package var time: WallTime { moment.time }
+
+    /// The moment of the last pulse, with the present time.
+    package var moment: ClusterMoment {
+        var (moment, instant) = state.withLock { $0.moment }
+        moment.time = moment.time.later(by: TimeSpan(.now - instant))
+        return moment
     }
 
     /// Whether a restart is pointless: the event loop runs, or the node still reads its folder.

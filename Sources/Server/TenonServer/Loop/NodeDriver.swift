@@ -105,13 +105,19 @@ final class NodeDriver: @unchecked Sendable {
         guard haltReason == nil else { return }
         // The effects of this turn can request the next turn, which changes ``turnRequestedAt``.
         let requestedAt = turnRequestedAt
-        let effects = node.turn(now: clock.now, wallTime: clock.wallTime)
+        let (began, ownTime) = (clock.now, clock.wallTime)
+        let effects = node.turn(now: began, wallTime: ownTime)
         perform(effects)
         guard haltReason == nil else { return }
         let now = clock.now
         noteTurn(now.since(requestedAt), effects)
         if healthRounds.beginIfDue(now: now) {
-            monitoring.observer.pulse(unreadyReasons: node.unreadyReasons(now: now), at: time)
+            let moment = ClusterMoment(
+                time: node.clusterTime ?? ownTime, isAgreed: node.clusterTime != nil,
+                logic: node.cluster.directory.logic.inForce)
+            monitoring.observer.pulse(unreadyReasons: node.unreadyReasons(now: now), at: moment) {
+                clock.now.since(began)
+            }
         }
         if backlogRounds.beginIfDue(now: now) { reportBacklogs(now: now) }
         if node.wantsAnotherTurn { wantTurn() } else { setTimer(now: now) }
