@@ -12,8 +12,9 @@ from typing import Any
 import jsonschema
 from cluster import ROOT, TENON, ClusterTest, uuid7
 from commands import PATIENCE, eventually
+from document import DOCUMENT, closed
 
-COMPONENTS = json.loads((ROOT / "Sources/Server/CTenonSite/files/openapi.json").read_text())["components"]
+COMPONENTS = closed(DOCUMENT)["components"]
 WATCH = f"/v1/watch/default?timeoutMs={PATIENCE * 1000}&"
 
 

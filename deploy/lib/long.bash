@@ -24,7 +24,11 @@ long_kubernetes() {
     step "run the preflight of kubeadm" Tests/Etcd/run kubeadm
 }
 long_patroni() { step "run Patroni on the gateway" Tests/Etcd/run postgres; }
-long_clients() { step "use HTTP from other languages" Tests/HTTP/run clients; }
+
+long_clients() {
+    step "use HTTP from other languages" Tests/HTTP/run clients
+    step "use clients from the OpenAPI document" Tests/HTTP/run generated
+}
 
 long_packages() {
     step "install the package and the image" Tests/Package/run
