@@ -75,7 +75,7 @@ import Testing
         #expect(try firstNodes(of: 1, alive: [1, 2, 3]) == [1])
         #expect(try firstNodes(of: 3, alive: [1, 2, 3]) == [1, 2, 3])
         #expect(try firstNodes(of: 3, alive: [2, 3]) == [2, 3, 4])
-        #expect(try firstNodes(of: 3, alive: []) == [1, 2, 4])
+        #expect(throws: Refusal.self) { try firstNodes(of: 3, alive: [4]) }
     }
 
     /// Returns the nodes of a new tablet with this number of replicas. Node 4 has no tablets yet.

@@ -14,14 +14,20 @@ struct DirectoryRecords {
                 id: NodeID(UInt32(number)), name: "n\(number)", address: "10.0.0.\(number):7501",
                 locality: "")
         }
-        let content = InitialDirectory.content(Array(nodes.prefix(3)), count: 1)
+        self.init(nodes, founders: 3, logic: .first)
+    }
+
+    init(_ nodes: [Directory.Node], founders: Int, logic: LogicVersion) {
+        let content = InitialDirectory.content(Array(nodes.prefix(founders)), count: 1)
         var change = DirectoryChange(DirectoryState())
+        if logic != .first { change.put(ClusterLogic(logic)) }
         for node in nodes { change.put(node) }
         for keyspace in content.keyspaces { change.put(keyspace) }
         for tablet in content.tablets { change.put(tablet) }
         change.put(
             DirectoryNumbers(
-                node: NodeID(5), keyspace: KeyspaceID(2), tablet: TabletID(3)))
+                node: NodeID(UInt32(nodes.count) + 1), keyspace: KeyspaceID(2), tablet: TabletID(3))
+        )
         take(change)
     }
 

@@ -32,7 +32,7 @@ import Testing
         .locality("city=sh"),
         .load(load),
         .disk(.init(spareBytes: 1, reserveBytes: 2, largestReplicaBytes: 3, isFull: true)),
-        .vacated(knowing: Timestamp(7)), .vitals(vitals),
+        .vacated(knowing: Timestamp(7)), .vitals(vitals), .copies(copies),
         .quotaUse(
             QuotaUse(
                 demands: [.init(keyspace: KeyspaceID(3), rate: 4)],
@@ -54,6 +54,22 @@ import Testing
 
     private static let vitals = Vitals(
         logWait: .milliseconds(258), lostPercent: 3, lastingPercent: 4, freezes: 5)
+
+    private static var copies: CopyReport {
+        var report = CopyReport()
+        (report.spaceBytes, report.advancing) = (1, [TabletID(4)])
+        report.sizes = [CopyReport.Size(tablet: TabletID(2), bytes: 3)]
+        return report
+    }
+
+    @Test func `a report of copies has a fixed layout`() {
+        func eight(_ number: UInt8) -> [UInt8] { [number, 0, 0, 0, 0, 0, 0, 0] }
+        let parts: [[UInt8]] = [
+            [22, 1], eight(1), [1, 0, 0, 0], eight(2), eight(3), [1, 0, 0, 0], eight(4),
+            [0, 0, 0, 0],
+        ]
+        #expect(encoded(.copies(ClusterMessages.copies)) == parts.flatMap { $0 })
+    }
 
     @Test func `the vitals of a node have a fixed layout`() {
         #expect(encoded(.vitals(ClusterMessages.vitals)) == [23, 2, 1, 0, 0, 3, 4, 5])

@@ -155,6 +155,47 @@ struct DeadNodeTests {
         #expect(refusal?.contains("full or down: n\(node)") == true)
     }
 
+    @Test func `a repair goes on although the leader does not reach its target`() throws {
+        let stage = try Stage("a1 a1 a1 a1 a1")
+        let (cluster, voters) = (stage.cluster, stage.voters())
+        let leader = try #require(cluster.leader())
+        let dead = try #require(voters.first { $0 != leader })
+        // Only a snapshot can bring the data, and no relay carries one.
+        for number in 0..<400 {
+            _ = cluster.put(Bytes("k\(number)"), Bytes(.init(repeating: 7, count: 9_000)))
+        }
+        for spare in 1...5 where !voters.contains(spare) {
+            cluster.cut(from: leader, to: spare)
+            cluster.cut(from: spare, to: leader)
+        }
+        cluster.crash(dead)
+        try stage.wait("the move ends", seconds: 40) {
+            stage.voters().count == 3 && !stage.voters().contains(dead)
+        }
+    }
+
+    @Test func `a keyspace whose first members freeze serves on other nodes`() throws {
+        let stage = try Stage("a1 a2 c1 b1 b2")
+        let cluster = stage.cluster
+        for node in [4, 5] { try stage.order(.forced(.drain(node: "n\(node)"))) }
+        try stage.wait("another city leads") { cluster.leader(of: .directory) ?? 4 < 4 }
+        for node in [4, 5] { try stage.order(.undrain(node: "n\(node)")) }
+        for node in [4, 5] { cluster.pause(node) }
+        try stage.order(.createKeyspace(name: "new", .init(homes: [.init(prefix: "", city: "b")])))
+        func tablet() -> TabletDescriptor? {
+            let directory = cluster.host(1).node?.cluster.directory
+            return directory?.tablets.first { $0.keyspace == directory?.keyspace(named: "new")?.id }
+        }
+        try stage.wait("the first members are chosen") { tablet() != nil }
+        let first = try #require(tablet())
+        #expect(first.isOn(NodeID(4)) && first.isOn(NodeID(5)))
+        try stage.wait("the move ends") { tablet()?.voters.count == 3 }
+        for node in [4, 5] { cluster.resume(node) }
+        try stage.wait("the first replicas go") {
+            cluster.hosts.allSatisfy { $0.node?.tablets.peek(first.id) == nil }
+        }
+    }
+
     @Test func `a node in a crash loop leads again only after a minute`() throws {
         let stage = try Stage("a1 b1 c1")
         try stage.order(
@@ -206,7 +247,7 @@ struct DeadNodeTests {
         let others = stage.voters()
         let spare = try #require((1...5).first { $0 != node && !others.contains($0) })
         for other in others {
-            try stage.order(.drain(node: "n\(other)"))
+            try stage.order(.forced(.drain(node: "n\(other)")))
             cluster.cut(from: node, to: other)
         }
         try stage.wait("the spare node leads") { cluster.leader(of: .directory) == spare }
@@ -224,6 +265,14 @@ struct DeadNodeTests {
                 (
                     .deadNodeKeepsVoters, "the voter is replaced",
                     tests.`three of five nodes fail in turn, and return`
+                ),
+                (
+                    .stuckMoveStays, "the move ends",
+                    tests.`a repair goes on although the leader does not reach its target`
+                ),
+                (
+                    .stuckMoveStays, "the move ends",
+                    tests.`a keyspace whose first members freeze serves on other nodes`
                 ),
                 (.repairLowersSurvival, "the voter stays", tests.`no datacenter gets a majority`),
                 (

@@ -179,4 +179,6 @@ package enum Mark: Int, CaseIterable, Sendable {
     case commitReportedGone
     case splitWaitsForTransactions
     case watchReadsStore
+    case moveStalled
+    case firstMembersReplaced
 }

@@ -42,6 +42,7 @@
             case .deadNodeKeepsVoters, .repairLowersSurvival, .repairIgnoresDanger: true
             case .repairCopiesLostCity, .repairIgnoresMaintenance, .placementIgnoresSpace: true
             case .crashLoopLeads, .removalTrustsRecords: true
+            case .stuckMoveStays: true
             case .sickNodePassesForHealthy, .overloadCondemnsNodes, .hotLeadershipCircles: true
             case .frozenNodeUnawaited: true
             case .loadSplitsUnasked, .loadSplitsStay, .closedKeyspaceServes, .dropLeavesMajority:

@@ -460,6 +460,12 @@ package enum PlantedFault: Sendable {
     case hotLeadershipCircles
     /// An inquiry gives up on a node that has only just fallen silent (Rule I2).
     case frozenNodeUnawaited
+    /// A change of voters may lower what its tablet survives (Rule R6).
+    case judgeIgnoresSurvival
+    /// A copy begins on a node that lacks the space (Rule R6).
+    case judgeIgnoresSpace
+    /// A move without progress keeps its leader and its target, and names no obstacle (Rule R7).
+    case stuckMoveStays
 }
 
 /// Whether `fault` is planted in this process. Always `false` without the trait `PlantedFaults`.

@@ -148,9 +148,11 @@ extension DirectoryState {
             splitAboveBytes: 0)
         var change = DirectoryChange(self)
         do throws(Refusal) {
-            try add(keyspace, numbers, isAlive: isAlive, &change)
+            try add(
+                keyspace, numbers,
+                FirstMembers(directory, PlacementFacts(), isAlive: isAlive), &change)
         } catch {
-            return nil  // All nodes are drained. The node asks again in its next round.
+            return nil  // Too few nodes answer. The node asks again in its next round.
         }
         var next = rules
         if next.auditSecret == .empty { next.auditSecret = secret }

@@ -1,12 +1,15 @@
-import TenonCore
+package import TenonCore
 package import TenonWire
 
 extension Directory {
     /// Returns this copy with the nodes, keyspaces and tablets that an order would leave. The same
     /// code decides as on the directory's leader, but no cluster changes, and no right is checked.
     ///
+    /// - Parameter down: the nodes that do not answer.
     /// - Throws: the ``Refusal`` with which the leader would answer.
-    package func rehearsing(_ order: DirectoryOrder) throws(Refusal) -> Directory {
+    package func rehearsing(_ order: DirectoryOrder, down: Set<NodeID> = []) throws(Refusal)
+        -> Directory
+    {
         var records = DirectoryChange(DirectoryState())
         for node in nodes { records.put(node) }
         for keyspace in keyspaces { records.put(keyspace) }
@@ -14,7 +17,8 @@ extension Directory {
         records.put(logic)
         records.put(repair)
         records.put(DirectoryNumbers(node: NodeID(1), keyspace: .default, tablet: .directory))
-        let change = try Self.state(after: records.operations).change(for: order)
+        let change = try Self.state(after: records.operations).change(
+            for: order, isAlive: { !down.contains($0) })
         let changed = try Self.state(after: records.operations + change.operations).directory
         var result = self
         (result.nodes, result.keyspaces, result.tablets) = (

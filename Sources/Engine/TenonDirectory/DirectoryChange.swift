@@ -113,6 +113,17 @@ package struct DirectoryChange {
         put(.leftover(tablet.id), writer)
     }
 
+    /// Keeps the balance from moving the replicas of a tablet. Older programs do not know the record.
+    mutating func noteManualMove(of id: TabletID) {
+        if state.directory.logic.inForce >= .judging { put(.manualMove(id), ByteWriter()) }
+    }
+
+    mutating func put(_ obstacles: [MoveObstacle]) {
+        var writer = ByteWriter()
+        writer.list(obstacles)
+        put(.obstacles, writer)
+    }
+
     mutating func put(_ repair: RepairRecord) {
         var writer = ByteWriter()
         repair.encode(to: &writer)

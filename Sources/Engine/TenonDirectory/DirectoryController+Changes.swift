@@ -3,6 +3,9 @@ import TenonWire
 
 /// Changes that bring the records up to date, each as a function of the records and the reports.
 extension DirectoryController {
+    /// The time for which the balance leaves a tablet alone after a manual move.
+    private static let manualMoveLife = TimeSpan.days(1)
+
     /// Returns the initial records that are still missing. If there are many tablets, the records
     /// need several transactions. The last transaction writes the unused numbers.
     func foundingChange(_ founding: Directory) -> DirectoryChange {
@@ -73,9 +76,10 @@ extension DirectoryController {
     /// Returns a change that records the localities and addresses with which nodes were started.
     func placeChange() -> DirectoryChange {
         var change = DirectoryChange(state)
+        var spelling = SiteSpelling(state.directory)
         for recorded in state.directory.nodes where !change.isFull {
             var node = recorded
-            node.locality = newLocality(of: node) ?? node.locality
+            node.locality = spelling.respelled(newLocality(of: node) ?? node.locality)
             node.address = addresses[node.id] ?? node.address
             if !node.address.isEmpty, let others = otherAddresses[node.id] {
                 node.otherAddresses = others
@@ -94,6 +98,11 @@ extension DirectoryController {
         }
         for tablet in state.leftovers where !change.isFull {
             if remainingReplicas(of: tablet).isEmpty { change.delete(.leftover(tablet.id)) }
+        }
+        for id in state.manualMoves where !change.isFull {
+            let end = state.version(of: .manualMove(id))?.wallTime.later(by: Self.manualMoveLife)
+            let isOver = end.flatMap { end in time.map { $0 >= end } } ?? false
+            if isOver || state.tablet(id) == nil { change.delete(.manualMove(id)) }
         }
         for keyspace in directory.keyspaces where keyspace.isDropped && !change.isFull {
             if !directory.tablets.contains(where: { $0.keyspace == keyspace.id }) {

@@ -94,7 +94,7 @@ extension DirectoryController {
     mutating func smallMergeChange(now: Instant) -> DirectoryChange {
         var planner = merges.planner
         defer { merges.planner = planner }
-        return planner.change(in: state) { isCalm($0, now: now) }
+        return planner.change(in: state, review) { isCalm($0, now: now) }
     }
 
     /// Returns a change for a receiver that a recovery has set back before a merge (Rule M6).
@@ -127,7 +127,7 @@ extension DirectoryController {
             source.configuration = .none
             return source
         }
-        var members = FirstMembers(state.directory, isAlive: isAlive)
+        var members = review().firstMembers
         guard var numbers = state.numbers, let keyspace = state.directory.keyspace(tablet.keyspace),
             let empty = try? members.newTablet(
                 numbers.tablet, of: keyspace, from: border, to: tablet.upper)

@@ -5,8 +5,12 @@ import TenonWire
 /// The planner's view of the cluster, and its steps as records.
 extension DirectoryController {
     /// Returns the planner's next steps, and the records that these steps change.
-    mutating func plan(now: Instant) -> (steps: [Placement.Step], change: DirectoryChange) {
-        let placement = self.placement
+    mutating func plan(isAfterRecovery: Bool, now: Instant) -> (
+        steps: [Placement.Step], change: DirectoryChange
+    ) {
+        var placement = self.placement
+        placement.isAfterRecovery = isAfterRecovery
+        moves.progress.isReported = state.directory.logic.inForce >= .judging
         let steps = placement.steps(&moves, now: now)
         var change = DirectoryChange(state)
         for step in steps where !change.isFull {
@@ -32,7 +36,38 @@ extension DirectoryController {
             }
         }
         if let record = repairs.record(after: steps, of: placement) { change.put(record) }
+        if let list = obstacleList(now: now) { change.put(list) }
         return (steps, change)
+    }
+
+    /// The facts by which the directory judges an order.
+    package var facts: PlacementFacts {
+        var facts = measures
+        facts.progress = moves.progress
+        facts.disks = findings.compactMapValues(\.disk)
+        facts.silent = Set(
+            state.directory.nodes.map(\.id).filter { findings[$0]?.isHeard == false })
+        return facts
+    }
+
+    /// Returns the review for the controller's own merges and new tablets.
+    func review() -> OrderReview { OrderReview(state.directory, facts, isAlive: isAlive) }
+
+    /// Returns a change that replaces the first members of tablets that do not start.
+    mutating func startChange(now: Instant) -> DirectoryChange {
+        var starts = self.starts
+        defer { self.starts = starts }
+        return starts.change(in: state, review, now: now)
+    }
+
+    /// Returns the directory's new list of obstacles; nil if the list stays.
+    private mutating func obstacleList(now: Instant) -> [MoveObstacle]? {
+        guard state.directory.logic.inForce >= .judging else { return nil }
+        let found = moves.obstacles.compactMap { obstacle in
+            state.tablet(obstacle.tablet).map { MoveObstacle(obstacle, of: $0.keyspace) }
+        }
+        return obstacles.list(
+            after: found + starts.obstacles, recorded: state.directory.obstacles, now: now)
     }
 
     /// Returns the planner's target, in which new replicas have unused numbers (Rule I3). A planted
@@ -54,26 +89,23 @@ extension DirectoryController {
 
     private var placement: Placement {
         let directory = state.directory
-        let nodes = directory.nodes.map { [repairs] in repairs.planned($0, isAlive: isAlive($0.id))
+        let nodes = directory.nodes.map { [repairs] node in
+            var planned = repairs.planned(node, isAlive: isAlive(node.id))
+            planned.health.spaceBytes = measures.spaces[node.id]
+            return planned
         }
-        let goals = PlacementGoals(directory)
+        let (goals, manual) = (PlacementGoals(directory), Set(state.manualMoves))
         // The planner ignores tablets that are still being created, and tablets of dropped
         // keyspaces.
         let tablets = directory.tablets.filter { !$0.voters.isEmpty && !isDropped($0) }
         return Placement(
             nodes: nodes,
             tablets: tablets.map { tablet in
-                var planned = Placement.Tablet(
-                    id: tablet.id, replicas: goals.replicas(of: tablet.keyspace),
-                    voters: tablet.voters,
-                    learners: tablet.learners, isJoint: tablet.isJoint, target: tablet.target,
-                    targetLearners: tablet.targetLearners, gone: gone(of: tablet),
-                    acknowledgement: tablet.acknowledgement,
-                    targetAcknowledgement: tablet.targetAcknowledgement,
-                    nextReplica: tablet.nextReplica,
-                    leader: reportedLeader(of: tablet.id) ?? NodeID(0), isHeld: isHeld(tablet),
-                    policy: goals.policy(of: tablet))
-                planned.followsClusterSize = tablet.keyspace.isSystem
+                var planned = measures.planned(tablet, goals)
+                planned.gone = gone(of: tablet)
+                planned.leader = reportedLeader(of: tablet.id) ?? NodeID(0)
+                planned.isHeld = isHeld(tablet)
+                planned.isPlacedByHand = manual.contains(tablet.id)
                 return planned
             }.sorted { $0.id < $1.id })
     }

@@ -48,9 +48,13 @@ extension DirectoryController {
         steps += creations + removals + mergeSteps(now: now)
         if !steps.isEmpty { lastChange = now }
         guard beginPlan(areElectionsWaiting: areElectionsWaiting, now: now) else { return steps }
-        let plan = plan(now: now)
+        let plan = plan(isAfterRecovery: !lost.isEmpty, now: now)
         if !orders.isEmpty || !plan.steps.isEmpty || !plan.change.isEmpty { hasNews = true }
-        if moves.loadSteps.wantsSplits { hasNews = true }
+        if moves.loadSteps.wantsSplits || moves.progress.isWaiting || obstacles.isWaiting
+            || starts.isWaiting
+        {
+            hasNews = true
+        }
         if !plan.change.isEmpty { steps.append(.write(plan.change)) }
         return steps + plan.steps.compactMap(message)
     }
@@ -66,6 +70,7 @@ extension DirectoryController {
             state.logicChange(folders: folders),
         ]
         if let change = changes.first(where: { !$0.isEmpty }) { return change }
+        if case let change = startChange(now: now), !change.isEmpty { return change }
         if case let change = loadSplitChange(now: now), !change.isEmpty { return change }
         let splits = sizeSplitChange(now: now)
         let change = splits.isEmpty ? smallMergeChange(now: now) : splits

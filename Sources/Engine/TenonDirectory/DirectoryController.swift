@@ -1,5 +1,5 @@
 package import TenonCore
-import TenonPlacement
+package import TenonPlacement
 package import TenonWire
 
 /// Brings the cluster towards the state that the directory describes. The node that leads tablet 1
@@ -67,6 +67,10 @@ package struct DirectoryController {
     var splitRequests: [TabletID: SplitRequest] = [:]
     var sizeSplits = SizeSplits()
     var merges = MergeNews()
+    var starts = TabletStarts()
+    var obstacles = ObstacleBook()
+    /// The space of the nodes and the sizes of the tablets.
+    private(set) var measures = PlacementFacts()
     /// The newest report of each tablet's leader. The records of the directory do not name leaders.
     private(set) var reports: [TabletID: TabletDescriptor] = [:]
     /// For each tablet, the version of the directory that its leader knew at its last report.
@@ -110,6 +114,7 @@ package struct DirectoryController {
         proposedIndex = .zero
         moves = MoveHistory()
         merges = MergeNews()
+        (starts, obstacles, measures) = (TabletStarts(), ObstacleBook(), PlacementFacts())
         splitRequests = [:]
         sizeSplits = SizeSplits()
         hasNews = true
@@ -163,6 +168,16 @@ package struct DirectoryController {
         guard new != findings else { return }
         if new.mapValues(\.troubles) != findings.mapValues(\.troubles) { hasNews = true }
         (findings, lastChange) = (new, lastRound)
+    }
+
+    /// Takes a node's space, the sizes of its tablets, and the progress of their copies.
+    package mutating func take(_ report: CopyReport, from node: NodeID, now: Instant) {
+        let grows = report.spaceBytes ?? 0 > measures.spaces[node] ?? 0
+        if grows, !moves.obstacles.isEmpty { hasNews = true }
+        measures.take(report, from: node, in: state)
+        moves.progress.take(
+            advancing: report.advancing.filter { state.tablet($0) != nil },
+            unreached: report.unreached, now: now)
     }
 
     /// Notes that a leaving node has no working replica, and creates no learner (Rule R5).

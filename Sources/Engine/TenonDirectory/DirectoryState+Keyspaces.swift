@@ -8,7 +8,7 @@ extension DirectoryState {
     /// Adds a keyspace and its first tablets. A tablet begins at each border of a home.
     func createKeyspace(
         _ name: String, _ settings: KeyspaceSettings, _ numbers: DirectoryNumbers,
-        isAlive: (NodeID) -> Bool, _ change: inout DirectoryChange
+        _ review: OrderReview, _ change: inout DirectoryChange
     ) throws(Refusal) {
         guard Limits.isName(name) else {
             throw invalid(
@@ -34,20 +34,27 @@ extension DirectoryState {
         else { throw invalid("the cluster has as many keyspaces or tablets as it may have") }
         var next = numbers
         next.keyspace = numbers.keyspace.next
-        try add(keyspace, next, isAlive: isAlive, &change)
+        try add(keyspace, next, review.firstMembers, &change)
     }
 
     /// Adds the records of a keyspace and of its first tablets, which get the next unused numbers.
     func add(
-        _ keyspace: Directory.Keyspace, _ numbers: DirectoryNumbers, isAlive: (NodeID) -> Bool,
+        _ keyspace: Directory.Keyspace, _ numbers: DirectoryNumbers, _ members: FirstMembers,
         _ change: inout DirectoryChange
     ) throws(Refusal) {
         change.put(keyspace)
         let borders = keyspace.policy.borders
         var next = numbers
-        var loads = FirstMembers(directory, isAlive: isAlive)
+        var members = members
         for (lower, upper) in zip([Bytes()] + borders, borders.map(Optional.some) + [nil]) {
-            change.put(try loads.newTablet(next.tablet, of: keyspace, from: lower, to: upper))
+            let tablet = try members.newTablet(next.tablet, of: keyspace, from: lower, to: upper)
+            guard members.canStart(tablet, of: keyspace) else {
+                throw Refusal(
+                    .unavailable,
+                    "too few of the nodes that \(keyspace.name) needs answer: see `tenon status`",
+                    retryAfterMilliseconds: 200)
+            }
+            change.put(tablet)
             next.tablet = next.tablet.next
         }
         change.put(next)
@@ -56,7 +63,8 @@ extension DirectoryState {
     /// Changes the settings of a keyspace. The controller then adapts the tablets: it moves voters,
     /// and splits tablets at the borders of homes.
     func alterKeyspace(
-        _ name: String, _ settings: KeyspaceSettings, _ change: inout DirectoryChange
+        _ name: String, _ settings: KeyspaceSettings, _ review: OrderReview,
+        _ change: inout DirectoryChange
     ) throws(Refusal) {
         var keyspace = try keyspace(named: name)
         guard !keyspace.isDropped else { throw invalid("\(name) is being dropped") }
@@ -79,6 +87,7 @@ extension DirectoryState {
             || keyspace.onlyIn != before.onlyIn
         {
             try check(keyspace)
+            if keyspace.replicas > before.replicas { try review.requireSpace(for: keyspace) }
             change.dependOnNodes()
         }
         change.put(keyspace)
@@ -200,95 +209,6 @@ extension DirectoryState {
     }
 }
 
-/// Chooses the nodes for the first replicas of new tablets.
-struct FirstMembers {
-    private let layout: VoterLayout
-    /// The number of replicas on each node, by index in ``layout``. This includes the replicas
-    /// chosen so far.
-    private var loads: [Int]
-    private let logic: LogicVersion
-
-    init(_ directory: Directory, isAlive: (NodeID) -> Bool) {
-        layout = VoterLayout(
-            directory.nodes.filter { $0.state == .serving }.map {
-                Placement.Node($0, isAlive: isAlive($0.id))
-            })
-        logic = directory.logic.inForce
-        loads = layout.nodes.map { node in
-            // Among equally placed nodes, one with a problem is the last choice (Rule R3).
-            let troubles = directory.repair.troubles(of: node.id)
-            let rank = troubles.isEmpty ? 0 : troubles.isDisjoint(with: [.full, .absent]) ? 1 : 2
-            return directory.tablets.count { $0.isOn(node.id) } + rank * Directory.tabletsMax
-        }
-    }
-
-    /// Returns the record of an empty tablet, which has no voters yet. The controller creates the
-    /// first replicas on the nodes of the target.
-    mutating func newTablet(
-        _ id: TabletID, of keyspace: Directory.Keyspace, from lower: Bytes, to upper: Bytes?
-    ) throws(Refusal) -> TabletDescriptor {
-        let (members, acknowledgement) = try members(of: keyspace, from: lower, to: upper)
-        return TabletDescriptor(
-            id: id, keyspace: keyspace.id, generation: .first, lower: lower, upper: upper,
-            configuration: Generation(0), target: members, targetAcknowledgement: acknowledgement,
-            nextReplica: ReplicaID(UInt64(members.count) + 1))
-    }
-
-    /// Returns the first members of a tablet.
-    ///
-    /// A node that does not answer may never return, and the planner does not move a tablet without
-    /// voters. So such a node gets a replica only if the other nodes are too few.
-    private mutating func members(
-        of keyspace: Directory.Keyspace, from lower: Bytes, to upper: Bytes?
-    ) throws(Refusal) -> ([Member], Acknowledgement) {
-        let view = layout.under(keyspace.placement(from: lower, to: upper, logic))
-        let (nodes, loads) = (layout.nodes, self.loads)
-        let alive = nodes.indices.filter { nodes[$0].isAlive }
-        let others = nodes.indices.filter { !nodes[$0].isAlive }
-            .sorted { (loads[$0], $0) < (loads[$1], $1) }
-        for count in others.indices {
-            let able = alive + others.prefix(count)
-            if let chosen = try? members(of: keyspace, view, on: able) { return chosen }
-        }
-        return try members(of: keyspace, view, on: alive + others)
-    }
-
-    /// Returns the first members of a tablet on some of the nodes in `able`, which are indexes in
-    /// ``layout``.
-    private mutating func members(
-        of keyspace: Directory.Keyspace, _ view: PolicyLayout, on able: [Int]
-    ) throws(Refusal) -> ([Member], Acknowledgement) {
-        let admitted = layout.nodes.indices.filter(view.admits).map { layout.nodes[$0].isWitness }
-        let count = Placement.votersWanted(keyspace.replicas, nodes: Placement.usable(admitted))
-        let loads = loads
-        guard let places = view.best(count, isAble: { able.contains($0) }, load: { loads[$0] })
-        else {
-            let cities = keyspace.onlyIn.isEmpty ? "" : " in the cities of --only-in"
-            throw Refusal(.invalid, "no node serves\(cities): undrain one first")
-        }
-        guard view.cost(of: places).misplaced == 0 else {
-            throw Refusal(
-                .invalid,
-                "too few nodes with data serve: undrain one, or a witness would stand in a home")
-        }
-        let nodes = places.map { layout.nodes[$0].id }
-        let rule = keyspace.policy.acknowledgement
-        guard let asked = layout.acknowledgement(of: nodes, asked: rule, inForce: rule) else {
-            throw Refusal(
-                .invalid,
-                "the nodes that serve are too few or too close for --ack \(rule.name): undrain "
-                    + "those of other rooms or cities first")
-        }
-        for place in places { self.loads[place] += 1 }
-        let members = places.enumerated().map { number, place in
-            Member(
-                replica: ReplicaID(UInt64(number) + 1), node: layout.nodes[place].id,
-                isWitness: layout.nodes[place].isWitness)
-        }
-        return (members, asked)
-    }
-}
-
 extension PlacementPolicy {
     /// Returns the policy for the tablet with the keys from `lower` up to `upper`.
     func tablet(from lower: Bytes, to upper: Bytes?) -> Placement.Policy {
@@ -308,7 +228,7 @@ extension Placement.Node {
             mayLead: node.state == .serving && !node.isWitness, isAlive: isAlive,
             replacement: node.replacement, locality: locality ?? .unknown,
             isWitness: node.isWitness)
-        yieldsMajority = node.yieldsMajority
+        (isDrained, yieldsMajority) = (node.state == .draining, node.yieldsMajority)
     }
 }
 

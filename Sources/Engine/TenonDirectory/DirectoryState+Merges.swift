@@ -37,14 +37,25 @@ package struct MergeRecord: Hashable, Sendable, WireValue {
 /// Merges of tablets, as records of the directory (Docs/Design/Merges.md).
 extension DirectoryState {
     /// Adds the plan of a merge that an operator has ordered. A repeated order changes nothing.
-    func merge(_ id: TabletID, _ change: inout DirectoryChange) throws(Refusal) {
+    func merge(_ id: TabletID, _ review: OrderReview, _ change: inout DirectoryChange)
+        throws(Refusal)
+    {
         guard directory.logic.inForce >= .aging else {
             throw invalid("the order needs logic version 4: see `tenon upgrade status`")
         }
         guard version(of: .merge(id)) == nil, !isDeleted(id) else { return }
         guard let source = tablet(id) else { throw noTablet(id) }
-        change.put(MergeRecord(try planMerge(of: source)))
+        let plan = try planMerge(of: source)
+        try require(plan, review)
+        change.put(MergeRecord(plan))
         change.dependOnNodes()
+    }
+
+    /// Checks that the keys of the source are as safe on the nodes of the receiver (Rule R6).
+    func require(_ plan: TabletMerge, _ review: OrderReview) throws(Refusal) {
+        guard let source = tablet(plan.source.tablet), let receiver = tablet(plan.receiver.tablet)
+        else { return }
+        try review.requireMerge(of: source, into: receiver)
     }
 
     /// Returns the plan to merge `source` into the tablet before it.

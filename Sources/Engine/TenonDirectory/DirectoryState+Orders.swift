@@ -16,12 +16,14 @@ extension DirectoryState {
     ///     there are enough of them.
     ///   - programs: the newest logic version of each node that answers.
     ///   - losses: the effects of recoveries on the tablets.
+    ///   - facts: the space of the nodes and the sizes of the tablets.
     /// - Throws: ``Refusal`` with the reason and the remedy. The kind is `.invalid`, or
     ///   `.unavailable` if the same order can succeed later.
     package func change(
         for order: DirectoryOrder, by holder: Holder = Credential.insecure.holder,
         at time: WallTime = WallTime(milliseconds: 0), isAlive: (NodeID) -> Bool = { _ in true },
-        programs: (NodeID) -> LogicVersion? = { _ in nil }, losses: TabletLosses = TabletLosses()
+        programs: (NodeID) -> LogicVersion? = { _ in nil }, losses: TabletLosses = TabletLosses(),
+        facts: PlacementFacts = PlacementFacts()
     ) throws(Refusal) -> DirectoryChange {
         guard let numbers else {
             throw Refusal(
@@ -29,24 +31,20 @@ extension DirectoryState {
         }
         var change = DirectoryChange(self)
         change.dependOnRules()
+        func review(isForced: Bool = false) -> OrderReview {
+            OrderReview(directory, facts, isAlive: isAlive, isForced: isForced)
+        }
         switch order {
         case .join(let name, let address, let locality, let folder, let isWitness):
             let node = Directory.Node(
                 id: numbers.node, name: name, address: address, locality: locality, folder: folder,
                 isWitness: isWitness)
             try join(node, as: holder, at: time, numbers, isAlive: isAlive, &change)
-        case .drain(let name):
-            let node = try node(named: name)
-            // A leaving node also gives up its leaderships, so its removal continues.
-            guard node.state != .leaving else { return change }
-            try requireOther(than: node, "drain")
-            try set(.draining, of: node, &change)
+        case .drain, .remove, .site, .moveReplica: try changePlaces(order, review(), &change)
+        case .forced(let order): try changePlaces(order, review(isForced: true), &change)
         case .undrain(let name): try undrain(node(named: name), &change)
-        case .remove(let name, let replacement):
-            try remove(name, replacement, &change)
-        case .site(let order): try changeSite(order, &change)
         case .createKeyspace(let name, let settings):
-            try createKeyspace(name, settings, numbers, isAlive: isAlive, &change)
+            try createKeyspace(name, settings, numbers, review(), &change)
             var rules = self.rules
             rules.lastKeyspace = max(rules.lastKeyspace, numbers.keyspace)
             change.put(rules, at: time)
@@ -55,26 +53,43 @@ extension DirectoryState {
             if let rule = settings.acknowledgement {
                 try requireChange(of: keyspace(named: name), to: rule, isAlive: isAlive)
             }
-            try alterKeyspace(name, settings, &change)
+            try alterKeyspace(name, settings, review(), &change)
         case .dropKeyspace(let name): try dropKeyspace(name, &change)
         case .repair(let order): change.put(try repair(after: order, at: time))
-        case .moveReplica(let tablet, let from, let to): try move(tablet, from, to, &change)
-        case .mergeTablet(let tablet): try merge(tablet, &change)
+        case .mergeTablet(let tablet): try merge(tablet, review(), &change)
         case .splitTablet(let tablet, let key): try split(tablet, at: key, numbers, &change)
         case .access(let order):
             try changeAccess(order, by: holder, at: time, numbers, isAlive: isAlive, &change)
         case .abandonTablet(let tablet):
-            try abandon(tablet, losses, at: time, numbers, isAlive: isAlive, &change)
+            try abandon(tablet, losses, at: time, numbers, review(), &change)
         case .recordDrill(let record, _): change.put(try drills(with: record, at: time))
         case .recordVerification(var record):
             record.ranAt = time
             change.put(record)
         case .key(let order): try changeKeys(order, by: holder, at: time, &change)
         case .raiseLogic(let version): try require(version, of: programs, &change)
-        case .forced(let order): return try self.change(for: order, isAlive: isAlive)
         case .backup(let order): change.put(try backups(after: order, at: time))
         }
         return change
+    }
+
+    /// Carries out one of the orders that an operator can force.
+    private func changePlaces(
+        _ order: DirectoryOrder, _ review: OrderReview, _ change: inout DirectoryChange
+    ) throws(Refusal) {
+        switch order {
+        case .drain(let name):
+            let node = try node(named: name)
+            // A leaving node also gives up its leaderships, so its removal continues.
+            guard node.state != .leaving else { return }
+            try requireOther(than: node, "drain")
+            try review.requireDrain(of: node)
+            try set(.draining, of: node, &change)
+        case .remove(let name, let replacement): try remove(name, replacement, review, &change)
+        case .site(let order): try changeSite(order, review, &change)
+        case .moveReplica(let tablet, let from, let to): try move(tablet, from, to, review, &change)
+        default: throw invalid("only a drain, a removal or a move can be forced")
+        }
     }
 
     /// Returns the results of all drills after a run that has ended at `time`.
@@ -214,7 +229,8 @@ extension DirectoryState {
     /// Refuses the order if the remaining nodes are too few for the copies of a tablet, or cannot
     /// keep the policy of a keyspace.
     private func remove(
-        _ name: String, _ replacement: String?, _ change: inout DirectoryChange
+        _ name: String, _ replacement: String?, _ review: OrderReview,
+        _ change: inout DirectoryChange
     ) throws(Refusal) {
         var leaving = try node(named: name)
         try requireOther(than: leaving, "remove")
@@ -235,6 +251,7 @@ extension DirectoryState {
         guard leaving.state != .leaving || replacement != nil else { return }
         try requirePolicies(without: [leaving])
         leaving.state = .leaving
+        try review.requireRemoval(of: [leaving], named: name)
         change.put(leaving)
         change.dependOnNodes()
     }
@@ -261,13 +278,13 @@ extension DirectoryState {
                     + "copies: add a node first (tenon node invite)"
                     + (left >= 3 ? ", or lower --replicas of keyspace \(most?.name ?? "")" : ""))
         }
-        try requireWorkingNodes(copies, without: leaving, named: name)
     }
 
     // MARK: Tablets
 
     private func move(
-        _ id: TabletID, _ from: String, _ to: String, _ change: inout DirectoryChange
+        _ id: TabletID, _ from: String, _ to: String, _ review: OrderReview,
+        _ change: inout DirectoryChange
     ) throws(Refusal) {
         guard var tablet = tablet(id) else { throw noTablet(id) }
         let source = try node(named: from)
@@ -292,13 +309,7 @@ extension DirectoryState {
         guard destination.state == .serving else {
             throw invalid("\(to) is \(destination.state.name): undrain it, or name another node")
         }
-        guard !directory.repair.troubles(of: destination.id).contains(.full) else {
-            throw invalid("the disk of \(to) is full: name another node")
-        }
-        if let keyspace = directory.keyspace(tablet.keyspace), !keyspace.admits(destination) {
-            throw invalid(
-                "\(to) is outside the cities of \(keyspace.name) (--only-in): name another node")
-        }
+        try review.requireMove(of: tablet, from: source, to: destination)
         let number =
             isPlanted(.replicaAddedUnderOldID)
             ? InitialDirectory.replica(on: destination.id) : tablet.nextReplica
@@ -307,15 +318,11 @@ extension DirectoryState {
         tablet.target = (tablet.voters.filter { $0 != leaving } + [newcomer]).inOrder
         let rule = directory.keyspace(tablet.keyspace)?.policy.acknowledgement ?? .majority
         let layout = VoterLayout(directory.nodes.map { Placement.Node($0, isAlive: true) })
-        guard
-            let asked = layout.acknowledgement(
+        tablet.targetAcknowledgement =
+            layout.acknowledgement(
                 of: tablet.target.map(\.node), asked: rule, inForce: tablet.acknowledgement.rule)
-        else {
-            throw invalid(
-                "with \(to) in place of \(from) fewer than two voters of tablet \(id) would stand "
-                    + "outside one place, and --ack \(rule.name) needs two: name another node")
-        }
-        tablet.targetAcknowledgement = asked
+            ?? .majority
+        change.noteManualMove(of: id)
         tablet.nextReplica = tablet.nextReplica.next
         change.put(tablet)
     }

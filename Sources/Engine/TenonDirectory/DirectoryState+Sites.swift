@@ -6,7 +6,9 @@ import TenonWire
 /// no replica moves to a node whose turn comes next.
 extension DirectoryState {
     /// Adds the new records of the site's nodes.
-    func changeSite(_ order: SiteOrder, _ change: inout DirectoryChange) throws(Refusal) {
+    func changeSite(_ order: SiteOrder, _ review: OrderReview, _ change: inout DirectoryChange)
+        throws(Refusal)
+    {
         guard directory.logic.inForce >= .combining else {
             throw invalid("orders for sites need a finished upgrade: see `tenon upgrade status`")
         }
@@ -19,6 +21,7 @@ extension DirectoryState {
             // The removal of a single node continues. A replaced node has no address.
             changing = members.filter { !$0.address.isEmpty }
         }
+        var leaving: [Directory.Node] = []
         for old in changing {
             var node = old
             switch order.action {
@@ -28,7 +31,9 @@ extension DirectoryState {
             case .remove: (node.state, node.replacement) = (.leaving, NodeID(0))
             }
             if node != old { change.put(node) }
+            if node.state == .leaving { leaving.append(node) }
         }
+        if !leaving.isEmpty { try review.requireRemoval(of: leaving, named: order.site) }
         if !change.isEmpty { change.dependOnNodes() }
     }
 

@@ -19,6 +19,8 @@ package struct DirectoryState {
     private(set) var borderCauses: [TabletID: BorderCause] = [:]
     /// The deleted tablets of dropped keyspaces that absent nodes still have (Rule D3).
     package private(set) var leftovers: [TabletDescriptor] = []
+    /// The tablets of which an operator has recently moved a replica, sorted.
+    private(set) var manualMoves: [TabletID] = []
     package private(set) var rules = AccessRules.founding
     /// The events of cluster changes that the audit log may lack, oldest first. Each event has the
     /// version of its change as its number.
@@ -61,6 +63,7 @@ package struct DirectoryState {
                 looseBorders.append(id)
                 borderCauses[id] = try BorderCause(from: &reader)
             case .leftover: leftovers.append(try TabletDescriptor(from: &reader))
+            case .manualMove(let id): manualMoves.append(id)
             case .split: splits.append(try TabletSplit(from: &reader))
             case .access: rules = try AccessRules(from: &reader)
             case .repair: directory.repair = try RepairRecord(from: &reader)

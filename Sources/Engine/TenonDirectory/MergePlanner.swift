@@ -64,14 +64,17 @@ struct MergePlanner {
     }
 
     /// Returns a change that plans the merges of small sources, and forgets all answers.
-    mutating func change(in state: DirectoryState, isCalm: (TabletID) -> Bool) -> DirectoryChange {
+    mutating func change(
+        in state: DirectoryState, _ review: () -> OrderReview, isCalm: (TabletID) -> Bool
+    ) -> DirectoryChange {
         var change = DirectoryChange(state)
         var busy = state.merges.filter { $0.retired == nil }
         for (id, measured) in exchange(&small, with: [:]).sorted(by: { $0.key < $1.key }) {
             guard busy.count < MergePlanner.underWayMax,
                 let plan = MergePlanner.plan(for: id, in: state, isCalm),
                 plan.source == measured.source,
-                !busy.contains(where: { $0.concerns(id) || $0.concerns(plan.receiver.tablet) })
+                !busy.contains(where: { $0.concerns(id) || $0.concerns(plan.receiver.tablet) }),
+                (try? state.require(plan, review())) != nil
             else { continue }
             busy.append(MergeRecord(plan))
             change.put(MergeRecord(plan))

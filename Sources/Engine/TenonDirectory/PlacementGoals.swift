@@ -49,15 +49,8 @@ extension Directory {
     /// - Parameter down: the nodes that take no replicas and no leaderships.
     package func forecast(down: Set<NodeID> = []) -> Directory {
         let goals = PlacementGoals(self)
-        let places = nodes.map { node in
-            let troubles = repair.troubles(of: node.id)
-            let works =
-                !down.contains(node.id) && troubles.isDisjoint(with: [.full, .absent, .stalled])
-            var place = Placement.Node(node, isAlive: works)
-            place.health.hasLowSpace = troubles.contains(.lowSpace)
-            place.health.isInCrashLoop = troubles.contains(.crashLoop)
-            place.health.isSick = !troubles.isDisjoint(with: [.stalled, .slow])
-            return place
+        let places = PlacementFacts().nodes(of: self) {
+            !down.contains($0.id) && !repair.troubles(of: $0.id).contains(.full)
         }
         let dropped = Set(keyspaces.filter(\.isDropped).map(\.id))
         var known: [Placement.Tablet: Placement.Tablet] = [:]

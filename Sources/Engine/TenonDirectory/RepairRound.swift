@@ -111,22 +111,4 @@ extension DirectoryState {
         }
         return record
     }
-
-    /// Checks that `copies` nodes can take writes without some working nodes. A full or absent node
-    /// has no working copy to lose, so it may always leave.
-    func requireWorkingNodes(_ copies: Int, without leaving: [Directory.Node], named name: String)
-        throws(Refusal)
-    {
-        let staying = directory.nodes.filter { $0.state != .leaving && !$0.isWitness }
-        let broken = staying.filter {
-            !directory.repair.troubles(of: $0.id).isDisjoint(with: [.absent, .full, .stalled])
-        }
-        let working = staying.filter { !broken.contains($0) }
-        let left = working.count { node in !leaving.contains { $0.id == node.id } }
-        guard left < working.count, left < copies else { return }
-        throw invalid(
-            "without \(name), too few nodes could hold \(copies) copies, because these are "
-                + "full or down: \(broken.prefix(20).map(\.name).joined(separator: ", ")); repair "
-                + "them, or add a node first")
-    }
 }

@@ -80,7 +80,7 @@ extension DirectoryState {
     /// before their split. Otherwise, they get an empty tablet.
     func abandon(
         _ id: TabletID, _ losses: TabletLosses, at time: WallTime, _ numbers: DirectoryNumbers,
-        isAlive: (NodeID) -> Bool, _ change: inout DirectoryChange
+        _ review: OrderReview, _ change: inout DirectoryChange
     ) throws(Refusal) {
         guard directory.logic.inForce >= .aging else {
             throw invalid("the order needs logic version 4: see `tenon upgrade status`")
@@ -104,7 +104,7 @@ extension DirectoryState {
             origin.upper = tablet.upper
             return change.put(origin)
         }
-        var members = FirstMembers(directory, isAlive: isAlive)
+        var members = review.firstMembers
         change.put(
             try members.newTablet(
                 numbers.tablet, of: keyspace, from: tablet.lower, to: tablet.upper))

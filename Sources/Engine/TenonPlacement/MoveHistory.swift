@@ -38,13 +38,6 @@ package struct MoveHistory: Sendable {
         var failures = 0
     }
 
-    /// The voters that the directory wants for a tablet.
-    private struct Target: Sendable {
-        var voters: [Member]
-        /// The time at which the planner first saw the target.
-        var since: Instant
-    }
-
     /// The largest number of moves of a tablet within ``window``. Moves for balance, failed moves
     /// for the policy, and replacements of absent learners count separately.
     package static let movesPerTabletMax = 2
@@ -82,9 +75,11 @@ package struct MoveHistory: Sendable {
     private var wanted: [TabletID: Handover] = [:]
     /// The leader of each tablet, and the time at which the planner first saw this leader.
     private var leaders: [TabletID: (node: NodeID, since: Instant)] = [:]
-    /// The target of each tablet whose members are changing.
-    private var targets: [TabletID: Target] = [:]
 
+    /// The changes of members that are under way.
+    package var progress = MoveProgress()
+    /// The obstacles that the last round has found.
+    package internal(set) var obstacles: [Placement.Obstacle] = []
     /// The load that the nodes have reported.
     package var load = LoadBook()
     /// The steps for load, which have limits of their own.
@@ -140,24 +135,11 @@ package struct MoveHistory: Sendable {
         self.absences = absences
     }
 
-    /// Records the targets of all tablets, and forgets earlier targets.
-    mutating func note(_ tablets: [Placement.Tablet], now: Instant) {
-        var targets: [TabletID: Target] = [:]
-        for tablet in tablets where !tablet.target.isEmpty {
-            let known = self.targets[tablet.id]
-            targets[tablet.id] =
-                known?.voters == tablet.target ? known : Target(voters: tablet.target, since: now)
-        }
-        self.targets = targets
+    /// Forgets the leaders of tablets that no longer exist.
+    mutating func note(_ tablets: [Placement.Tablet]) {
         guard leaders.count > tablets.count else { return }
         let existing = Set(tablets.map(\.id))
         leaders = leaders.filter { existing.contains($0.key) }
-    }
-
-    /// Whether a tablet has not reached its target within ``window``. For example, the disk of a
-    /// new voter may be full.
-    func isOverdue(_ tablet: TabletID, now: Instant) -> Bool {
-        targets[tablet].map { now >= $0.since + MoveHistory.window } ?? false
     }
 
     /// Whether a node has been away for longer than a restart takes (``absenceMin``).

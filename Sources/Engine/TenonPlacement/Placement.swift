@@ -15,6 +15,8 @@ package struct Placement: Sendable {
         /// Whether the node may lead tablets. False for a drained node, a leaving node and a
         /// witness.
         package var mayLead: Bool
+        /// Whether the node may stop at any moment, for maintenance.
+        package var isDrained = false
         /// Whether each tablet should have a majority without this node (Rule G2).
         package var yieldsMajority = false
         /// Whether the node was heard recently. An absent node gets no new replicas.
@@ -111,6 +113,10 @@ package struct Placement: Sendable {
         package var isHeld: Bool
         /// Whether the cluster chooses the number of voters, as for the directory.
         package var followsClusterSize = false
+        /// Whether an operator has moved a replica, so that the balance leaves the tablet alone.
+        package var isPlacedByHand = false
+        /// The size of a copy; nil if unknown.
+        package var bytes: Int?
         package var policy: Policy
 
         package init(
@@ -162,6 +168,8 @@ package struct Placement: Sendable {
     package var nodes: [Node]
     /// Sorted by ID.
     package var tablets: [Tablet]
+    /// Whether the cluster has lost nodes in a recovery (Rule C10).
+    package var isAfterRecovery = false
 
     package init(nodes: [Node], tablets: [Tablet]) {
         self.nodes = nodes
@@ -186,14 +194,19 @@ package struct Placement: Sendable {
             history.note(tablet.id, voters: tablet.voters)
         }
         history.note(nodes, now: now)
-        history.note(tablets, now: now)
-        var planner = Planner(self)
-        planner.advanceThoseUnderWay(history, now: now)
+        history.note(tablets)
+        var planner = Planner(self, history.progress, now: now)
+        planner.advanceThoseUnderWay(now: now)
         planner.rescue(&history, now: now)
         planner.repair()
         planner.bringToPolicy(&history, now: now)
         planner.bringToAcknowledgement()
         planner.bringLearners(&history, now: now)
+        (history.progress, history.obstacles) = (planner.progress, planner.obstacles)
+        // The remaining steps can wait for the end of a snapshot, which they would abort.
+        for place in tablets.indices where history.progress.isCopying(tablets[place].id) {
+            planner.isHandled[place] = true
+        }
         var round = LoadRound(planner, history, now: now)
         round.run()
         (planner, history) = (round.planner, round.history)

@@ -16,9 +16,7 @@ extension Planner {
             guard tablet.isSettled else { continue }
             if let surplus = tablet.targetLearners.first(where: { isSurplus($0, of: tablet) }) {
                 keepLearners(place, tablet.targetLearners.filter { $0 != surplus })
-            } else if let city = cityWithoutCopy(of: tablet),
-                let node = nodeForCopy(of: tablet, in: city)
-            {
+            } else if let node = nodeForMissingCopy(of: tablet) {
                 addLearner(place, on: node, insteadOf: nil)
             } else {
                 replaceAbsentLearner(place, &history, now: now)
@@ -67,21 +65,26 @@ extension Planner {
     /// The nodes that may get replicas with data. A witness cannot answer reads (Rule C7).
     private var ableToCopy: [Int] { ableToTake.filter { !nodes[$0].isWitness } }
 
-    /// Returns the first city, by name, that has a suitable node but no copy of the tablet.
-    private func cityWithoutCopy(of tablet: Placement.Tablet) -> String? {
+    /// Returns a node in the first city, by name, that has a suitable node but no copy of the tablet.
+    private mutating func nodeForMissingCopy(of tablet: Placement.Tablet) -> Int? {
         guard tablet.policy.hasLocalReads else { return nil }
         let copies = tablet.votersWithData + tablet.targetLearners
         let served = Set(copies.compactMap { node($0.node)?.city })
-        return ableToCopy.filter { admits(nodes[$0].id, tablet) }.compactMap { nodes[$0].city }
-            .filter { !served.contains($0) }.min()
+        for city in Set(ableToCopy.compactMap { nodes[$0].city }).subtracting(served).sorted() {
+            if let node = nodeForCopy(of: tablet, in: city) { return node }
+        }
+        return nil
     }
 
     /// Returns the node in `city` with the fewest replicas, among the nodes without a replica of
     /// the tablet.
-    private func nodeForCopy(of tablet: Placement.Tablet, in city: String) -> Int? {
+    private mutating func nodeForCopy(of tablet: Placement.Tablet, in city: String) -> Int? {
         let taken = (tablet.voters + tablet.targetLearners).map(\.node)
-        return ableToCopy.filter { nodes[$0].city == city && !taken.contains(nodes[$0].id) }
-            .min { (burden($0), $0) < (burden($1), $1) }
+        let view = view(of: tablet)
+        return ableToCopy.filter {
+            nodes[$0].city == city && !taken.contains(nodes[$0].id)
+                && judge.objection(toCopyOf: tablet, on: $0, view) == nil
+        }.min { (burden($0), $0) < (burden($1), $1) }
     }
 
     /// Replaces a learner whose node is long away or nearly full by one on another node of the
@@ -106,6 +109,7 @@ extension Planner {
     private mutating func addLearner(_ place: Int, on node: Int, insteadOf leaving: Member?) {
         let member = Member(replica: tablets[place].nextReplica, node: nodes[node].id)
         tablets[place].nextReplica = member.replica.next
+        judge.expect(bytes: judge.bytes(of: tablets[place]), on: member.node)
         let staying = tablets[place].targetLearners.filter { $0 != leaving }
         keepLearners(place, (staying + [member]).inOrder)
     }

@@ -14,6 +14,8 @@ extension Placement {
         package var isSick = false
         /// Nil if the node has ample space.
         package var disk: DiskReport?
+        /// The bytes that a node with ample space can take until it is nearly full; nil if unknown.
+        package var spaceBytes: Int?
 
         package init() {}
 
@@ -29,8 +31,7 @@ extension Placement {
 /// A replacement is an ordinary move. The old voter stays a member until the new one has caught up,
 /// so its node may return at any step.
 extension Planner {
-    /// The number of moves from which no voter leaves or reaches a disk with little space. The new
-    /// node must have space for so many replicas.
+    /// The number of moves from which no voter leaves a disk with little space.
     private static let evictionsMax = 2
     /// The number of repairs that may run even if other moves take all places.
     private static let reservedMoves = 2
@@ -43,38 +44,34 @@ extension Planner {
         }
         let others = tablets.count { !$0.isSettled && unwanted(of: $0).isEmpty }
         let movesMax = Placement.concurrentMovesMax + min(others, Planner.reservedMoves)
-        // Thousands of tablets can share the voters for which no node fits.
-        var hopeless: [Placement.Policy: Set<[Int]>] = [:]
+        var deadEnds = DeadEnds()
         // Among equals, the directory comes first, because all other repairs need it.
         for (_, place) in needy.map({ (margin(of: tablets[$0]), $0) }).sorted(by: <) {
             guard movesUnderWay < movesMax else { return }
-            for old in unwanted(of: tablets[place]) where !isHandled[place] {
+            let tablet = tablets[place]
+            let view = view(of: tablet)
+            var failure: (cause: Refused, node: NodeID)?
+            for old in unwanted(of: tablet) where !isHandled[place] {
                 let isEviction = nodes[old].isAlive
-                let (id, policy) = (tablets[place].id, tablets[place].policy)
-                let shape = [old] + places(tablets[place].voters).sorted()
-                guard !isEviction || movesUnderWay < Planner.evictionsMax,
-                    hopeless[policy]?.contains(shape) != true
-                else { continue }
-                guard let new = substitute(for: old, in: tablets[place]) else {
-                    hopeless[policy, default: []].insert(shape)
-                    continue
-                }
-                // A copy that has filled its new disk must not begin again and again.
-                let isLimited = isEviction || node(new)?.health.hasLowSpace == true
-                exchange(place, nodes[old].id, for: new) {
-                    !isLimited || history.beginPolicyMove(of: id, to: new, now: now)
-                }
-                if isHandled[place] {
+                guard !isEviction || movesUnderWay < Planner.evictionsMax else { continue }
+                do {
+                    let new = try deadEnds.search(for: tablet, leaving: nodes[old].id) {
+                        () throws(Refused) in try substitute(for: old, in: tablet, view)
+                    }
+                    // A copy that has filled its new disk must not begin again and again.
+                    guard
+                        !isEviction && !nodes[new].health.hasLowSpace
+                            || history.beginPolicyMove(of: tablet.id, to: nodes[new].id, now: now)
+                    else { continue }
+                    exchange(place, nodes[old].id, for: new)
                     reached(isEviction ? .fullVoterReplaced : .deadVoterReplaced)
+                } catch {
+                    failure = failure ?? (error, nodes[old].id)
                 }
             }
-            if !isHandled[place] { dropDeadPair(place) }
+            if !isHandled[place] { dropDeadPair(place, view) }
+            if let failure, !isHandled[place] { note(failure.cause, of: tablet, on: failure.node) }
         }
-    }
-
-    /// Returns the weight of a node in the choice among equally placed nodes. Lower is better.
-    func burden(_ place: Int) -> Int {
-        replicaCounts[place] + (nodes[place].health.takesLoad ? 0 : 1 << 30)
     }
 
     /// Returns the nodes whose voters should be replaced, the dead ones first.
@@ -90,61 +87,35 @@ extension Planner {
         return working - tablet.voters.count / 2 - 1
     }
 
-    /// Returns the best node for the voter on the node at `old`; nil if each choice is unsafe.
-    private mutating func substitute(for old: Int, in tablet: Placement.Tablet) -> NodeID? {
-        let view = view(of: tablet)
-        let voters = places(tablet.voters)
-        let staying = voters.filter { $0 != old }
-        func rank(_ new: Int) -> (LayoutCost, Int, Int, Int, Int) {
-            // The same site also keeps the survival that the policy does not ask for.
+    /// Returns the best node for the voter on the node at `old`.
+    private func substitute(for old: Int, in tablet: Placement.Tablet, _ view: PolicyLayout)
+        throws(Refused) -> Int
+    {
+        let staying = places(tablet.voters).filter { $0 != old }
+        let able = candidates(beside: staying, replacing: old, view).filter { !nodes[$0].isDrained }
+        return try choose(among: able, beside: staying, for: tablet, view, Planner.care) { new in
+            // The same site also keeps the distances of the tablet.
             let shared = ["city", "dc"].prefix {
                 nodes[new].locality.name(at: $0) == nodes[old].locality.name(at: $0)
             }
-            let trouble = nodes[new].health.takesLoad ? 0 : 1
-            return (view.cost(of: staying + [new]), trouble, -shared.count, replicaCounts[new], new)
+            return burden(new) - shared.count << 24
         }
-        // A dead node reports no sizes, so the largest known replica stands for its copies.
-        let sizes = nodes.map { $0.health.disk?.largestReplicaBytes }
-        let bytes = sizes[old] ?? sizes.compactMap { $0 }.max() ?? 0
-        func hasSpace(_ new: Int) -> Bool {
-            guard let disk = nodes[new].health.disk else { return true }
-            return !disk.isNearlyFull && movesUnderWay < Self.evictionsMax
-                && (disk.spareBytes - disk.reserveBytes) / Self.evictionsMax >= bytes
-        }
-        return ableToTake.filter {
-            !voters.contains($0) && nodes[$0].canStandIn(for: nodes[old]) && hasSpace($0)
-                && isAsSafe(staying + [$0], tablet, view)
-        }.map(rank).min { $0 < $1 }.map { nodes[$0.4].id }
     }
 
-    /// Whether `voters` keep the policy as well as the present voters would after their return.
-    private func isAsSafe(_ voters: [Int], _ tablet: Placement.Tablet, _ view: PolicyLayout) -> Bool
-    {
-        if isPlanted(.repairLowersSurvival) { return true }
-        let (before, after) = (view.cost(of: places(tablet.voters)), view.cost(of: voters))
-        return after.misplaced <= before.misplaced && !after.isRiskier(than: before)
-            && after.concentrated <= before.concentrated
-            && mayStand(on: voters.map { nodes[$0].id }, tablet)
+    private static var care: PlacementJudge.Care {
+        isPlanted(.repairLowersSurvival) ? .forced : .levels
     }
 
     /// Removes two dead voters if no spare node exists. Three live voters of five survive no loss,
     /// but three of three survive one. The tablet grows again when two nodes return or join.
-    private mutating func dropDeadPair(_ place: Int) {
+    private mutating func dropDeadPair(_ place: Int, _ view: PolicyLayout) {
         let tablet = tablets[place]
-        let dead = unwanted(of: tablet).filter { !nodes[$0].isAlive }.map { nodes[$0].id }
-        let rest = tablet.voters.filter { !dead.contains($0.node) }
-        let view = view(of: tablet)
+        let dead = unwanted(of: tablet).filter { !nodes[$0].isAlive }
+        let rest = places(tablet.voters).filter { !dead.contains($0) }
         guard tablet.followsClusterSize, dead.count == 2, rest.count == 3,
-            ableToTake == places(rest).sorted(), isAsSafe(places(rest), tablet, view)
+            ableToTake == rest.sorted(),
+            judge.objection(to: rest, of: tablet, view, Planner.care) == nil
         else { return }
-        movesUnderWay += 1
-        retarget(place, rest, tablet.nextReplica)
-    }
-}
-
-extension Placement.Node {
-    /// Whether this node can take a voter of `old`. A drained node may stop at any moment.
-    fileprivate func canStandIn(for old: Placement.Node) -> Bool {
-        isWitness ? old.isWitness : mayLead
+        begin(place, towards: rest)
     }
 }

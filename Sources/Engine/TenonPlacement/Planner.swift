@@ -3,7 +3,9 @@ import TenonCore
 /// A round of the planner: the steps so far, and the cluster as these steps will leave it.
 struct Planner {
     var steps: [Placement.Step] = []
-    let layout: VoterLayout
+    var obstacles: [Placement.Obstacle] = []
+    var judge: PlacementJudge
+    var progress: MoveProgress
     var tablets: [Placement.Tablet]
     /// The number of replicas on each node, by index in ``nodes``.
     private(set) var replicaCounts: [Int]
@@ -17,22 +19,26 @@ struct Planner {
     var isHandled: [Bool]
     /// The indexes of the nodes that may get replicas now.
     let ableToTake: [Int]
-    private let placesByID: [NodeID: Int]
+    /// Whether the cluster has lost nodes in a recovery (Rule C10).
+    let isAfterRecovery: Bool
     private var views: [Placement.Policy: PolicyLayout] = [:]
-    private var voterCounts: [Placement.Policy: [Int: Int]] = [:]
+    var voterCounts: [Placement.Policy: [Int: Int]] = [:]
     private var leastCosts: [Placement.Policy: [Int: LayoutCost]] = [:]
 
-    init(_ placement: Placement) {
-        layout = VoterLayout(placement.nodes)
+    init(_ placement: Placement, _ progress: MoveProgress, now: Instant = .zero) {
+        judge = PlacementJudge(placement.nodes)
+        self.progress = progress
+        self.progress.note(placement.tablets, judge, now: now)
+        self.progress.charge(&judge)
         tablets = placement.tablets
-        let nodes = layout.nodes
+        isAfterRecovery = placement.isAfterRecovery
+        let nodes = judge.layout.nodes
         replicaCounts = Array(repeating: 0, count: nodes.count)
         leaderCounts = replicaCounts
         isHandled = Array(repeating: false, count: tablets.count)
         ableToTake = nodes.indices.filter {
-            nodes[$0].keepsReplicas && nodes[$0].isAlive && !nodes[$0].health.isFull
+            nodes[$0].keepsReplicas && nodes[$0].takesWrites && !nodes[$0].health.isSick
         }
-        placesByID = Dictionary(uniqueKeysWithValues: nodes.indices.map { (nodes[$0].id, $0) })
         for tablet in tablets {
             for member in tablet.wanted + tablet.targetLearners { count(member.node, 1) }
             if let place = index(of: tablet.leader) { leaderCounts[place] += 1 }
@@ -40,11 +46,13 @@ struct Planner {
         isHandled = tablets.map { !canChangeMembers($0) }
     }
 
+    var layout: VoterLayout { judge.layout }
+
     /// Sorted by ID.
     var nodes: [Placement.Node] { layout.nodes }
 
     /// Returns the index of `node` in ``nodes``.
-    func index(of node: NodeID) -> Int? { placesByID[node] }
+    func index(of node: NodeID) -> Int? { judge.layout.index(of: node) }
 
     /// Returns the indexes of the members' nodes in ``nodes``.
     func places(_ members: [Member]) -> [Int] { members.compactMap { index(of: $0.node) } }
@@ -70,16 +78,19 @@ struct Planner {
         return cost
     }
 
-    /// Returns the new voter for a node. A learner on the node becomes the voter, because the
-    /// learner has the data already. Otherwise the voter is a new replica with an unused number
-    /// (Rule I3). On a witness node, the new replica is a witness (Rule C7).
-    private func newVoter(
-        of tablet: Placement.Tablet, on id: NodeID, _ next: inout ReplicaID
-    ) -> Member {
-        let learner = tablet.targetLearners.first { $0.node == id && !tablet.gone.contains($0) }
-        if let learner { return learner }
-        defer { next = next.next }
-        return Member(replica: next, node: id, isWitness: node(id)?.isWitness ?? false)
+    /// Returns the voters of a tablet on the nodes at `places`.
+    ///
+    /// A learner on a node becomes the voter, because the learner has the data already. Otherwise a
+    /// new voter is a new replica with an unused number (Rule I3). On a witness node, the new
+    /// replica is a witness (Rule C7).
+    func members(at places: [Int], of tablet: Placement.Tablet, _ next: inout ReplicaID) -> [Member]
+    {
+        let known = tablet.voters + tablet.targetLearners.filter { !tablet.gone.contains($0) }
+        return places.map { place in
+            if let member = known.first(where: { $0.node == nodes[place].id }) { return member }
+            defer { next = next.next }
+            return Member(replica: next, node: nodes[place].id, isWitness: nodes[place].isWitness)
+        }.inOrder
     }
 
     func node(_ id: NodeID) -> Placement.Node? { index(of: id).map { nodes[$0] } }
@@ -109,58 +120,38 @@ struct Planner {
         return Set(reachable.map { $0.1 }).count >= 2
     }
 
-    // MARK: Under way
+    // MARK: Steps
 
-    /// Continues the changes that are under way, and clears the targets that are reached.
-    ///
-    /// The planner gives up a target if a new voter cannot join now. For example, its node is down
-    /// or leaves the cluster, or the replica was removed. A later target begins with a new copy.
-    mutating func advanceThoseUnderWay(_ history: MoveHistory, now: Instant) {
-        for place in tablets.indices where !tablets[place].isSettled {
-            let tablet = tablets[place]
-            let isStuck = isHandled[place]
-            isHandled[place] = true
-            if dropImpossibleLearner(place) { continue }
-            if tablet.target.isEmpty {
-                // The tablet has unwanted learners, or an earlier change has left a joint
-                // configuration. Raft ends a joint configuration by itself. The leader removes
-                // unwanted learners when it gets the current voters as the target.
-                retarget(place, tablet.voters, tablet.nextReplica)
-            } else if tablet.hasOutdatedRule {
-                let fits = tablet.policy.isLifted || mayHave(tablet.target, tablet)
-                retarget(place, fits ? tablet.target : tablet.voters, tablet.nextReplica)
-            } else if tablet.target == tablet.voters, !tablet.isJoint,
-                tablet.learners == tablet.targetLearners,
-                tablet.targetAcknowledgement == tablet.acknowledgement
-            {
-                isHandled[place] = isStuck
-                tablets[place].target = []
-                steps.append(.settled(tablet.id))
-            } else if tablet.target.contains(where: { cannotCome($0, to: tablet) }) {
-                retarget(place, tablet.voters, tablet.nextReplica)
-            } else {
-                if !isStuck, !history.isOverdue(tablet.id, now: now) { movesUnderWay += 1 }
-                steps.append(.advance(tablet.id))
-            }
+    /// Begins a change of voters that the ``judge`` has allowed.
+    mutating func begin(_ place: Int, towards voters: [Int]) {
+        var next = tablets[place].nextReplica
+        let target = members(at: voters, of: tablets[place], &next)
+        for member in target where member.replica >= tablets[place].nextReplica {
+            judge.expect(bytes: judge.bytes(of: tablets[place]), on: member.node)
         }
+        movesUnderWay += 1
+        retarget(place, target, next)
     }
 
-    private func cannotCome(_ member: Member, to tablet: Placement.Tablet) -> Bool {
-        guard !tablet.voters.contains(member) else { return false }
-        if tablet.gone.contains(member) || !admits(member.node, tablet) { return true }
-        // The node already has a voter of this tablet, from an earlier target. The directory did
-        // not know this voter when it chose the new replica. The new replica would replace the
-        // voter.
-        let isTaken = tablet.voters.contains { $0.node == member.node }
-        if isTaken, !isPlanted(.replicaAddedUnderOldID) { return true }
-        // Replica numbers only rise (Rule I3). So this replica was a member before the voter with
-        // the higher number, and was removed. The directory did not know this. The tombstone on the
-        // node refuses the replica.
-        let isLearner = tablet.learners.contains(member)
-        let wasBefore = !isLearner && tablet.voters.contains { member.replica < $0.replica }
-        if wasBefore, !isPlanted(.replicaAddedUnderOldID) { return true }
-        return node(member.node).map { !$0.isAlive || !$0.keepsReplicas || $0.health.isFull }
-            ?? true
+    /// Begins to replace the voter on the node `leaving` by a voter on the node at `coming`.
+    mutating func exchange(_ place: Int, _ leaving: NodeID, for coming: Int) {
+        begin(
+            place, towards: places(tablets[place].voters.filter { $0.node != leaving }) + [coming])
+    }
+
+    /// Records why a tablet does not get the voters that it needs.
+    mutating func note(
+        _ cause: Placement.Obstacle.Cause, of tablet: Placement.Tablet, on node: NodeID?
+    ) {
+        obstacles.append(
+            Placement.Obstacle(tablet: tablet.id, cause: cause, node: node ?? NodeID(0)))
+    }
+
+    /// Records a failed search, unless the tablet only waits for other copies.
+    mutating func note(_ failure: Refused, of tablet: Placement.Tablet, on node: NodeID?) {
+        guard failure != .busy else { return }
+        let cause: Placement.Obstacle.Cause = failure == .noSpace ? .noSpace : .noNode
+        note(cause, of: tablet, on: node)
     }
 
     /// Adds the step that gives a tablet a new target.
@@ -196,20 +187,6 @@ struct Planner {
             inForce: tablet.acknowledgement.rule) ?? tablet.acknowledgement
     }
 
-    /// Whether a tablet may get the voters in `target`. After the loss of any voter, the others
-    /// must still satisfy the acknowledgement rule of the policy, or at least the current rule.
-    private func mayHave(_ target: [Member], _ tablet: Placement.Tablet) -> Bool {
-        mayStand(on: target.map(\.node), tablet)
-    }
-
-    /// Whether a tablet may have voters on `nodes`, by the same condition as ``mayHave(_:_:)``.
-    func mayStand(on nodes: [NodeID], _ tablet: Placement.Tablet) -> Bool {
-        nodes.allSatisfy { id in admits(id, tablet) || tablet.voters.contains { $0.node == id } }
-            && layout.acknowledgement(
-                of: nodes, asked: tablet.policy.acknowledgement,
-                inForce: tablet.acknowledgement.rule) != nil
-    }
-
     /// Whether a node is in a city that may have replicas of a tablet (Rule G3).
     func admits(_ id: NodeID, _ tablet: Placement.Tablet) -> Bool {
         let cities = tablet.policy.onlyIn
@@ -217,125 +194,7 @@ struct Planner {
             || node(id)?.locality.name(at: "city").map(cities.contains) == true
     }
 
-    // MARK: Repair
-
-    /// Gives each tablet the right number of voters, on nodes that may keep replicas.
-    mutating func repair() {
-        for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
-            guard movesUnderWay < Placement.concurrentMovesMax else { return }
-            let view = view(of: tablets[place])
-            guard let target = repaired(tablets[place], view),
-                mayHave(target.voters, tablets[place])
-            else { continue }
-            movesUnderWay += 1
-            retarget(place, target.voters, target.nextReplica)
-        }
-    }
-
-    /// Returns the next voters of a tablet, or nil if the current voters are right.
-    ///
-    /// A round replaces at most one voter of a leaving node, so the tablet never has too few
-    /// voters. Missing voters are added together, because an even number of voters survives no more
-    /// losses than the next lower odd number.
-    private mutating func repaired(
-        _ tablet: Placement.Tablet, _ view: PolicyLayout
-    ) -> (voters: [Member], nextReplica: ReplicaID)? {
-        var target = tablet.voters.filter { node($0.node)?.keepsReplicas ?? false }
-        // A recovery by the operator can leave two voters. Both stay, because a second copy is
-        // worth more than an odd number of voters.
-        let kept = tablet.voters.count == 2 ? min(target.count, tablet.replicas) : 0
-        let wanted = max(votersWanted(tablet), kept)
-        while target.count > wanted, let surplus = surplus(of: target, of: tablet, view) {
-            target.removeAll { $0 == surplus }
-        }
-        guard target.count < wanted || mayShrink(tablet, to: target, view) else { return nil }
-        // If no node can replace a leaving voter, the voter stays. Fewer copies would be worse.
-        var going = tablet.voters.filter { !(node($0.node)?.keepsReplicas ?? false) }
-        going.removeLast(max(0, going.count - (wanted - target.count)))
-        var next = tablet.nextReplica
-        func newcomer(replacing leaving: Member?) -> Member? {
-            let replaced = leaving.flatMap { node($0.node) }
-            let staying = (target + going).filter { $0 != leaving }
-            guard let node = bestNode(for: tablet, beside: staying, replacing: replaced, view)
-            else {
-                return nil
-            }
-            return newVoter(of: tablet, on: node, &next)
-        }
-        while target.count + going.count < wanted, let member = newcomer(replacing: nil) {
-            target.append(member)
-        }
-        if let leaving = going.first, let member = newcomer(replacing: leaving) {
-            target.append(member)
-            going.removeFirst()
-        }
-        target = (target + going).inOrder
-        let isEven = target.count % 2 == 0 && target.count > tablet.voters.count
-        guard target != tablet.voters, !target.isEmpty, !isEven else { return nil }
-        return losesSurvival(tablet, growingTo: target, view) ? nil : (target, next)
-    }
-
-    /// Returns the right number of voters for a tablet. Nodes that are down count, because they
-    /// will probably return.
-    private mutating func votersWanted(_ tablet: Placement.Tablet) -> Int {
-        let (policy, replicas) = (tablet.policy, tablet.replicas)
-        let count = voterCounts[policy]?[replicas] ?? layout.voterCount(replicas, under: policy)
-        voterCounts[policy, default: [:]][replicas] = count
-        guard !policy.onlyIn.isEmpty, count < tablet.voters.count else { return count }
-        // If the allowed cities have too few nodes, the tablet keeps its copies and waits for more.
-        let able = nodes.indices.filter { nodes[$0].keepsReplicas && admits(nodes[$0].id, tablet) }
-        let kept = Placement.votersWanted(replicas, nodes: tablet.voters.count)
-        return layout.usable(able) < kept ? kept : count
-    }
-
-    /// Returns the voter that the tablet can best do without. If several voters are equal, the
-    /// result is the voter on the node with the most replicas.
-    private func surplus(
-        of voters: [Member], of tablet: Placement.Tablet, _ view: PolicyLayout
-    ) -> Member? {
-        func rank(_ member: Member) -> (LayoutCost, Int, Int, Int, UInt64) {
-            // If the rest is equal, the leader is the last choice, because its removal needs a
-            // transfer.
-            (
-                view.cost(of: places(voters.filter { $0 != member })), takesWrites(member) ? 1 : 0,
-                -load(member.node),
-                member.node == tablet.leader ? 1 : 0, UInt64.max - member.replica.rawValue
-            )
-        }
-        return voters.min { rank($0) < rank($1) }
-    }
-
     private func load(_ node: NodeID) -> Int { index(of: node).map { replicaCounts[$0] } ?? 0 }
-
-    /// Returns the best node for a new voter beside the voters in `staying`. A replacement node
-    /// that the operator named comes first, but only if it is up now. If several nodes are equal,
-    /// the result is the node with the fewest replicas.
-    private func bestNode(
-        for tablet: Placement.Tablet, beside staying: [Member], replacing leaving: Placement.Node?,
-        _ view: PolicyLayout
-    ) -> NodeID? {
-        let taken = places(staying)
-        let replaced = leaving.flatMap { index(of: $0.id) }
-        let misplaced = view.cost(of: taken).misplaced
-        var able = ableToTake.filter { place in
-            guard !taken.contains(place), place != replaced, view.admits(place) else {
-                return false
-            }
-            // A witness has no data, so a witness cannot replace a copy.
-            if nodes[place].isWitness, let leaving, !leaving.isWitness { return false }
-            return view.cost(of: taken + [place]).misplaced <= misplaced
-        }
-        // `repair()` rejects a target if the loss of a single voter could stop all writes.
-        let safe = able.filter { mayStand(on: staying.map(\.node) + [nodes[$0].id], tablet) }
-        if !safe.isEmpty { able = safe }
-        if let leaving, let place = index(of: leaving.replacement), able.contains(place) {
-            return leaving.replacement
-        }
-        func rank(_ place: Int) -> (LayoutCost, Int, Int) {
-            (view.cost(of: taken + [place]), burden(place), place)
-        }
-        return able.min { rank($0) < rank($1) }.map { nodes[$0].id }
-    }
 
     // MARK: Policy
 
@@ -346,41 +205,58 @@ struct Planner {
     /// again and again. There is no limit for a tablet that would not survive the loss that its
     /// policy names.
     mutating func bringToPolicy(_ history: inout MoveHistory, now moment: Instant) {
+        var deadEnds = DeadEnds()
         for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
             guard movesUnderWay < Placement.concurrentMovesMax else { return }
-            let view = view(of: tablets[place])
-            let current = places(tablets[place].voters)
-            guard current.count == tablets[place].voters.count else { continue }
+            let tablet = tablets[place]
+            let (view, current) = (view(of: tablet), places(tablet.voters))
             // Most tablets already have the lowest cost. A search for each of them would take most
             // of the time of a round.
-            let least = leastCost(current.count, under: tablets[place].policy, view)
-            if let least, view.cost(of: current) <= least { continue }
-            let better = view.exchange(in: current, for: ableToTake) { burden($0) }
-            guard let better,
-                let leaving = current.first(where: { !better.contains($0) }),
-                let coming = better.first(where: { !current.contains($0) })
-            else { continue }
-            let isAtRisk = view.cost(of: current).isRiskier(than: view.cost(of: better))
-            guard isAtRisk || !nodes[coming].health.hasLowSpace else { continue }
-            let (id, node) = (tablets[place].id, nodes[coming].id)
-            exchange(place, nodes[leaving].id, for: node) {
-                isAtRisk || history.beginPolicyMove(of: id, to: node, now: moment)
+            guard current.count == tablet.voters.count else { continue }
+            let (cost, least) = (
+                view.cost(of: current), leastCost(current.count, under: tablet.policy, view)
+            )
+            if let least, cost <= least { continue }
+            do {
+                let better = try deadEnds.search(for: tablet) { () throws(Refused) in
+                    try improved(current, of: tablet, view)
+                }
+                guard let coming = better.first(where: { !current.contains($0) }),
+                    cost.isRiskier(than: view.cost(of: better))
+                        || history.beginPolicyMove(of: tablet.id, to: nodes[coming].id, now: moment)
+                else { continue }
+                begin(place, towards: better)
+            } catch {
+                // A home is only a preference, and its absent nodes have their own findings.
+                guard let least, cost.isRiskier(than: least) || error == .noSpace else { continue }
+                note(error, of: tablet, on: nil)
             }
         }
     }
 
-    /// Replaces the voter on the node `leaving` by a voter on the node `coming`.
-    ///
-    /// - Parameter isGranted: called last, and only if nothing else prevents the exchange.
-    mutating func exchange(
-        _ place: Int, _ leaving: NodeID, for coming: NodeID, if isGranted: () -> Bool
-    ) {
-        var next = tablets[place].nextReplica
-        let newcomer = newVoter(of: tablets[place], on: coming, &next)
-        let target = tablets[place].voters.filter { $0.node != leaving } + [newcomer]
-        guard mayHave(target.inOrder, tablets[place]), isGranted() else { return }
-        movesUnderWay += 1
-        retarget(place, target.inOrder, next)
+    /// Returns the voters after the best exchange for the policy that the ``judge`` allows.
+    private func improved(_ current: [Int], of tablet: Placement.Tablet, _ view: PolicyLayout)
+        throws(Refused) -> [Int]
+    {
+        let before = view.cost(of: current)
+        var failure = Refused.noNode
+        func isAllowed(_ voters: [Int], _ coming: Int, _ cost: LayoutCost) -> Bool {
+            // Nobody has asked for fewer voters in a datacenter, so this is only a form of balance.
+            let isAsked = !cost.differsOnlyInCrowding(from: before)
+            let objection = judge.objection(
+                to: voters, of: tablet, view, isAsked ? .promised : .cities)
+            if let objection, isAsked { failure = max(failure, Refused(objection)) }
+            return objection == nil
+                && (before.isRiskier(than: cost) || !nodes[coming].health.hasLowSpace)
+        }
+        let able = nodes.indices.filter { nodes[$0].keepsReplicas }
+        let fresh = able.filter { !progress.hasFailed(tablet.id, on: nodes[$0].id) }
+        for choice in fresh.count == able.count ? [able] : [fresh, able] {
+            if let better = view.exchange(in: current, for: choice, load: burden, if: isAllowed) {
+                return better
+            }
+        }
+        throw failure
     }
 
     /// Gives each tablet the acknowledgement rule of its policy, as soon as its voters allow this
@@ -401,20 +277,31 @@ struct Planner {
     /// Moves replicas from nodes with more replicas to nodes with fewer. A difference of a single
     /// replica stays, because a move would only reverse the difference.
     mutating func balanceReplicas(_ history: inout MoveHistory, now: Instant) {
+        let fewest = ableToTake.map { replicaCounts[$0] }.min() ?? .max
+        var deadEnds = DeadEnds()
         for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
             guard movesUnderWay < Placement.concurrentMovesMax else { return }
-            let view = view(of: tablets[place])
-            let id = tablets[place].id
-            let staying = history.load.isPlacedByLoad(id, now: now) ? tablets[place].leader : nil
-            guard let (from, to) = unevenPair(for: tablets[place], view, keeping: staying) else {
+            let tablet = tablets[place]
+            guard !tablet.isPlacedByHand,
+                tablet.voters.contains(where: { load($0.node) - 2 >= fewest })
+            else { continue }
+            let view = view(of: tablet)
+            let staying = history.load.isPlacedByLoad(tablet.id, now: now) ? tablet.leader : nil
+            let pair = try? deadEnds.search(for: tablet, leaving: staying) { () throws(Refused) in
+                guard let pair = unevenPair(for: tablet, view, keeping: staying) else {
+                    throw .noNode
+                }
+                return pair
+            }
+            guard let (from, to) = pair, history.beginBalanceMove(of: tablet.id, now: now) else {
                 continue
             }
-            exchange(place, from, for: to) { history.beginBalanceMove(of: id, now: now) }
+            exchange(place, from, for: to)
         }
     }
 
     /// Returns the best exchange for balance: from a voter's node to a node without a voter, with
-    /// the largest difference in replicas. The exchange must not raise the cost under the policy.
+    /// the largest difference in replicas. The exchange must keep all survival (Rule R6).
     ///
     /// While a voter is down, the live voters stay. Otherwise, the replacement of the absent voter
     /// would copy the tablet back to the node that has just deleted it (Docs/Design/Tablets.md).
@@ -422,13 +309,12 @@ struct Planner {
     /// - Parameter staying: a node whose voter must not move.
     private func unevenPair(
         for tablet: Placement.Tablet, _ view: PolicyLayout, keeping staying: NodeID?
-    ) -> (from: NodeID, to: NodeID)? {
+    ) -> (from: NodeID, to: Int)? {
         let voters = tablet.voters
         guard tablet.isSettled, places(voters).count == voters.count else { return nil }
-        let before = view.cost(of: places(voters))
         let down = voters.filter { !isAlive($0) }
         if down.contains(where: { node($0.node)?.health.isExpectedBack == true }) { return nil }
-        var best: (rank: (Int, Int, UInt64), from: NodeID, to: NodeID)?
+        var best: (rank: (Int, Int, UInt64), from: NodeID, to: Int)?
         for member in down.isEmpty ? voters : down where member.node != staying {
             for place in ableToTake where !voters.contains(where: { $0.node == nodes[place].id }) {
                 let difference = load(member.node) - replicaCounts[place]
@@ -439,8 +325,9 @@ struct Planner {
                     nodes[place].health.takesLoad, evensOut(tablet, member.node, nodes[place].id)
                 else { continue }
                 let others = places(voters.filter { $0 != member })
-                guard view.cost(of: others + [place]) <= before else { continue }
-                best = (rank, member.node, nodes[place].id)
+                guard !nodes[place].isDrained, allowsBalance(to: others + [place], of: tablet, view)
+                else { continue }
+                best = (rank, member.node, place)
             }
         }
         return best.map { ($0.from, $0.to) }

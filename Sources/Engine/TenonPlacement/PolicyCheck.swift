@@ -85,6 +85,15 @@ extension PlacementPolicy {
         let sites = nodes.filter {
             $0.keepsReplicas && !$0.isWitness && $0.locality.name(at: "city") != nil
         }.flatMap(\.locality.sites)
+        let spellings = Set(sites).sorted { ($0.lowercased(), $0) < ($1.lowercased(), $1) }
+        for (one, other) in zip(spellings, spellings.dropFirst())
+        where one.lowercased() == other.lowercased()
+            && (survive > .node || acknowledgement != .majority)
+        {
+            throw PolicyProblem(
+                message: "\(one) and \(other) are one place in two spellings: give all its nodes "
+                    + "and policies the same spelling of the city and the datacenter")
+        }
         for city in homes.map(\.city) + failover where !sites.contains(city) {
             let known = Set(sites.filter { $0.contains("/") == city.contains("/") })
             let list =

@@ -21,12 +21,14 @@
 // ## Outputs
 //
 // - `Placement.Step`: new targets, and requests to the leaders of tablets.
+// - `Placement.Obstacle`: the reason why a needed change does not begin or end (Rule R7).
 // - `PolicyProblem`: the reason why the nodes cannot keep a policy.
 // - `Loss`: the effect of losing a node, a datacenter or a city.
 //
 // ## Invariants
 //
 // - The same inputs give the same steps. The module has no clock, no randomness and no I/O.
+// - Each change of voters has passed the `PlacementJudge` (Rule R6).
 // - A new replica gets a number that its tablet has never used (Rule I3).
 // - A voter on a leaving node stays until another node replaces the voter, unless enough other
 //   voters remain.
@@ -40,6 +42,7 @@
 // ## Where to read first
 //
 // - `Placement.swift`: the inputs and the steps. `steps` lists the phases of a round.
+// - `PlacementJudge.swift`: the changes that may begin.
 // - `Planner.swift`: the changes of voters, phase by phase.
 // - `VoterLayout.swift`: how the planner compares sets of voters.
 // - `Survival.swift`: why a loss does or does not take entries away.

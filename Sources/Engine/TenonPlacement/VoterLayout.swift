@@ -17,11 +17,16 @@ package struct VoterLayout: Sendable {
     fileprivate let cityNames: [String]
     /// For each node, the names of its city and its datacenter.
     fileprivate let siteNames: [[String]]
+    /// For each node, its own index.
+    private let indexes: [Int]
+    private let placesByID: [NodeID: Int]
     fileprivate static let unknown = -1
 
     package init(_ nodes: [Placement.Node]) {
         let nodes = nodes.sorted { $0.id < $1.id }
         self.nodes = nodes
+        indexes = Array(nodes.indices)
+        placesByID = Dictionary(indexes.map { (nodes[$0].id, $0) }) { one, _ in one }
         func names(_ levels: [String]) -> [String] {
             nodes.map { node in
                 let known = levels.compactMap { node.locality.name(at: $0) }
@@ -41,6 +46,9 @@ package struct VoterLayout: Sendable {
         cities = numbers(cityNames)
         datacenters = numbers(names(haveCities ? ["city", "dc"] : ["dc"]))
     }
+
+    /// Returns the index of `node` in ``nodes``.
+    package func index(of node: NodeID) -> Int? { placesByID[node] }
 
     /// Returns the same nodes, ranked by a policy.
     ///
@@ -65,9 +73,9 @@ package struct VoterLayout: Sendable {
     }
 
     /// Returns, for each node, the number of its domain at `level`.
-    fileprivate func domains(at level: FailureLevel) -> [Int] {
+    func domains(at level: FailureLevel) -> [Int] {
         switch level {
-        case .node: Array(nodes.indices)
+        case .node: indexes
         case .dc: datacenters
         case .city: cities
         }
@@ -79,7 +87,7 @@ package struct VoterLayout: Sendable {
     /// A rule is possible only if the voters can satisfy the rule even after the loss of any voter.
     /// The result is nil if neither rule is possible.
     ///
-    /// - Complexity: O(members · nodes).
+    /// - Complexity: O(members²).
     package func acknowledgement(
         of members: [NodeID], asked: AcknowledgementRule, inForce: AcknowledgementRule
     ) -> Acknowledgement? {
@@ -93,7 +101,7 @@ package struct VoterLayout: Sendable {
         guard let level = rule.level else { return .majority }
         let domains = domains(at: level)
         let places = members.map { member -> Int? in
-            guard let place = nodes.firstIndex(where: { $0.id == member }),
+            guard let place = index(of: member),
                 domains[place] != VoterLayout.unknown, !isWitness[place]
             else { return nil }
             return domains[place]
@@ -149,7 +157,15 @@ package struct LayoutCost: Comparable, Sendable {
             > (other.outside, other.stranded, other.exposed, other.missingElsewhere)
     }
 
-    private var duties: (Int, Int, Int, Int, Int) {
+    /// Whether both costs differ at most in ``crowded``.
+    func differsOnlyInCrowding(from other: LayoutCost) -> Bool {
+        var same = other
+        same.crowded = crowded
+        return same == self
+    }
+
+    /// The fields that a policy demands.
+    var duties: (Int, Int, Int, Int, Int) {
         (outside, misplaced, stranded, exposed, missingElsewhere)
     }
 
@@ -287,8 +303,11 @@ package struct PolicyLayout: Sendable {
 
     /// Returns `voters` after the best exchange of a single voter, or nil if no exchange lowers the
     /// cost.
+    ///
+    /// - Parameter isAllowed: takes the new voters, the new node and the new cost.
     package func exchange(
-        in voters: [Int], for able: [Int], load: (Int) -> Int
+        in voters: [Int], for able: [Int], load: (Int) -> Int,
+        if isAllowed: ([Int], Int, LayoutCost) -> Bool = { _, _, _ in true }
     ) -> [Int]? {
         let before = cost(of: voters)
         guard before > LayoutCost() else { return nil }
@@ -299,7 +318,9 @@ package struct PolicyLayout: Sendable {
                 changed[index] = coming
                 let cost = cost(of: changed)
                 let load = load(coming) - load(leaving)
-                if cost < before, best.map({ (cost, load) < ($0.cost, $0.load) }) ?? true {
+                if cost < before, best.map({ (cost, load) < ($0.cost, $0.load) }) ?? true,
+                    isAllowed(changed, coming, cost)
+                {
                     best = (cost, load, changed)
                 }
             }

@@ -17,6 +17,8 @@ package enum DirectoryKey: Hashable, Sendable {
     case looseBorder(TabletID)
     /// The members of a dropped tablet, of which a minority still has to remove its replicas.
     case leftover(TabletID)
+    /// A record that an operator has moved a replica of this tablet, at the version of the record.
+    case manualMove(TabletID)
     /// The ``AccessRules``; missing while the cluster has the founding rules.
     case access
     /// The ``AuditEvent`` of a cluster change under a random number, until the audit log has it.
@@ -60,6 +62,7 @@ package enum DirectoryKey: Hashable, Sendable {
         case .merge(let id): Bytes("merge/" + DirectoryKey.decimal(id.rawValue))
         case .looseBorder(let id): Bytes("loose/" + DirectoryKey.decimal(id.rawValue))
         case .leftover(let id): Bytes("leftover/" + DirectoryKey.decimal(id.rawValue))
+        case .manualMove(let id): Bytes("manual/" + DirectoryKey.decimal(id.rawValue))
         case .split(let id): Bytes("split/" + DirectoryKey.decimal(id.rawValue))
         }
     }
@@ -88,6 +91,8 @@ package enum DirectoryKey: Hashable, Sendable {
             self = .looseBorder(TabletID(number))
         } else if let number = DirectoryKey.number(bytes, after: "leftover/") {
             self = .leftover(TabletID(number))
+        } else if let number = DirectoryKey.number(bytes, after: "manual/") {
+            self = .manualMove(TabletID(number))
         } else {
             throw .malformed("a key that the directory does not know")
         }

@@ -180,3 +180,11 @@ package enum DirectoryOrder: Hashable, Sendable {
         }
     }
 }
+
+extension Directory {
+    /// Returns `order` in the form that may lower what a keyspace survives. Before logic version 6,
+    /// every order may.
+    package func forcing(_ order: DirectoryOrder) -> DirectoryOrder {
+        logic.inForce >= .judging ? .forced(order) : order
+    }
+}

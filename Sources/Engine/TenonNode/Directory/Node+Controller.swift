@@ -138,7 +138,8 @@ extension Node {
             var change = try controller.state.change(
                 for: order, by: waiter.connection.caller.credential.holder, at: time,
                 isAlive: isAnswering, programs: program,
-                losses: controller.losses(of: identity.lost, abandoned: cluster.abandonedTablets))
+                losses: controller.losses(of: identity.lost, abandoned: cluster.abandonedTablets),
+                facts: controller.facts)
             guard !change.isEmpty else { return tablet.answer(waiter, .done, into: &output) }
             let second = try controller.state.useApproval(
                 of: order, by: waiter.connection.caller.credential, at: time, in: &change)

@@ -50,6 +50,7 @@ struct MemberWork {
     var ownMessages: [ClusterMessage] = []
     /// Finds the members that the directory should replace or avoid.
     var detector = FailureDetector()
+    var copies = CopyReporter()
     /// The time at which this node hands over its leaderships, if it is still slow then.
     var nextHandOver = Instant.zero
 }
@@ -78,6 +79,8 @@ extension Node {
                 patience: configuration.balancePatience, now: now)
         case .disk(let report): members.detector.take(report, from: node, now: now)
         case .vitals(let vitals): members.detector.sickness.take(vitals, from: node, now: now)
+        case .copies(let report):
+            if prepareController() { controller.take(report, from: node, now: now) }
         case .vacated(let version):
             if prepareController() { controller.note(vacated: node, knowing: version) }
         case .quotaUse(let use): admission.note(use, of: node, now: now)
@@ -183,8 +186,22 @@ extension Node {
         {
             tell(.load(load), to: cluster.leader)
         }
+        if logicInForce >= .judging, members.copies.isDue(for: cluster.leader, now: now) {
+            reportCopies(now: now)
+        }
         report(now: now)
         takeOwnMessages(now: now)
+    }
+
+    private func reportCopies(now: Instant) {
+        let targets = members.targets
+        let unheard = Set(
+            cluster.directory.nodes.map(\.id).filter { $0 != id && !isHeard($0, now: now) })
+        let report = members.copies.report(
+            to: cluster.leader, space: disk.reserve.bytesForCopies, of: tablets, targets: targets,
+            snapshots: snapshots.outgoing, now: now
+        ) { !unheard.contains($0) }
+        if let report { tell(.copies(report), to: cluster.leader) }
     }
 
     private func liftRule(of id: TabletID, as number: Generation, now: Instant) {
@@ -288,12 +305,15 @@ extension Node {
     /// Tells the directory this node's locality and further addresses, if it has other values.
     ///
     /// The first directory lacks the localities of founders, and a node can restart at another
-    /// place. A node without a configured locality leaves the directory's value unchanged.
+    /// place. A node without a configured locality leaves the directory's value unchanged. The
+    /// directory may spell a site in another case.
     private func tellLocality(now: Instant) {
         guard now >= members.nextLocality, let own = cluster.directory.node(id),
             cluster.directory.version > .zero
         else { return }
-        let hasMoved = !configuration.locality.isEmpty && own.locality != configuration.locality
+        let hasMoved =
+            !configuration.locality.isEmpty
+            && own.locality.lowercased() != configuration.locality.lowercased()
         let others = configuration.otherAddresses
         let hasOthers = own.otherAddresses != others && logicInForce >= .combining
         if hasMoved || hasOthers { members.nextLocality = now + MemberWork.localityInterval }

@@ -59,6 +59,8 @@ package enum ClusterMessage: Sendable {
     case load(LoadReport)
     /// To all nodes: the sender has little space. Needs ``LogicVersion/combining``.
     case disk(DiskReport)
+    /// To the directory's leader: space, sizes and copies. Needs ``LogicVersion/judging``.
+    case copies(CopyReport)
     /// To all nodes: the sender has missed progress. Needs ``LogicVersion/judging``.
     case vitals(Vitals)
     /// To the directory's leader: the sender leaves by this version of the directory, and has no
@@ -131,6 +133,7 @@ extension ClusterMessage {
             writer.identifier(newest)
         case .disk(let report): encode(20, report.encode(to:), to: &writer)
         case .vacated(let version): encode(21, { $0.identifier(version) }, to: &writer)
+        case .copies(let report): encode(22, report.encode(to:), to: &writer)
         case .vitals(let vitals): encode(23, vitals.encode(to:), to: &writer)
         case .load(let report): encode(70, report.encode(to:), to: &writer)
         case .quotaUse(let use): encode(90, use.encode(to:), to: &writer)
@@ -213,6 +216,7 @@ extension ClusterMessage {
                 : .askMembership(tablet, replica, newest: configuration)
         case 20: self = .disk(try DiskReport(from: &reader))
         case 21: self = .vacated(knowing: try reader.identifier(Timestamp.self))
+        case 22: self = .copies(try CopyReport(from: &reader))
         case 23: self = .vitals(try Vitals(from: &reader))
         case 70: self = .load(try LoadReport(from: &reader))
         case 71: self = .otherAddresses(try reader.list("list", atMost: Limits.addressesMax - 1))

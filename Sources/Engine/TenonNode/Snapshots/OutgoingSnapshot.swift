@@ -74,6 +74,9 @@ struct OutgoingSnapshot {
         flushed < applied && now.since(lastProgress) < OutgoingSnapshot.flushWaitMax
     }
 
+    /// Whether the receiver has written a chunk after `moment`.
+    func hasAdvanced(since moment: Instant) -> Bool { acknowledged > 0 && lastProgress > moment }
+
     /// Whether the transfer has made no progress for too long.
     func isLate(now: Instant) -> Bool {
         now.since(lastProgress) > (wasCutSinceProgress ? Self.patienceAfterCut : Self.patience)

@@ -28,6 +28,9 @@ struct DiskReserve {
 
     init(_ configuration: StoreConfiguration) { marginBytes = configuration.memtableBytesMax / 2 }
 
+    /// The bytes that the disk can take until it is nearly full; nil before the first measurement.
+    var bytesForCopies: Int? { spareBytes == .max ? nil : max(0, spareBytes - bytes) }
+
     /// Whether the disk has less than the reserve.
     var isShort: Bool { space.isShort }
 

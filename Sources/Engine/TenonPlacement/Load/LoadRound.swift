@@ -90,13 +90,12 @@ struct LoadRound {
         guard voters.count == tablet.voters.count, voters.allSatisfy({ nodes[$0].isAlive }) else {
             return nil
         }
-        let cost = view.cost(of: voters)
         let possible = voters.filter { leaving in
             let after = voters.filter { $0 != leaving } + [to]
             return !nodes[leaving].isWitness
-                && (view.cost(of: after) <= cost || isPlanted(.loadIgnoresPolicy))
                 && planner.evensOut(tablet, nodes[leaving].id, nodes[to].id)
-                && planner.mayStand(on: after.map { nodes[$0].id }, tablet)
+                && (planner.allowsBalance(to: after, of: tablet, view)
+                    || isPlanted(.loadIgnoresPolicy))
         }
         func rank(_ node: Int) -> (Int, Int) {
             (nodes[node].id == tablet.leader ? 0 : 1, planner.replicaCounts[node])
@@ -206,7 +205,7 @@ struct LoadRound {
         let node = planner.nodes[relief.to].id
         if let leaving = relief.leaving {
             guard planner.movesUnderWay < Placement.concurrentMovesMax else { return }
-            planner.exchange(relief.place, leaving, for: node) { true }
+            planner.exchange(relief.place, leaving, for: relief.to)
         }
         reached(.movedByLoad)
         history.loadSteps.beginMove(of: relief.entry.latest.id, to: node, now: now)
@@ -220,7 +219,8 @@ struct LoadRound {
         let tablet = planner.tablets[place]
         guard let node = history.loadSteps.destination(of: tablet.id) else { return }
         guard tablet.leader != node, let to = planner.index(of: node),
-            possibleLeaders(of: tablet).contains(to), !history.isOverdue(tablet.id, now: now),
+            possibleLeaders(of: tablet).contains(to),
+            !history.progress.isOverdue(tablet.id, now: now),
             (tablet.voters + tablet.target).contains(where: { $0.node == node })
         else {
             return history.loadSteps.endMove(

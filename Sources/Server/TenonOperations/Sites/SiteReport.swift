@@ -30,19 +30,23 @@ package struct SiteReport {
     /// Predicts the effect of an order that has not been given.
     ///
     /// - Throws: the refusal with which the cluster would answer.
-    package init(rehearsing order: SiteOrder, in directory: Directory, down: Set<NodeID> = [])
+    package init(
+        rehearsing order: SiteOrder, in directory: Directory, down: Set<NodeID> = [],
+        force: Bool = false
+    )
         throws(Refusal)
     {
+        let given = force ? directory.forcing(.site(order)) : .site(order)
         self.init(
-            order, in: try directory.rehearsing(.site(order)), down: down,
+            order, in: try directory.rehearsing(given, down: down), down: down,
             missing: MissingReplicas(directory, []))
     }
 
     private func isInside(_ node: NodeID) -> Bool { members.contains { $0.id == node } }
 
-    /// The nodes that the cluster lacks when the site is switched off.
+    /// The nodes that the cluster lacks when the site is switched off. Any drained node may stop.
     private var off: Set<NodeID> {
-        down.union((members + current.nodes.filter(\.yieldsMajority)).map(\.id))
+        down.union((members + current.nodes.filter { $0.state == .draining }).map(\.id))
     }
 
     // MARK: Progress
@@ -144,6 +148,13 @@ package struct SiteReport {
         let hasMajority = stopped.groups.allSatisfy { $0.verdict() <= .whenElsewhereAnswers }
         let silent = current.nodes.filter { down.contains($0.id) && !isInside($0.id) }.map(\.name)
         if !hasMajority, !silent.isEmpty { return "\(head): start \(silent.listed)" }
+        let drained = current.nodes.first {
+            $0.state == .draining && !$0.yieldsMajority && !isInside($0.id)
+        }
+        if let drained {
+            return
+                "\(head): \(drained.name) may stop, too: run `tenon node undrain \(drained.name)`"
+        }
         let full = current.nodes.filter {
             current.repair.troubles(of: $0.id).contains(.full) && !isInside($0.id)
         }

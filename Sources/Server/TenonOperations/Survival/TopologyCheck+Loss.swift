@@ -11,18 +11,23 @@ extension TopologyCheck {
 
     /// Returns the reason why `node` must not stop now; nil if there is none. A tablet that always
     /// needs the node, such as one with a single copy, is no reason.
-    package func obstacle(toStopping node: NodeID) -> String? {
+    ///
+    /// - Parameter drained: the nodes that may stop at any moment.
+    package func obstacle(toStopping node: NodeID, beside drained: [NodeID] = []) -> String? {
         for keyspace in keyspaces {
             for group in keyspace.groups
-            where group.verdict() == .byItself && group.verdict(losing: [node]) != .byItself {
+            where group.survival.voters.contains(node) && group.verdict() == .byItself
+                && group.verdict(losing: Set(drained + [node])) != .byItself
+            {
                 let others = group.survival.voters.filter { $0 != node }
                 guard group.survival.verdict(leaving: others) == .byItself else { continue }
                 let names = topology.nodes.filter {
-                    others.contains($0.id) && group.survival.down.contains($0.id)
+                    others.contains($0.id)
+                        && (group.survival.down.contains($0.id) || drained.contains($0.id))
                 }.map(\.name)
                 return
                     "\(keyspace.name) would take no writes, because tablet \(group.tablet.id) is "
-                    + "down, full or behind on \(names.joined(separator: ", "))"
+                    + "drained, down, full or behind on \(names.joined(separator: ", "))"
             }
         }
         return nil

@@ -155,10 +155,3 @@ struct LossProcedure: Equatable, Sendable {
         return drain + [lift + "; the rule returns after the repair"]
     }
 }
-
-extension Directory {
-    /// Returns an order that lowers survival on purpose, in the form that this cluster accepts.
-    func forcing(_ order: DirectoryOrder) -> DirectoryOrder {
-        logic.inForce >= .judging ? .forced(order) : order
-    }
-}

@@ -58,7 +58,8 @@ extension NodeCommand {
             discussion: """
                 The command returns when the node leads no tablet, and may stop. It waits while a \
                 tablet needs the node, because another copy is down, full or behind. Replicas \
-                stay on the node, and no repair replaces them.
+                stay on the node, and no repair replaces them. The command is refused if a \
+                tablet would stop without this node and the nodes that are already drained.
 
                 EXAMPLE
                   tenon node drain n2
@@ -66,12 +67,16 @@ extension NodeCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
+        @Flag(help: "Only move the leaderships, even if the node must not stop.")
+        var force = false
         @Argument(help: "The node's name.")
         var node: String
 
         func run() async throws {
             try await connection.withClient { client in
-                let version = try await client.commit(.drain(node: node))
+                // Without the wait, the command does not say that the node may stop.
+                let version = try await client.commit(
+                    .drain(node: node), force: force || wait.noWait)
                 for warning in (try? await client.describeAtLeader())?.drainWarnings ?? [] {
                     Console.note("warning: \(warning)")
                 }
@@ -84,10 +89,13 @@ extension NodeCommand {
                     guard led == 0 else {
                         return "\(led) tablets still have to change their leader"
                     }
+                    guard !force else { return nil }
                     guard let status = try? await StatusReport(asking: client) else {
                         return "no node reports its status"
                     }
-                    return TopologyCheck(directory, as: status).obstacle(toStopping: own.id)
+                    return TopologyCheck(directory, as: status).obstacle(
+                        toStopping: own.id,
+                        beside: directory.nodes.filter { $0.state == .draining }.map(\.id))
                 }
             }
         }
@@ -157,8 +165,9 @@ extension NodeCommand {
                 "Move a node's replicas to other nodes, then remove the node from the cluster.",
             discussion: """
                 The node may run, or be lost for good. Each tablet of a keyspace keeps its number \
-                of copies during the change. The command returns when the node is no longer a \
-                member.
+                of copies during the change. The command is refused if the other nodes lack the \
+                space, or if a keyspace would survive less. It returns when the node is no longer \
+                a member.
 
                 EXAMPLE
                   tenon node remove n3
@@ -166,12 +175,13 @@ extension NodeCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
+        @Flag(help: NodeCommand.forceHelp) var force = false
         @Argument(help: "The node's name.")
         var node: String
 
         func run() async throws {
             try await connection.withClient {
-                try await NodeCommand.remove(node, replacement: nil, $0, wait)
+                try await NodeCommand.remove(node, replacement: nil, force: force, $0, wait)
             }
         }
     }
@@ -181,6 +191,7 @@ extension NodeCommand {
             abstract: "Move a node's replicas to another node, then remove the first node.",
             discussion: """
                 Start the new node first: tenon serve --join-token FILE
+                A replica goes to another node if its tablet would survive less on the new one.
 
                 EXAMPLE
                   tenon node replace n1 n4
@@ -188,6 +199,7 @@ extension NodeCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
+        @Flag(help: NodeCommand.forceHelp) var force = false
         @Argument(help: "The node to remove.")
         var node: String
         @Argument(help: "The node that takes over the replicas.")
@@ -195,15 +207,24 @@ extension NodeCommand {
 
         func run() async throws {
             try await connection.withClient {
-                try await NodeCommand.remove(node, replacement: replacement, $0, wait)
+                try await NodeCommand.remove(node, replacement: replacement, force: force, $0, wait)
             }
         }
     }
 
+    /// The help of `--force` for all removals.
+    static var forceHelp: ArgumentHelp {
+        ArgumentHelp(
+            "Go on even if a keyspace then survives less than today, or if copies must wait for "
+                + "space or for a node. All policies must still hold.")
+    }
+
     private static func remove(
-        _ node: String, replacement: String?, _ client: TenonClient, _ wait: WaitOptions
+        _ node: String, replacement: String?, force: Bool, _ client: TenonClient,
+        _ wait: WaitOptions
     ) async throws {
-        let version = try await client.commit(.remove(node: node, replacement: replacement))
+        let version = try await client.commit(
+            .remove(node: node, replacement: replacement), force: force)
         try await wait.wait(
             "\(node) is still a member", success: "\(node) is removed from the cluster", client,
             after: version

@@ -65,8 +65,9 @@ struct SiteCommand: AsyncParsableCommand {
                 """)
 
         @OptionGroup var options: SiteOptions
+        @Flag(help: NodeCommand.forceHelp) var force = false
 
-        func run() async throws { try await options.run(.remove) }
+        func run() async throws { try await options.run(.remove, force: force) }
     }
 }
 
@@ -82,13 +83,13 @@ struct SiteOptions: ParsableArguments {
     var place: String
 
     /// Gives or rehearses the order, and reports its effect.
-    func run(_ action: SiteOrder.Action) async throws {
+    func run(_ action: SiteOrder.Action, force: Bool = false) async throws {
         let order = SiteOrder(action, place)
         try await connection.withClient { client in
-            var report = try await rehearse(order, client)
+            var report = try await rehearse(order, force: force, client)
             if !json { print(report.planText) }
             guard !dryRun else { return try finish(report, with: "nothing has changed") }
-            let version = try await client.direct(.site(order))
+            let version = try await client.commit(.site(order), force: force)
             do {
                 try await wait.wait("\(action.verb) \(place) is not finished", client) { _ in
                     guard let status = try? await StatusReport(asking: client),
@@ -109,7 +110,9 @@ struct SiteOptions: ParsableArguments {
         }
     }
 
-    private func rehearse(_ order: SiteOrder, _ client: TenonClient) async throws -> SiteReport {
+    private func rehearse(_ order: SiteOrder, force: Bool, _ client: TenonClient) async throws
+        -> SiteReport
+    {
         let directory = try await client.describeAtLeader()
         guard !directory.isClipped else {
             throw TenonError(
@@ -119,7 +122,7 @@ struct SiteOptions: ParsableArguments {
         do throws(Refusal) {
             return try SiteReport(
                 rehearsing: order, in: directory.led(as: status.nodes.map(\.status)),
-                down: status.lost)
+                down: status.lost, force: force)
         } catch {
             throw TenonError(.invalid, .notApplied, error.message)
         }

@@ -69,8 +69,8 @@ extension TabletCommand {
             abstract: "Move a tablet's replica from one node to another.",
             discussion: """
                 The old replica leaves only after the new one has all data. The command returns \
-                when both steps are done. The cluster moves the replica again if the policy or \
-                the balance of the nodes needs this.
+                when both steps are done. It is refused if the tablet would survive less. The \
+                balance leaves the tablet alone for a day, but its policy can move the replica again.
 
                 EXAMPLE
                   tenon tablet move 2 --from n1 --to n4
@@ -82,13 +82,16 @@ extension TabletCommand {
         var from: String
         @Option(help: "The node that receives the replica.")
         var to: String
+        @Flag(help: "Move the replica even if the tablet then survives less.")
+        var force = false
         @Argument(help: "The number of the tablet.")
         var tablet: UInt64
 
         func run() async throws {
             let id = TabletID(tablet)
             try await connection.withClient { client in
-                let version = try await client.commit(.moveReplica(id, from: from, to: to))
+                let version = try await client.commit(
+                    .moveReplica(id, from: from, to: to), force: force)
                 try await wait.wait(
                     "tablet \(tablet) is still moving",
                     success: "tablet \(tablet) has moved to \(to)", client, after: version
@@ -113,7 +116,8 @@ extension TabletCommand {
             throw TenonError(
                 .invalid, .notApplied,
                 "the cluster has cancelled or reversed the move of tablet \(tablet.id) to "
-                    + "\(node.name), to keep its policy or its balance: see `tenon tablet list`")
+                    + "\(node.name), to keep its policy or because the copy has failed: see `tenon status`"
+            )
         }
     }
 

@@ -69,7 +69,7 @@ struct WaitOptions: ParsableArguments {
                     Console.progressEnded()
                     return directory
                 }
-                rest = left
+                rest = left + obstacles(in: directory)
                 Console.progress(rest)
             }
             // Nodes do not announce changes to clients, so the command polls.
@@ -79,13 +79,21 @@ struct WaitOptions: ParsableArguments {
         Console.error("\(failure) after \(Int(limit)) s: \(rest). The change continues.")
         throw Exit.negative
     }
+
+    /// Returns the first obstacle of the cluster's moves, as the end of a line of progress.
+    private func obstacles(in directory: Directory) -> String {
+        directory.obstacles.first.map { "; " + $0.text(in: directory) } ?? ""
+    }
 }
 
 extension TenonClient {
     /// Gives an order, and returns a version of the directory that contains it, even if an earlier
     /// command has already made the change.
-    func commit(_ order: DirectoryOrder) async throws(TenonError) -> Timestamp {
-        let version = try await direct(order)
+    ///
+    /// - Parameter force: whether the order may lower what a keyspace survives (Rule R6).
+    func commit(_ order: DirectoryOrder, force: Bool = false) async throws(TenonError) -> Timestamp
+    {
+        let version = try await direct(force ? describeAtLeader().forcing(order) : order)
         return version == .zero ? try await describeAtLeader().version : version
     }
 }

@@ -1,0 +1,88 @@
+import TenonCore
+import TenonPlacement
+import TenonRaft
+import TenonStore
+
+/// Makes this node's ``CopyReport`` for the directory's leader. An idle node sends one report in
+/// ten seconds.
+struct CopyReporter {
+    private static let interval = TimeSpan.milliseconds(500)
+    /// The time after which the receiver gets everything again, because messages can be lost.
+    private static let repeatInterval = TimeSpan.seconds(10)
+    /// A number is reported again when it has changed by this part.
+    private static let precision = 8
+
+    private var nextLook = Instant.zero
+    private var lastLook = Instant.zero
+    private var nextRepeat = Instant.zero
+    private var receiver = NodeID(0)
+    /// The numbers that the ``receiver`` has.
+    private var told: (space: Int?, sizes: [TabletID: Int]) = (nil, [:])
+    /// The entries that the new voters of each moving tablet had at the last look, added up.
+    private var matches: [TabletID: UInt64] = [:]
+
+    /// Whether ``report(to:space:of:targets:snapshots:now:reaches:)`` should be called.
+    func isDue(for node: NodeID, now: Instant) -> Bool {
+        node != NodeID(0) && (now >= nextLook || node != receiver)
+    }
+
+    /// Returns the report for `node`; nil if it has no news.
+    ///
+    /// - Complexity: O(tablets).
+    mutating func report(
+        to node: NodeID, space: Int?, of tablets: TabletTable,
+        targets: [TabletID: MemberWork.Target], snapshots: [OutgoingSnapshot], now: Instant,
+        reaches: (NodeID) -> Bool
+    ) -> CopyReport? {
+        if node != receiver || now >= nextRepeat {
+            (receiver, told, nextRepeat) = (node, (nil, [:]), now + Self.repeatInterval)
+        }
+        var report = CopyReport()
+        report.spaceBytes = space
+        for tablet in tablets.all where tablet.raft.role == .leader {
+            var needs = SpaceNeeds()
+            needs.add(tablet.store)
+            let bytes = needs.largestStore
+            guard report.sizes.count < CopyReport.tabletsMax,
+                Self.differs(bytes, from: told.sizes[tablet.id])
+            else { continue }
+            told.sizes[tablet.id] = bytes
+            report.sizes.append(CopyReport.Size(tablet: tablet.id, bytes: bytes))
+        }
+        report.advancing = snapshots.filter { $0.hasAdvanced(since: lastLook) }.map(\.key.tablet)
+        watch(targets, of: tablets, reaches, &report)
+        (lastLook, nextLook) = (now, now + Self.interval)
+        let isSpaceNew = space.map { Self.differs($0, from: told.space) } ?? false
+        guard
+            isSpaceNew || !report.sizes.isEmpty || !report.advancing.isEmpty
+                || !report.unreached.isEmpty
+        else { return nil }
+        told.space = space
+        return report
+    }
+
+    /// Adds the state of the new voters that the tablets wait for.
+    private mutating func watch(
+        _ targets: [TabletID: MemberWork.Target], of tablets: TabletTable,
+        _ reaches: (NodeID) -> Bool, _ report: inout CopyReport
+    ) {
+        let earlier = exchange(&matches, with: [:])
+        for id in targets.keys.sorted().prefix(CopyReport.tabletsMax / 2) {
+            guard let tablet = tablets.peek(id), tablet.raft.role == .leader else { continue }
+            let coming = targets[id]?.voters.filter {
+                !tablet.raft.membership.incoming.contains($0)
+            }
+            guard let coming, !coming.isEmpty else { continue }
+            let match = tablet.raft.followers.filter { coming.contains($0.member) }
+                .reduce(0) { $0 &+ $1.match.rawValue }
+            matches[id] = match
+            // A relay carries entries, but no snapshot.
+            if !coming.allSatisfy({ reaches($0.node) }) { report.unreached.append(id) }
+            if let before = earlier[id], match > before { report.advancing.append(id) }
+        }
+    }
+
+    private static func differs(_ number: Int, from told: Int?) -> Bool {
+        told.map { abs(number - $0) > $0 / precision } ?? true
+    }
+}

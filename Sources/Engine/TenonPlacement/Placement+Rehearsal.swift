@@ -1,0 +1,78 @@
+package import TenonCore
+
+extension Placement {
+    /// The effect of the changes that leaving nodes and the numbers of voters demand.
+    package struct Rehearsal: Sendable {
+        /// The first obstacle that stops a change; nil if all changes can end.
+        package var obstacle: Obstacle?
+        /// The first tablet of users that would no longer survive every loss at some level.
+        package var weakened: (tablet: TabletID, level: FailureLevel)?
+    }
+
+    /// The number of tablets that a rehearsal examines. Each stands for its neighbours, because the
+    /// rehearsal runs on the event loop.
+    private static let rehearsedMax = 512
+
+    /// Runs the planner's repairs of all ``tablets`` to their end, as if each copy took no time.
+    ///
+    /// - Complexity: O(tablets + nodes²).
+    package func rehearseRepairs() -> Rehearsal {
+        var planner = Planner(self, MoveProgress())
+        var result = Rehearsal()
+        let share = tablets.count / Self.rehearsedMax + 1
+        for first in stride(from: 0, to: tablets.count, by: share) {
+            let group = tablets[first..<min(first + share, tablets.count)]
+            var tablet = tablets[first]
+            let bytes = group.reduce(0) {
+                min($0 + min(planner.judge.bytes(of: $1), CopyReport.bytesMax), CopyReport.bytesMax)
+            }
+            if !tablet.target.isEmpty { tablet.voters = tablet.target }
+            do {
+                let level = try planner.rehearse(&tablet, bytes: bytes)
+                if let level, !tablet.followsClusterSize, result.weakened == nil {
+                    result.weakened = (tablet.id, level)
+                }
+            } catch {
+                let cause: Obstacle.Cause = error == .noNode ? .noNode : .noSpace
+                let node = planner.leavingNode(of: tablet) ?? NodeID(0)
+                // Absent nodes may return, but space does not.
+                if result.obstacle == nil || cause == .noSpace {
+                    result.obstacle = Obstacle(tablet: tablet.id, cause: cause, node: node)
+                }
+                if cause == .noSpace { break }
+            }
+        }
+        return result
+    }
+}
+
+extension Planner {
+    /// Repairs a tablet step by step, and returns the level of survival that it loses.
+    fileprivate mutating func rehearse(_ tablet: inout Placement.Tablet, bytes: Int) throws(Refused)
+        -> FailureLevel?
+    {
+        let view = view(of: tablet)
+        var lost: FailureLevel?
+        // Each step replaces a voter, or reaches the right number.
+        for _ in 0...tablet.voters.count {
+            let (wanted, leaving) = (votersWanted(tablet), leavingNode(of: tablet))
+            guard wanted != tablet.voters.count || leaving != nil else { break }
+            let repair = try repaired(tablet, toHave: wanted, view)
+            if leaving != nil, repair.care < .levels,
+                case .survivesLess(let level) = judge.objection(
+                    to: repair.voters, of: tablet, view, .levels)
+            {
+                lost = lost ?? level
+            }
+            let present = places(tablet.voters)
+            for place in repair.voters where !present.contains(place) {
+                judge.expect(bytes: bytes, on: nodes[place].id)
+                count(nodes[place].id, 1)
+            }
+            var next = tablet.nextReplica
+            tablet.voters = members(at: repair.voters, of: tablet, &next)
+            tablet.nextReplica = next
+        }
+        return lost
+    }
+}

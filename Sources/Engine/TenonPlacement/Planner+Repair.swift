@@ -1,0 +1,169 @@
+import TenonCore
+
+/// Gives each tablet the right number of voters, on nodes that may keep replicas (Rule G1).
+///
+/// The right number counts nodes that are down, so a change may have to wait for them.
+extension Planner {
+    /// The next voters of a tablet, as indexes in ``nodes``.
+    struct Repair {
+        var voters: [Int]
+        /// The survival that the change keeps.
+        var care: PlacementJudge.Care
+    }
+
+    /// Begins the changes for leaving nodes and for the number of voters.
+    mutating func repair() {
+        var deadEnds = DeadEnds()
+        for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
+            guard movesUnderWay < Placement.concurrentMovesMax else { return }
+            let tablet = tablets[place]
+            let (wanted, leaving) = (votersWanted(tablet), leavingNode(of: tablet))
+            guard wanted != tablet.voters.count || leaving != nil else { continue }
+            let view = view(of: tablet)
+            do {
+                let repair = try deadEnds.search(for: tablet) { () throws(Refused) in
+                    try repaired(tablet, toHave: wanted, view)
+                }
+                begin(place, towards: repair.voters)
+            } catch {
+                // The cluster's own choice of more or fewer voters is no need.
+                guard leaving != nil || wanted > tablet.voters.count && !tablet.followsClusterSize
+                else { continue }
+                note(error, of: tablet, on: leaving)
+            }
+        }
+    }
+
+    /// Returns the node of a voter that must go; nil if all may stay.
+    func leavingNode(of tablet: Placement.Tablet) -> NodeID? {
+        tablet.voters.first { node($0.node)?.keepsReplicas != true }?.node
+    }
+
+    /// Returns the right number of voters for a tablet.
+    mutating func votersWanted(_ tablet: Placement.Tablet) -> Int {
+        let (policy, replicas) = (tablet.policy, tablet.replicas)
+        let count = voterCounts[policy]?[replicas] ?? layout.voterCount(replicas, under: policy)
+        voterCounts[policy, default: [:]][replicas] = count
+        guard count < tablet.voters.count || count == 1 && replicas > 1 else { return count }
+        let view = view(of: tablet)
+        let able = nodes.indices.filter { nodes[$0].keepsReplicas && view.admits($0) }
+        // If the allowed cities have too few nodes, the tablet keeps its copies and waits for more.
+        let kept = Placement.votersWanted(replicas, nodes: tablet.voters.count)
+        if !policy.onlyIn.isEmpty, layout.usable(able) < kept { return kept }
+        // After a recovery, a second copy is worth more than an odd number of voters.
+        let hasTwo = tablet.voters.count == 2 && leavingNode(of: tablet) == nil
+        let getsTwo = isAfterRecovery && able.count { !nodes[$0].isWitness } == 2
+        return hasTwo || getsTwo ? max(count, min(2, replicas)) : count
+    }
+
+    /// Returns the next voters of a tablet that should have `wanted` voters.
+    ///
+    /// The change keeps as much survival as the nodes can keep. If only a node that is absent or
+    /// full could keep it, the tablet waits for that node. An operator's order was judged before it
+    /// was accepted, so a removal that no node can make up for has been forced.
+    func repaired(_ tablet: Placement.Tablet, toHave wanted: Int, _ view: PolicyLayout)
+        throws(Refused) -> Repair
+    {
+        guard let leaving = leavingNode(of: tablet) else {
+            let care: PlacementJudge.Care = wanted < tablet.voters.count ? .forced : .promised
+            return Repair(voters: try voters(wanted, for: tablet, view, care), care: care)
+        }
+        var recovered = self
+        recovered.judge = judge.afterRecovery
+        var failure = Refused.noNode
+        // A voter is replaced before the number changes, if only this order keeps the survival.
+        let counts = wanted == tablet.voters.count ? [wanted] : [wanted, tablet.voters.count]
+        for care in [PlacementJudge.Care.levels, .promised, .forced] {
+            for count in counts {
+                do {
+                    return Repair(voters: try voters(count, for: tablet, view, care), care: care)
+                } catch {
+                    failure = max(failure, error)
+                }
+            }
+            guard node(leaving)?.isAlive == true else { continue }
+            for count in counts
+            where (try? recovered.voters(count, for: tablet, view, care)) != nil {
+                throw failure
+            }
+        }
+        throw failure
+    }
+
+    /// Returns `count` voters that differ from the present ones as little as possible.
+    ///
+    /// The result replaces at most one voter of a leaving node, so the tablet never has too few
+    /// voters. Missing voters are added together, because an even number of voters survives no more
+    /// losses than the next lower odd number.
+    private func voters(
+        _ count: Int, for tablet: Placement.Tablet, _ view: PolicyLayout,
+        _ care: PlacementJudge.Care
+    ) throws(Refused) -> [Int] {
+        let present = places(tablet.voters)
+        var staying = present.filter { nodes[$0].keepsReplicas }
+        guard staying.count < count else { return try best(count, of: staying, tablet, view, care) }
+        // If no node can replace a leaving voter, the voter stays. Fewer copies would be worse.
+        let going = present.filter { !nodes[$0].keepsReplicas }.prefix(count - staying.count)
+        staying += going.dropFirst()
+        while staying.count < count - 1 {
+            let able = candidates(beside: staying, replacing: nil, view)
+            staying.append(
+                try choose(among: able, beside: staying, for: tablet, view, nil, weight: burden))
+        }
+        let able = candidates(beside: staying, replacing: going.first, view)
+        if let named = going.first.flatMap({ index(of: nodes[$0].replacement) }),
+            able.contains(named), !progress.hasFailed(tablet.id, on: nodes[named].id)
+        {
+            switch judge.objection(to: staying + [named], of: tablet, view, care) {
+            case nil: return staying + [named]
+            case .busy: throw .busy
+            default: break
+            }
+        }
+        return staying + [
+            try choose(among: able, beside: staying, for: tablet, view, care, weight: burden)
+        ]
+    }
+
+    /// Returns the `count` of `voters` that a tablet should keep. If several choices are equal, the
+    /// voters on the nodes with the most replicas leave, and the leader stays.
+    private func best(
+        _ count: Int, of voters: [Int], _ tablet: Placement.Tablet, _ view: PolicyLayout,
+        _ care: PlacementJudge.Care
+    ) throws(Refused) -> [Int] {
+        func rank(_ kept: [Int]) -> (LayoutCost, Int, Int, Int, Int) {
+            let harms = [PlacementJudge.Care.levels, .cities].count {
+                judge.objection(to: kept, of: tablet, view, $0) != nil
+            }
+            return (
+                view.cost(of: kept), kept.count { !nodes[$0].takesWrites || nodes[$0].isDrained },
+                harms, kept.reduce(0) { $0 + replicaCounts[$1] },
+                kept.contains { nodes[$0].id == tablet.leader } ? 0 : 1
+            )
+        }
+        // Founders can give a tablet any number of voters, and all subsets would be too many.
+        var voters = voters
+        while voters.count > Planner.subsetsOfMax, voters.count > count {
+            let rests = voters.reversed().map { left in voters.filter { $0 != left } }
+            voters = rests.map { (rank($0), $0) }.min { $0.0 < $1.0 }?.1 ?? []
+        }
+        let subsets = voters.count == count ? [voters] : Planner.subsets(count, of: voters)
+        guard let kept = subsets.map({ (rank($0), $0) }).min(by: { $0.0 < $1.0 })?.1 else {
+            throw .noNode
+        }
+        if let objection = judge.objection(to: kept, of: tablet, view, care) {
+            throw Refused(objection)
+        }
+        return kept
+    }
+
+    /// The largest number of voters of which the planner compares all subsets.
+    private static let subsetsOfMax = 7
+
+    /// Returns all subsets with `count` elements. Those with the first elements come first.
+    private static func subsets(_ count: Int, of all: [Int]) -> [[Int]] {
+        (0..<1 << all.count).filter { $0.nonzeroBitCount == count }.map { mask in
+            all.indices.filter { mask >> $0 & 1 == 1 }.map { all[$0] }
+        }
+    }
+}

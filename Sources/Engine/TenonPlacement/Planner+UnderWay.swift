@@ -1,0 +1,109 @@
+package import TenonCore
+
+/// Leads each change that is under way to its end (Rule R7).
+extension Planner {
+    /// Continues the changes that are under way, and clears the targets that are reached.
+    ///
+    /// The planner gives up a target if a new voter cannot join now. For example, its node is down
+    /// or leaves the cluster, or the replica was removed. A later target begins with a new copy.
+    mutating func advanceThoseUnderWay(now: Instant) {
+        for place in tablets.indices {
+            let (tablet, isStuck) = (tablets[place], isHandled[place])
+            if isStuck, !tablet.isSettled || leavingNode(of: tablet) != nil {
+                note(.noQuorum, of: tablet, on: leavingNode(of: tablet))
+                progress.excuse(tablet.id, now: now)
+            }
+            guard !tablet.isSettled else { continue }
+            isHandled[place] = true
+            if dropImpossibleLearner(place) { continue }
+            if tablet.target.isEmpty {
+                // The tablet has unwanted learners, or an earlier change has left a joint
+                // configuration. Raft ends a joint configuration by itself. The leader removes
+                // unwanted learners when it gets the current voters as the target.
+                retarget(place, tablet.voters, tablet.nextReplica)
+            } else if tablet.hasOutdatedRule {
+                let fits = tablet.policy.isLifted || keepsRule(tablet.target, tablet)
+                retarget(place, fits ? tablet.target : tablet.voters, tablet.nextReplica)
+            } else if tablet.target == tablet.voters, !tablet.isJoint,
+                tablet.learners == tablet.targetLearners,
+                tablet.targetAcknowledgement == tablet.acknowledgement
+            {
+                isHandled[place] = isStuck
+                tablets[place].target = []
+                steps.append(.settled(tablet.id))
+            } else if tablet.newcomers.contains(where: { cannotCome($0, to: tablet) })
+                || isOvertaken(tablet)
+            {
+                retarget(place, tablet.voters, tablet.nextReplica)
+            } else if isStuck || !giveUpIfStalled(place, now: now) {
+                if !isStuck, !progress.isOverdue(tablet.id, now: now) { movesUnderWay += 1 }
+                steps.append(.advance(tablet.id))
+            }
+        }
+    }
+
+    private func keepsRule(_ target: [Member], _ tablet: Placement.Tablet) -> Bool {
+        layout.acknowledgement(
+            of: target.map(\.node), asked: tablet.policy.acknowledgement,
+            inForce: tablet.acknowledgement.rule) != nil
+    }
+
+    private func cannotCome(_ member: Member, to tablet: Placement.Tablet) -> Bool {
+        if tablet.gone.contains(member) || !admits(member.node, tablet) { return true }
+        // The node already has a voter of this tablet, from an earlier target. The directory did
+        // not know this voter when it chose the new replica. The new replica would replace the
+        // voter.
+        let isTaken = tablet.voters.contains { $0.node == member.node }
+        if isTaken, !isPlanted(.replicaAddedUnderOldID) { return true }
+        // Replica numbers only rise (Rule I3). So this replica was a member before the voter with
+        // the higher number, and was removed. The directory did not know this. The tombstone on the
+        // node refuses the replica.
+        let isLearner = tablet.learners.contains(member)
+        let wasBefore = !isLearner && tablet.voters.contains { member.replica < $0.replica }
+        if wasBefore, !isPlanted(.replicaAddedUnderOldID) { return true }
+        // The size of a copy is an estimate, and clients keep writing.
+        return node(member.node).map {
+            !$0.takesWrites || !$0.keepsReplicas || $0.health.isSick
+                || $0.space(for: tablet) ?? 0 < 0
+        } ?? true
+    }
+
+    /// Whether a failure or a drain since the start of a change would now make it cost a working
+    /// voter.
+    private mutating func isOvertaken(_ tablet: Placement.Tablet) -> Bool {
+        guard !tablet.isJoint, tablet.target != tablet.voters else { return false }
+        let view = view(of: tablet)
+        return judge.objection(to: places(tablet.target), of: tablet, view, .forced) == .fewerCopies
+    }
+
+    /// Tries another leader for a change without progress, and after that another target.
+    ///
+    /// - Returns: whether the target was given up.
+    private mutating func giveUpIfStalled(_ place: Int, now: Instant) -> Bool {
+        let tablet = tablets[place]
+        let newcomers = tablet.newcomers.map(\.node)
+        let remedy = progress.remedy(for: tablet.id, now: now)
+        if progress.isHindered(tablet.id, newcomers) {
+            note(.noProgress, of: tablet, on: newcomers.first)
+        }
+        guard let remedy else { return false }
+        reached(.moveStalled)
+        let successor = places(tablet.voters.filter(tablet.target.contains)).first {
+            nodes[$0].mayLead && nodes[$0].takesWrites && !nodes[$0].health.isSick
+                && nodes[$0].id != tablet.leader
+        }
+        if remedy == .otherLeader, let successor {
+            transfer(place, to: successor)
+            return false
+        }
+        guard !newcomers.isEmpty, !tablet.isJoint else { return false }
+        progress.giveUp(tablet.id, on: newcomers, now: now)
+        retarget(place, tablet.voters, tablet.nextReplica)
+        return true
+    }
+}
+
+extension Placement.Tablet {
+    /// The members of the target that are no voters yet.
+    package var newcomers: [Member] { target.filter { !voters.contains($0) } }
+}
