@@ -140,19 +140,19 @@ struct FolderRuleTests {
 
     @Test func `the newest folder serves again after an image met a frozen node`() throws {
         // Node 2 runs, but misses the last boot of node 3.
+        cluster.isolate(2)
         cluster.run(for: .seconds(2))
-        part(2, 3)
         let (old, newest) = (image(of: 3), cluster.host(3).disk)
         cluster.crash(3)
         cluster.start(3)
         cluster.run(for: .seconds(4))
         restore(old, on: 3)
-        cluster.run(for: .milliseconds(100))
-        cluster.pause(1)
         cluster.heal()
+        cluster.run(for: .seconds(1))
+        cluster.pause(1)
         cluster.start(3)
         cluster.run(for: .seconds(2))
-        try check(cluster.host(2).node?.registry.speaker(of: NodeID(3)) != nil, "the image greets")
+        try check(cluster.host(3).isRunning, "no running node knows better")
         cluster.resume(1)
         try checkEndsForGood(3)
         restore(newest, on: 3)
@@ -315,6 +315,9 @@ struct FolderRuleTests {
             }
             find(.newLifeUnasked, breaking: "the image is never accepted") {
                 try $0.`a node that was away asks a slow node, and passes its memory on`(pause: 0)
+            }
+            find(.frozenNodeUnawaited, breaking: "the newest folder serves") {
+                try $0.`the newest folder serves again after an image met a frozen node`()
             }
             // A running original writes, which exposes the copy in any case.
             for original in [Original.paused, .starting] {
