@@ -11,9 +11,9 @@ class Authority:
         self.folder, self.file, self.key = folder, folder / "ca.crt", folder / "ca.key"
         self.request("ca")
 
-    def request(self, name: str, *flags: object) -> tuple[Path, Path]:
+    def request(self, name: str, *flags: object, subject: str = "") -> tuple[Path, Path]:
         files = self.folder / f"{name}.crt", self.folder / f"{name}.key"
-        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", f"/CN={name}",
+        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", subject or f"/CN={name}",
             "-out", files[0], "-keyout", files[1], *flags)
         return files
 
@@ -22,6 +22,14 @@ class Authority:
         return self.request(
             name, "-CA", self.file, "-CAkey", self.key, "-addext", "subjectAltName=IP:127.0.0.1",
             "-addext", "basicConstraints=CA:FALSE")
+
+    def unusual_flags(self, subject: str, *extensions: str) -> list[object]:
+        """Returns the flags of curl for a certificate with this subject. It replaces the previous one."""
+        certificate, key = self.request(
+            "unusual", "-CA", self.file, "-CAkey", self.key,
+            *(word for text in ("basicConstraints=CA:FALSE", *extensions) for word in ("-addext", text)),
+            subject=subject)
+        return ["--cacert", self.file, "--cert", certificate, "--key", key]
 
     def client_flags(self, name: str) -> list[object]:
         """Returns the flags of etcdctl and of curl."""

@@ -5,6 +5,7 @@ import json
 import random
 import socket
 import struct
+from pathlib import Path
 
 from frames import PREFACE, call_head, frame, message
 from servers import (
@@ -24,6 +25,10 @@ from servers import (
 
 def metric(gateway: Gateway, name: str) -> int:
     return int(fetch(gateway.monitor, "/metrics").split(f"\ntenon_gateway_{name} ")[1].split()[0])
+
+
+def peak_bytes(gateway: Gateway) -> int:
+    return int(Path(f"/proc/{gateway.process.pid}/status").read_text().split("VmHWM:")[1].split()[0]) << 10
 
 
 def get_frames(stream: int) -> bytes:
@@ -51,8 +56,22 @@ class Serving(ClusterTest):
         second.call("kv/compaction", revision=second.revision())
         eventually("puts work again", lambda: second.call("kv/put", key=b"a"))
 
+    def check_many_parts_take_little_memory(self, gateway: Gateway) -> None:
+        before = peak_bytes(gateway)
+        for text in '{"compare":[' + "{}," * 600_000 + "{}]}", '{"other":[' + "0," * 900_000 + "0]}":
+            self.assertRaisesRegex(OSError, "too many operations", fetch, gateway.port, "/v3/kv/txn", text)
+        comparisons = b"\x0a\x00" * (1 << 19)
+        for method, body in [
+            ("KV/Txn", comparisons), ("KV/Txn", b"\x12\x84\x80\x40\x22\x80\x80\x40" + comparisons),
+            ("Watch/Watch", b"\x0a\x84\x80\x40\x2a\x80\x80\x40" + bytes(1 << 20)),
+        ]:
+            self.assertEqual(self.grpc(gateway, method, message(body)), "3")
+        self.assertLess(peak_bytes(gateway) - before, 48 << 20)
+
     def test_bad_input_gets_the_errors_of_etcd(self) -> None:
         etcd, gateway = Etcd(self).ready(), Gateway(self).ready()
+        self.check_many_parts_take_little_memory(gateway)
+        self.assertEqual(gateway.call("cluster/member/list")["members"][0]["peerURLs"], [gateway.url])
         for method, body in [
             ("KV/Range", message(b"\x0a\x01a")), ("KV/Range", message(b"")), ("KV/Range", message(b"\x0a\x09a")),
             ("KV/Put", struct.pack(">BI", 0, 2**31)), ("KV/Missing", message(b"")),

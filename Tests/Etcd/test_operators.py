@@ -99,6 +99,7 @@ class Operators(ClusterTest):
         flags = ca.gateway_flags(self, {"app": ["etcd:/app/ read,write,export"], "nightly": ["etcd: export"]})
         app, nightly, dotted, lost = map(ca.client_flags, ["app", "nightly", "db.example", "lost"])
         gateway = Gateway(self, *flags, "--client-cert-auth=true", "--principal", "lost=app",
+                          "--principal", "app.example=app", "--principal", "spiffe://bank/app=app",
                           "--client-crl-file", ca.revoke("lost")).ready()
         url, file = f"https://{gateway.address}", self.folder / "file"
         etcdctl(url, *app, "put", "/app/a", "1")
@@ -111,6 +112,19 @@ class Operators(ClusterTest):
         for name, status in ("L2FwcC9h", " 200"), ("YQ==", " 403"):
             self.assertIn(status, curl(*app, f"{url}/v3/lock/lock", "-d", json.dumps({"name": name})))
         self.assertIn("tenon_gateway_certificate_end_seconds", curl(*app, f"{url}/metrics"))
+        for status, *kind in [
+            (" 200", "/O=bank", "subjectAltName=DNS:other.example,DNS:app.example"),
+            (" 200", "/O=bank", "subjectAltName=URI:spiffe://bank/app"),
+            (" 403", "/O=bank", "subjectAltName=DNS:app"),
+            (" 403", "/CN=db.example", "subjectAltName=DNS:app.example"),
+            (" 200", "/CN=Users/CN=app"),
+            (" 200", "/CN=app", "extendedKeyUsage=anyExtendedKeyUsage"),
+            (" 200", "/CN=app", "keyUsage=keyEncipherment", "nsCertType=server"),
+            (" 000", "/CN=app", "extendedKeyUsage=serverAuth"),
+        ]:
+            answer = curl(*ca.unusual_flags(*kind), f"{url}/v3/kv/put", "-d", '{"key":"L2FwcC9h"}')
+            self.assertEqual(answer[-4:], status, kind)
+        eventually("the log names the obstacle", lambda: re.search("handshake.*purpose", gateway.output()))
         stranger = Authority(self.folder / "other").client_flags("app")[2:]
         for refused in [], stranger, [*app, "--tls-max", "1.2"]:
             self.assertEqual(curl("--cacert", ca.file, *refused, f"{url}/version"), " 000")

@@ -8,7 +8,10 @@ import Testing
 
 @Suite("The tenure of a gateway", .timeLimit(.minutes(10)))
 struct TenureTests {
-    @Test(arguments: [EtcdRequest.get("a"), .set("a", "late"), .remove("absent"), .watchAll()])
+    @Test(arguments: [
+        EtcdRequest.get("a"), .set("a", "late"), .remove("absent"),
+        .watch(.with { $0.progressRequest = .init() }),
+    ])
     func `a replaced gateway answers nothing`(request: EtcdRequest) async throws {
         let old = try await MemoryGateway()
         try await old.call(.set("a", "old"))
@@ -20,6 +23,29 @@ struct TenureTests {
         }
         #expect(caller.count == 0)
         #expect(try await new.contents() == ["a": "new"])
+    }
+
+    @Test func `a new watch reads no row, and gets all later events`() async throws {
+        let gateway = try await MemoryGateway()
+        try await gateway.call(.set("a"))
+        gateway.rows.state.withLock { $0.rowsRead = 0 }
+        let stream = try await gateway.call(.watchAll())
+        #expect(gateway.rows.state.withLock { $0.rowsRead } == 0)
+        try await gateway.call(.set("b"))
+        #expect(try await gateway.events(of: stream).map(\.kv.key.text) == ["b"])
+    }
+
+    @Test func `a watch that a replaced gateway creates resumes without a gap`() async throws {
+        let old = try await MemoryGateway()
+        try await old.call(.set("a"))
+        let new = try await MemoryGateway(old.rows)
+        try await new.call(.set("b"))
+        let created = try #require(try await old.call(.watchAll()).watched.first)
+        await #expect(throws: KeyspaceProblem.replaced) {
+            try await old.executor.turn(after: BatchExecutor.tickInterval)
+        }
+        let resumed = try await new.call(.watchAll(from: created.header.revision + 1))
+        #expect(try await new.events(of: resumed).map(\.kv.key.text) == ["b"])
     }
 
     @Test func `a full keyspace serves reads, and refused writes leave nothing`() async throws {

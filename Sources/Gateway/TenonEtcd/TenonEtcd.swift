@@ -11,7 +11,8 @@
 //
 // ## Invariants
 //
-// - No answer and no event leaves before the cluster has confirmed the tenure (Rule E1).
+// - No answer and no event leaves before the cluster has confirmed the tenure (Rule E1). Only
+//   the creation and the end of a watch need no new proof.
 // - An ``EtcdError`` fails one call, which then changes nothing. A ``SpaceRefusal`` takes its batch
 //   back. Any other error ends the tenure.
 //
@@ -58,7 +59,8 @@ package struct EtcdError: Error, Hashable, CustomStringConvertible {
     static let valueProvided = etcd(.invalidArgument, "value is provided")
     static let leaseProvided = etcd(.invalidArgument, "lease is provided")
     static let invalidSort = etcd(.invalidArgument, "invalid sort option")
-    static let tooManyOperations = etcd(.invalidArgument, "too many operations in txn request")
+    package static let tooManyOperations = etcd(
+        .invalidArgument, "too many operations in txn request")
     static let duplicateKey = etcd(.invalidArgument, "duplicate key given in txn request")
     static let compacted = etcd(.outOfRange, "mvcc: required revision has been compacted")
     static let future = etcd(.outOfRange, "mvcc: required revision is a future revision")

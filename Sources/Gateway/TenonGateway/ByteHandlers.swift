@@ -144,6 +144,7 @@ final class ProtocolSelector: ChannelInboundHandler, RemovableChannelHandler {
     }
 
     func errorCaught(context: ChannelHandlerContext, error: any Error) {
+        reception.noteFailure(error)
         context.close(promise: nil)
     }
 }

@@ -15,7 +15,7 @@ package struct TLSSettings: Sendable {
     /// Whether the handshake fails without a certificate of the client.
     package var needsCertificate = false
     package var allowsTLS12 = false
-    /// The principals of common names that do not stand for themselves.
+    /// The principals of common names that do not stand for themselves, and of alternative names.
     package var principals: [String: String] = [:]
     /// The principal of a client without a certificate and a token; nil to refuse its calls.
     package var anonymous: String?
@@ -58,12 +58,13 @@ final class GatewayCertificates: Sendable {
         }
     }
 
+    let handshakes: HandshakeLog
     private let settings: TLSSettings
     private let log: @Sendable (String) -> Void
     private let loaded: Locked<Files>
 
     init(_ settings: TLSSettings, log: @escaping @Sendable (String) -> Void) throws {
-        (self.settings, self.log) = (settings, log)
+        (self.settings, self.log, handshakes) = (settings, log, HandshakeLog(log))
         loaded = Locked(try Files(settings))
     }
 
@@ -114,8 +115,14 @@ final class GatewayCertificates: Sendable {
         let holder =
             isOwn || settings.authoritiesFile == nil
             ? (first.domain == own?.domain ? first.holder : nil)
-            : first.commonName.flatMap { Holder("client/" + (settings.principals[$0] ?? $0)) }
+            : principal(of: first).flatMap { Holder("client/" + $0) }
         let serial = first.serial.bytes.isEmpty ? "00" : "\(first.serial)"
         return holder.map { Credential($0, serial: serial, issuedAt: first.issuedAt) }
+    }
+
+    /// As in etcd, the common name counts. Without one, the operator can map another name.
+    private func principal(of certificate: Certificate) -> String? {
+        if let name = certificate.commonName { return settings.principals[name] ?? name }
+        return (certificate.hosts + certificate.uris).compactMap { settings.principals[$0] }.first
     }
 }

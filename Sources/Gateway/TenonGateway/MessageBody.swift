@@ -6,7 +6,7 @@ import TenonText
 /// The bytes of one request.
 struct MessageBody {
     /// Transactions can be nested half as deep. The bound protects the stack.
-    private static let depthMax = 32
+    static let depthMax = 32
     /// The most names of unknown fields in JSON. Each costs another pass over the request.
     private static let unknownNamesMax = 8
     /// The most requests in one body of JSON.

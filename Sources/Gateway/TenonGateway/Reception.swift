@@ -40,6 +40,13 @@ final class Reception: Sendable {
     /// Takes the verified certificates of the client.
     func meet(_ found: [Certificate]) { chain.withLock { $0 = found } }
 
+    /// Takes an error that has ended the connection before its first request.
+    func noteFailure(_ error: any Error) {
+        guard error is SecurityError else { return }
+        let address = line.channel.remoteAddress?.ipAddress ?? "a client"
+        access?.certificates.handshakes.note(error, from: address)
+    }
+
     /// Takes the whole body of a call in JSON. Returns the number of its requests.
     func accept(json body: ByteBuffer, of exchange: Exchange) -> Int {
         let requests = exchange.method.hasManyRequests ? MessageBody.requests(inJSON: body) : [body]
@@ -51,6 +58,11 @@ final class Reception: Sendable {
     func accept(_ bytes: ByteBuffer, of exchange: Exchange) {
         let body = MessageBody(bytes: bytes, isJSON: exchange.isJSON)
         router.metrics.receivedBytes.add(bytes.readableBytes, ordering: .relaxed)
+        do {
+            try RequestParts.check(body, of: exchange.method, router.limits)
+        } catch {
+            return exchange.fail(error)
+        }
         if exchange.method == .checkHealth || exchange.method == .watchHealth {
             if isKnown { loginTimer.withLock { $0.take() }?.cancel() }
             return exchange.run(holding: body.byteCount) { [pages] in

@@ -39,7 +39,8 @@ struct CompatibilityOptions: ParsableArguments {
 
     @Option(
         help: ArgumentHelp(
-            "Give a common name, such as db1.example.com, another principal. Can be repeated.",
+            "Give a common name, such as db1.example.com, another principal. Without a common "
+                + "name, a DNS name, address or URI counts. Can be repeated.",
             valueName: "name=principal"))
     var principal: [String] = []
 

@@ -5,6 +5,7 @@
 //	judge puts ENDPOINT…                    no put may fail until a word comes on the input
 //	judge history ENDPOINT…                 load until the input ends, then check the history
 //	judge recipes ENDPOINT                  the client's mutex and STM must lose no increment
+//	judge watches COUNT ENDPOINT            prints the seconds for new watches, which must get their events
 //	judge status URL FILE                   prints the gRPC status of a call with this body
 //
 // The exit code is 1 for a wrong answer, and 2 if there is no verdict.
@@ -88,6 +89,24 @@ func recipes(client *clientv3.Client) {
 	}
 }
 
+// Opens watches one after the other, and returns the time until the last one is created.
+func openWatches(client *clientv3.Client, count int) time.Duration {
+	defer client.Close()
+	must(client.Get(always, "watched"))
+	watches, start := make([]clientv3.WatchChan, count), time.Now()
+	for number := range watches {
+		watches[number] = client.Watch(always, "watched", clientv3.WithCreatedNotify())
+		require((<-watches[number]).Created, "watch %d is not created", number)
+	}
+	elapsed := time.Since(start)
+	revision := must(client.Put(always, "watched", "")).Header.Revision
+	for number, watch := range watches {
+		events := (<-watch).Events
+		require(len(events) == 1 && events[0].Kv.ModRevision == revision, "watch %d has got %v", number, events)
+	}
+	return elapsed
+}
+
 func main() {
 	defer stopAll()
 	switch words := os.Args[2:]; os.Args[1] {
@@ -101,6 +120,8 @@ func main() {
 		judgeHistory(words)
 	case "recipes":
 		recipes(connect(words...))
+	case "watches":
+		fmt.Println(openWatches(connect(words[1]), must(strconv.Atoi(words[0]))).Seconds())
 	case "status":
 		fmt.Println(statusOf(words[0], must(os.Open(words[1]))))
 	default:

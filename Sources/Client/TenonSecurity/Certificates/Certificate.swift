@@ -106,7 +106,7 @@ package struct Certificate: Sendable {
         holder = parts.count == 2 ? Holder(parts[1]) : nil
     }
 
-    private static func alternativeNames(_ certificate: OpaquePointer) -> [(
+    static func alternativeNames(_ certificate: OpaquePointer) -> [(
         kind: Int32, bytes: [UInt8]
     )] {
         guard

@@ -272,7 +272,7 @@ package final class TLSSession: @unchecked Sendable {
     private func failure() -> SecurityError {
         let reason = ERR_GET_REASON(ERR_peek_error())
         let general = SecurityError(openSSL: "TLS has failed")
-        guard let credentials else { return general }
+        guard let credentials else { return refusalOfWebClient() ?? general }
         if let refusal = refusalOfPeer() { return refusal }
         switch reason {
         case SSL_R_TLSV1_ALERT_UNKNOWN_CA: return .otherAuthority
@@ -291,6 +291,14 @@ package final class TLSSession: @unchecked Sendable {
                 "the other end has no TLS: if it runs with --insecure, give --insecure too")
         default: return general
         }
+    }
+
+    /// Returns the reason why a server has refused a certificate of any PKI; nil if it has not.
+    private func refusalOfWebClient() -> SecurityError? {
+        let result = unsafe session.with(SSL_get_verify_result)
+        guard result != X509_V_OK, unsafe session.with(SSL_is_server) == 1 else { return nil }
+        let reason = unsafe String(cString: X509_verify_cert_error_string(result))
+        return SecurityError("the client's certificate is refused: \(reason)")
     }
 
     /// Returns the reason why this end has refused the other end's certificate; nil if it has not.

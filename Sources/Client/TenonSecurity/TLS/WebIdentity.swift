@@ -25,7 +25,11 @@ package struct WebIdentity: Sendable {
             unsafe context.with {
                 unsafe copenssl_restrict($0) == 1 && copenssl_use_protocol($0) == 1
             })
-        unsafe context.with(try authorities.store(), SSL_CTX_set1_cert_store)
+        let store = try authorities.store()
+        unsafe store.with { store in
+            unsafe X509_STORE_set_verify_cb(store) { unsafe WebIdentity.judge($0, $1) }
+        }
+        unsafe context.with(store, SSL_CTX_set1_cert_store)
         try require(unsafe context.with(first.object, SSL_CTX_use_certificate) == 1)
         try require(unsafe context.with(key.object, SSL_CTX_use_PrivateKey) == 1)
         for other in chain.dropFirst() {
@@ -37,6 +41,18 @@ package struct WebIdentity: Sendable {
                 unsafe SSL_CTX_ctrl($0, SSL_CTRL_SET_MIN_PROTO_VERSION, Int(TLS1_2_VERSION), nil)
                     == 1 && SSL_CTX_set_cipher_list($0, Self.olderSuites) == 1
             })
+    }
+
+    /// Reviews a verdict of OpenSSL on a client's chain. As for Go, and so for etcd, only the
+    /// extended key usage decides the purpose, and `anyExtendedKeyUsage` includes clients.
+    private static func judge(_ isValid: Int32, _ check: OpaquePointer?) -> Int32 {
+        guard isValid == 0, unsafe X509_STORE_CTX_get_error(check) == X509_V_ERR_INVALID_PURPOSE
+        else { return isValid }
+        // Without the extension, all bits are set.
+        let uses = unsafe X509_get_extended_key_usage(X509_STORE_CTX_get_current_cert(check))
+        guard uses & UInt32(XKU_SSL_CLIENT | XKU_ANYEKU) != 0 else { return 0 }
+        unsafe X509_STORE_CTX_set_error(check, X509_V_OK)
+        return 1
     }
 }
 
@@ -72,13 +88,23 @@ package struct RevocationLists: Sendable {
 }
 
 extension Certificate {
-    /// The common name of the subject; nil if it has none or several.
+    /// The URIs among the alternative names.
+    package var uris: [String] {
+        let names = unsafe object.with(Self.alternativeNames)
+        return names.filter { $0.kind == GEN_URI }.compactMap { Bytes($0.bytes).text }
+    }
+
+    /// The last common name of the subject, which is the most specific one; nil if it has none.
     package var commonName: String? {
         unsafe object.with { certificate -> String? in
             let name = unsafe X509_get_subject_name(certificate)
-            let place = unsafe X509_NAME_get_index_by_NID(name, NID_commonName, -1)
-            guard place >= 0, unsafe X509_NAME_get_index_by_NID(name, NID_commonName, place) < 0
-            else { return nil }
+            var place: Int32 = -1
+            while case let next = unsafe X509_NAME_get_index_by_NID(name, NID_commonName, place),
+                next >= 0
+            {
+                place = next
+            }
+            guard place >= 0 else { return nil }
             var text: UnsafeMutablePointer<UInt8>?
             let count = unsafe ASN1_STRING_to_UTF8(
                 &text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, place)))

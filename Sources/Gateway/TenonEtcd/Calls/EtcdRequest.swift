@@ -20,6 +20,16 @@ package indirect enum EtcdRequest: Sendable {
     case members
     case alarms
     case defragment
+
+    /// Whether the answer claims to show the present, and so needs a proof of the tenure (Rule E1).
+    ///
+    /// A new watch only names a committed revision, after which it gets all events. If the tenure
+    /// has ended, so does the stream, and the client resumes from that revision.
+    var needsProof: Bool {
+        guard case .watch(let request) = self else { return true }
+        if case .progressRequest = request.requestUnion { return true }
+        return false
+    }
 }
 
 /// The client's end of a call or of a stream. Any thread may use it.
@@ -39,6 +49,8 @@ struct KeyUse {
     private(set) var records: [(row: Bytes, needsValue: Bool)] = []
     /// The spans that are no single keys.
     private(set) var ranges: [KeySpan] = []
+    /// The leases that the puts of all branches name.
+    private(set) var leases: Set<Int64> = []
     /// The number of comparisons and operations.
     private(set) var spanCount = 0
     private(set) var writeKind = WriteKind.nothing
@@ -84,6 +96,7 @@ struct KeyUse {
     private mutating func add(_ put: EtcdPutRequest) throws(EtcdError) {
         try add(KeySpan(put.key), reads: put.prevKv, writes: true, needsValue: put.prevKv)
         writeKind = .addition
+        if put.lease != 0 { leases.insert(put.lease) }
         if put.ignoreValue, !put.value.isEmpty { throw .valueProvided }
         if put.ignoreLease, put.lease != 0 { throw .leaseProvided }
         if put.key.count > EtcdLimits.keyBytesMax { throw .tooLarge }

@@ -62,6 +62,7 @@ struct KeyCall {
         }
         record.content = store.stage(value: value)
         try store.change(key, from: previous, to: record)
+        if request.lease != 0 { leases?.covers.add(key, to: request.lease) }
         response.header.revision = revision
         return response
     }

@@ -12,14 +12,15 @@ final class LeaseTable {
 
     private let store: RevisionStore
     let clock = LeaseClock()
+    let covers: LeaseCovers
     private var expired: [Int64] = []
     /// The grants and revocations since the last commit.
     private var staged: [Int64: LeaseClock.Lease?] = [:]
     /// The time for which the tenure has served.
     var now = Duration.zero { didSet { clock.advance(to: now) } }
 
-    init(_ store: RevisionStore) async throws {
-        self.store = store
+    init(_ store: RevisionStore, _ covers: LeaseCovers) async throws {
+        (self.store, self.covers) = (store, covers)
         for (id, seconds) in try await Self.read(store.view) {
             clock.set(id, (seconds, .seconds(seconds)))
         }
@@ -82,8 +83,26 @@ final class LeaseTable {
         return response
     }
 
-    /// Returns all leases in the order of their ends.
-    func list(_ meter: AnswerMeter) throws -> EtcdLeaseLeasesResponse {
+    /// Throws unless the client may write all keys of a lease. Another client could otherwise keep
+    /// the keys alive, or attach a key for which their owner may not revoke the lease.
+    func requireWritable(_ id: Int64, _ permit: Permit) async throws {
+        guard contains(id), !covers.proves(permit, mayWrite: id) else { return }
+        try await visitKeys(of: id, needing: .write, permit) { _ in true }
+    }
+
+    /// Renews a lease whose cover has not shown the client's right.
+    func renew(_ id: Int64, _ permit: Permit) async throws -> EtcdLeaseKeepAliveResponse {
+        try await requireWritable(id, permit)
+        var response = EtcdLeaseKeepAliveResponse()
+        (response.id, response.ttl) = (id, contains(id) ? clock.renew(id) : 0)
+        return response
+    }
+
+    /// Returns all leases in the order of their ends, if the client may read all their keys.
+    func list(_ permit: Permit, _ meter: AnswerMeter) async throws -> EtcdLeaseLeasesResponse {
+        if !permit.allows(.read, key: Bytes()) {
+            try await visitKeys(of: nil, needing: .read, permit) { _ in true }
+        }
         try meter.add(count * MemoryLayout<EtcdLeaseStatus>.stride)
         var response = EtcdLeaseLeasesResponse()
         var leases = clock.all
@@ -114,7 +133,10 @@ final class LeaseTable {
 
     /// Notes that the cluster has all grants and revocations.
     func committed() {
-        for (id, lease) in exchange(&staged, with: [:]) { clock.set(id, lease) }
+        for (id, lease) in exchange(&staged, with: [:]) {
+            clock.set(id, lease)
+            if lease == nil { covers.remove(id) }
+        }
     }
 
     /// Takes back the grants and revocations since the last commit.
@@ -130,13 +152,15 @@ final class LeaseTable {
         if try await !revoke(id, .everything) { expired.append(id) }
     }
 
+    /// Passes the keys of a lease to `body`; those of all leases if `id` is nil.
     private func visitKeys(
-        of id: Int64, needing verb: Verb, _ permit: Permit, _ body: ([Bytes]) async throws -> Bool
+        of id: Int64?, needing verb: Verb, _ permit: Permit, _ body: ([Bytes]) async throws -> Bool
     ) async throws {
         let prefix = RowKey.attachment.key(id)
         let end = prefix.prefixSuccessor ?? RowKey.attachment.end
+        let headBytes = RowKey.attachment.key(0).count
         try await store.view.scan(from: prefix, to: end) { rows in
-            let keys = rows.map { $0.key.dropping(prefix.count).compacted() }
+            let keys = rows.map { $0.key.dropping(headBytes).compacted() }
             guard keys.allSatisfy({ permit.allows(verb, key: $0) }) else { throw EtcdError.denied }
             return try await body(keys)
         }

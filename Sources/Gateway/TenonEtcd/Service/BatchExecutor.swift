@@ -63,7 +63,7 @@ final class BatchExecutor {
         store = RevisionStore(view, tenure.head)
         store.index = KeyIndex(
             bytesMax: settings.indexBytesMax, isEmpty: tenure.head.liveBytes == 0)
-        leases = try await LeaseTable(store)
+        leases = try await LeaseTable(store, service.leaseCovers)
         sideReads = SideReads(
             service, sideRows ?? tenure.rows, memberID: EtcdMember(url: url).id,
             revision: tenure.head.revision)
@@ -107,6 +107,7 @@ final class BatchExecutor {
     func turn(after elapsed: Duration) async throws {
         leases.now += min(elapsed, Self.agingMax)
         try await store.applyJournalPart(through: &tenure)
+        try await leases.covers.learn(from: store.view, until: .now + Self.timeMax)
         backlog += try await room.admit(service.take(), to: store)
         var keyCount = 0
         let batch = Array(
@@ -115,7 +116,7 @@ final class BatchExecutor {
                 return keyCount < Self.keysMax
             })
         let isTick = leases.now - lastTick >= Self.tickInterval
-        let needsProof = isTick || !batch.isEmpty
+        let needsProof = isTick || batch.contains(where: \.request.needsProof)
         // For a batch of reads, the confirmation travels together with the loads.
         let provesEarly = needsProof && !batch.contains { $0.use.writes }
         let (held, oldSweeper) = (tenure, sweeper)
@@ -223,6 +224,7 @@ final class BatchExecutor {
     private func run(_ submission: Submission, _ meter: AnswerMeter) async throws -> Verdict? {
         guard !submission.isSideRead, !submission.caller.isGone else { return .later }
         guard submission.use.writeKind <= allowed else { throw EtcdError.noSpace }
+        for id in submission.use.leases { try await leases.requireWritable(id, submission.permit) }
         let call = KeyCall(store, meter, leases: leases)
         var response: any HeadedResponse
         switch submission.request {
@@ -240,10 +242,10 @@ final class BatchExecutor {
         case .revoke(let request):
             guard try await leases.revoke(request.id, submission.permit) else { return nil }
             response = EtcdLeaseRevokeResponse()
-        case .renew: preconditionFailure("renewals have a queue of their own")
+        case .renew(let request): response = try await leases.renew(request.id, submission.permit)
         case .timeToLive(let request):
             response = try await leases.timeToLive(request, submission.permit, meter)
-        case .leases: response = try leases.list(meter)
+        case .leases: response = try await leases.list(submission.permit, meter)
         case .status: response = store.head.status(of: sideReads.memberID)
         case .members:
             var list = EtcdMemberListResponse()

@@ -67,6 +67,7 @@ package final class EtcdService: Sendable {
     private let renewalSignal = AsyncStream<Void>.makeStream(bufferingPolicy: .bufferingNewest(1))
     /// The same for ``Renewals``.
     var renewalSignals: AsyncStream<Void> { renewalSignal.stream }
+    let leaseCovers = LeaseCovers()
     let published = Locked(Figures())
     /// The URLs of all running gateways.
     let members = Locked<[String]>([])
@@ -85,17 +86,23 @@ package final class EtcdService: Sendable {
     /// Whether the service refuses each request.
     package var isStopped: Bool { queue.withLock { $0.isStopped } }
 
-    /// Takes a request of `byteCount` bytes. The caller gets its answers in the order of its requests.
+    /// Takes a request of `byteCount` bytes. The caller gets its answers in the order of its
+    /// requests, except that a renewal can pass an earlier one.
     package func submit(
         _ request: EtcdRequest, byteCount: Int, from caller: any EtcdCaller, _ permit: Permit,
         _ limits: RequestLimits = RequestLimits()
     ) throws(EtcdError) {
         let submission = try Submission(
             request, byteCount: byteCount, caller, permit, limits, total: heldBytes)
+        // Only the executor can read the keys of a lease.
+        var renewed: Int64?
+        if case .renew(let renewal) = request, leaseCovers.proves(permit, mayWrite: renewal.id) {
+            renewed = renewal.id
+        }
         let isFirst = try queue.withLock { queue throws(EtcdError) in
             guard !queue.isStopped else { throw .leaderChanged }
-            if case .renew(let renewal) = request {
-                queue.renewals.append((renewal.id, submission))
+            if let renewed {
+                queue.renewals.append((renewed, submission))
                 renewalSignal.continuation.yield()
                 return false
             }

@@ -68,6 +68,7 @@ extension EtcdMember {
             return generator.next()
         }
         name = String(url.split(separator: "/").last ?? "")
-        clientUrls = [url]
+        // Gateways relay to each other through the address for clients.
+        (clientUrls, peerUrls) = ([url], [url])
     }
 }
