@@ -99,4 +99,13 @@ import Testing
         Answer.status(status).encode(to: &writer)
         #expect(try Answer(from: Bytes(writer.take())) == .status(status))
     }
+
+    @Test mutating func `no removal is advised while it would wait for a stopped keyspace`() {
+        directory.repair.nodes = [.init(id: NodeID(5), troubles: .absent, phase: .cityLost)]
+        #expect(RepairReport(directory).progress.joined().contains("tenon node remove n5"))
+        directory.repair.nodes += [3, 4].map {
+            .init(id: NodeID($0), troubles: .absent, phase: .cityLost)
+        }
+        #expect(!RepairReport(directory).progress.joined().contains("tenon node remove"))
+    }
 }

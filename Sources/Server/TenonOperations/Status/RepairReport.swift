@@ -8,9 +8,10 @@ package struct RepairReport: Sendable {
     private let names: [String]
     /// Whether the cluster's logic version has repair.
     private let isAvailable: Bool
+    private let directory: Directory
 
     package init(_ directory: Directory) {
-        record = directory.repair
+        (self.directory, record) = (directory, directory.repair)
         names = record.nodes.map { directory.node($0.id)?.name ?? "node \($0.id)" }
         isAvailable = directory.logic.inForce >= .combining
     }
@@ -33,18 +34,30 @@ package struct RepairReport: Sendable {
 
     /// A line for each node with a problem.
     package var progress: [String] {
-        zip(names, record.nodes).map { name, node in
+        let isStopped = isKeyspaceStopped
+        return zip(names, record.nodes).map { name, node in
             let problem = node.troubles.named.first?.text ?? "has a problem"
-            return "repair: \(name) \(problem): \(outlook(of: node, named: name))"
+            return "repair: \(name) \(problem): \(outlook(of: node, named: name, isStopped))"
         }
+    }
+
+    /// Whether the troubled nodes stop a keyspace, whose tablets then cannot change their members.
+    private var isKeyspaceStopped: Bool {
+        guard !record.nodes.isEmpty else { return false }
+        let silent = Set(record.nodes.filter { $0.troubles.contains(.absent) }.map(\.id))
+        let check = TopologyCheck(directory, down: silent, missing: MissingReplicas(directory, []))
+        return !check.stoppedKeyspaces.isEmpty
     }
 
     /// The lines for the status and the console; empty if repair is on and has no work.
     var remarks: [String] { (isAvailable && state != "on" ? [settings] : []) + progress }
 
-    private func outlook(of node: RepairRecord.Node, named name: String) -> String {
+    private func outlook(of node: RepairRecord.Node, named name: String, _ isStopped: Bool)
+        -> String
+    {
         let count = "\(node.copies - node.copiesLeft) of \(node.copies) copies are replaced"
-        let removal = "if it is lost for good, run `tenon node remove \(name)`"
+        let first = "a keyspace is stopped, so first follow `tenon status`"
+        let removal = isStopped ? first : "if it is lost for good, run `tenon node remove \(name)`"
         let isStalled = node.troubles.contains(.stalled)
         let isOut = isStalled || node.troubles.contains(.absent)
         return switch node.phase {
@@ -60,6 +73,7 @@ package struct RepairReport: Sendable {
             "its \(node.copiesLeft) copies are replaced after \(record.delay.text) of silence"
         case .copying: count
         case .done: "no tablet needs it" + (isOut ? "; \(removal)" : "")
+        case .blocked where isStopped: "\(count); \(first)"
         case .blocked: "\(count); the others lack a fitting node or a majority: add a node"
         case .off: "\(count); repair is off"
         case .paused: "\(count); repair is paused"
