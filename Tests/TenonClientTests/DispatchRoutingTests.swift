@@ -9,7 +9,7 @@ import Testing
     @Test func `The first call fetches the directory and then goes to its leader`() throws {
         var stage = try Stage()
         let id = stage.put("zebra")
-        #expect(stage.opened.count == 1)
+        #expect(stage.opened.sorted() == [0, 1, 2])
         try stage.openAll()
         let question = try #require(stage.sent.first)
         #expect(question.request.body == .describe)

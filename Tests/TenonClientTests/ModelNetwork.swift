@@ -16,6 +16,12 @@ final class ModelNetwork {
     var dead: Set<UInt32> = []
     var roundTrip = TimeSpan.milliseconds(1)
     var offersTunnels = true
+    /// The nodes that have recovered into the second epoch. Node 3 leads there.
+    var recovered: Set<UInt32> = []
+    /// The time by which the welcomes of a node come later.
+    var welcomeDelays: [UInt32: TimeSpan] = [:]
+    /// The requests that nodes have got, except those for the directory.
+    private(set) var requests: [(node: UInt32, header: RequestHeader)] = []
     /// The writes that have reached the leader.
     private(set) var writes: [(body: RequestBody, isTunnelled: Bool)] = []
     /// The node of each working connection, by its link.
@@ -42,18 +48,34 @@ final class ModelNetwork {
     }
 
     /// Returns the milliseconds of a put; `Int.max` if it fails.
-    func put() -> Int {
-        time(.write(.put(key: "a", value: "v", condition: .none)), .key(keyspace: "default", "a"))
+    func put(within timeout: TimeSpan = .seconds(5)) -> Int {
+        let put = Operation.put(key: "a", value: "v", condition: .none)
+        return time(.write(put), .key(keyspace: "default", "a"), within: timeout)
+    }
+
+    /// Returns the milliseconds of a get; `Int.max` if it fails.
+    func get() -> Int { time(.ask(.get(key: "a", at: nil)), .key(keyspace: "default", "a")) }
+
+    /// Ends all connections, as a restart of all nodes does.
+    func resetConnections() {
+        for link in dispatch.links.indices {
+            after(.zero, on: link) {
+                $0.dispatch.disconnected(link, incarnation: $1, "reset", at: $0.now)
+            }
+        }
+        pass(.milliseconds(1))
     }
 
     /// Returns the milliseconds of a call to one node; `Int.max` if it fails.
     func ask(node: UInt32) -> Int { time(.ask(.acceptClock), .node(NodeID(node))) }
 
-    private func time(_ work: Call.Work, _ route: Call.Route) -> Int {
+    private func time(
+        _ work: Call.Work, _ route: Call.Route, within timeout: TimeSpan = .seconds(5)
+    ) -> Int {
         let start = now
         end = nil
         _ = dispatch.submit(
-            Call(work: work, route: route, deadline: now + .seconds(5)), token: 1, at: now)
+            Call(work: work, route: route, deadline: now + timeout), token: 1, at: now)
         act()
         while end == nil { step(until: .distantFuture) }
         if case .success = end { return now.since(start).wholeMilliseconds }
@@ -106,11 +128,22 @@ final class ModelNetwork {
         after(roundTrip, on: link) { $0.dispatch.connected(link, incarnation: $1, at: $0.now) }
         var welcome = ServerWelcome(
             version: ProtocolRange.current.newest, cluster: ClusterID(high: 9, low: 9),
-            node: NodeID(node), epoch: .first, clusterTime: Timestamp(WallTime(milliseconds: 9)))
+            node: NodeID(node), epoch: directory(of: node).epoch,
+            clusterTime: Timestamp(WallTime(milliseconds: 9)))
         welcome.offersTunnels = offersTunnels
         var writer = ByteWriter()
         writer.frame(.serverWelcome) { welcome.encode(to: &$0) }
-        deliver(writer.take(), on: link, after: roundTrip * (target == nil ? 3 : 4))
+        let delay = roundTrip * (target == nil ? 3 : 4) + (welcomeDelays[node] ?? .zero)
+        deliver(writer.take(), on: link, after: delay)
+    }
+
+    /// Returns a node's directory. After the recovery, the keyspace has another number.
+    private func directory(of node: UInt32) -> Directory {
+        guard recovered.contains(node) else { return directory }
+        var new = Stage.directory(leaders: [3, 3])
+        (new.epoch, new.keyspaces[0].id) = (Epoch.first.next, KeyspaceID.default.next)
+        for place in new.tablets.indices { new.tablets[place].keyspace = new.keyspaces[0].id }
+        return new
     }
 
     private func deliver(_ bytes: [UInt8], on link: Int, after span: TimeSpan) {
@@ -128,6 +161,7 @@ final class ModelNetwork {
         decoder.append(bytes)
         while let frame = try? decoder.next(), let request = try? Request(from: frame.body) {
             var writer = ByteWriter()
+            if request.body != .describe { requests.append((node, request.header)) }
             let answer = answer(request.body, of: node, on: link)
             writer.frame(.answer, id: frame.id) { answer.encode(to: &$0) }
             deliver(writer.take(), on: link, after: roundTrip)
@@ -135,6 +169,10 @@ final class ModelNetwork {
     }
 
     private func answer(_ body: RequestBody, of node: UInt32, on link: Int) -> Answer {
+        let directory = directory(of: node)
+        if case .get = body {
+            return .value(nil, at: ReadPoint(tablet: TabletID(2), version: .zero))
+        }
         guard case .write = body else { return body == .describe ? .directory(directory) : .done }
         let leader = directory.tablets[0].leader
         guard NodeID(node) == leader else {

@@ -14,6 +14,10 @@ extension TenonClient {
         /// The time without an answer after which the client asks whether a node is alive. After
         /// twice this time, the client uses another node. A far node gets more time, by its
         /// measured round trip. A long request or answer that still moves is no silence.
+        ///
+        /// At its start, the client waits this long for endpoints that accept no connection, and
+        /// three times as long for those that accept one and stay silent. They might know of a
+        /// recovery.
         public var silenceBound: Duration = .milliseconds(200)
         /// The pause before the first retry. Each further pause is about twice as long.
         public var retryPauseMin: Duration = .milliseconds(10)

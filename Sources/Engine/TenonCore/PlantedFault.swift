@@ -466,6 +466,10 @@ package enum PlantedFault: Sendable {
     case judgeIgnoresSpace
     /// A move without progress keeps its leader and its target, and names no obstacle (Rule R7).
     case stuckMoveStays
+    /// A client works with the first welcome, and waits for no other endpoint (Rule C14).
+    case firstWelcomeTrusted
+    /// A client keeps the links and the directory of an ended epoch (Rule C14).
+    case endedEpochKept
 }
 
 /// Whether `fault` is planted in this process. Always `false` without the trait `PlantedFaults`.

@@ -24,6 +24,7 @@
 // - The low-water mark never passes a write that is still open (Rule S3).
 // - If an attempt of a write may have run, no later refusal changes the outcome to `notApplied`.
 // - The client refuses nodes of another cluster or of a lower epoch (Rule C10).
+// - The client asks all its endpoints for their epochs before its first request (Rule C14).
 //
 // ## Where to read first
 //

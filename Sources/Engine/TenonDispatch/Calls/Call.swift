@@ -203,7 +203,7 @@ struct PendingCall {
 
     /// The progress of a call.
     enum Stage: Hashable {
-        /// The call waits for a directory.
+        /// The call waits for a directory, or for the end of the ``RollCall``.
         case unrouted
         /// The call waits until its link is open.
         case queued(link: Int)

@@ -79,6 +79,7 @@ extension Dispatch {
         if isAwaited, !wasDoubtful { reach(node, at: now) }
         if let node, otherPath(to: node, than: link) == nil { routes.forget(leader: node) }
         moveCalls(from: link, at: now)
+        continueRollCall(at: now)
     }
 
     /// Returns a link to a node that answers or may soon answer.
@@ -169,14 +170,15 @@ extension Dispatch {
             throw .refused("its tunnel leads to node \(welcome.node), not to node \(target)")
         }
         cluster = welcome.cluster
-        epoch = welcome.epoch
         clock.welcome(welcome.clusterTime, at: now)
         let expected = links[link].node
         links[link].welcomed(welcome, at: now)
         chooseLink(of: welcome.node)
         if expected != welcome.node { chooseLink(of: expected) }
+        follow(welcome.epoch, on: link, at: now)
+        continueRollCall(at: now)
         routeQueuedCalls(after: link, at: now)
-        // The leaders are probably among the other endpoints, and so is a later epoch (Rule C10).
+        // The leaders are probably among the other endpoints.
         if !routes.hasDirectory { openUntriedLinks(at: now) }
     }
 

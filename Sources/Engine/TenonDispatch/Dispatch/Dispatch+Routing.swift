@@ -33,6 +33,7 @@ extension Dispatch {
     mutating func route(_ slot: Int, at now: Instant) {
         let deadline = pending[slot].call.deadline
         pending[slot].isScout = false
+        if rollCall.isUnderWay, awaitRollCall(slot, at: now) { return }
         switch target(of: slot, deadline, at: now) {
         case .link(let link, let header):
             go(slot, header, on: link, at: now)
@@ -93,6 +94,8 @@ extension Dispatch {
         } else {
             move(slot, to: .queued(link: link))
             open(link, at: now)
+            // The roll call is shortest if all handshakes run at the same time.
+            if cluster == .none { askEndpoints(at: now) }
             if links[link].isDoubtful { reach(links[link].node, at: now) }
         }
     }
@@ -135,11 +138,12 @@ extension Dispatch {
         }
     }
 
-    /// Requests the directory if the next regular request is due.
+    /// Requests the directory and the epochs of the endpoints, if the next regular request is due.
     mutating func refreshDirectory(at now: Instant) {
         if now >= nextRefresh {
             setRefresh(at: now)
             fetchDirectory(at: now)
+            askEndpoints(at: now)
         }
         wakeNoLater(than: nextRefresh)
     }

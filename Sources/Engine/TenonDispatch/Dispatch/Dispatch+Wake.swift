@@ -9,6 +9,7 @@ extension Dispatch {
     package mutating func wake(at now: Instant) {
         excuseLinks(at: now)
         nextWake = .distantFuture
+        continueRollCall(at: now)
         let hadNewLeaders = hasNewLeaders
         hasNewLeaders = false
         // The visit can add links.

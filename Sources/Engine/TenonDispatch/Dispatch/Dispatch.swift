@@ -52,6 +52,9 @@ package struct Dispatch {
         /// Whether even a lone get or put travels as a batch. The simulator sets this, because most
         /// of its clients make one call at a time.
         package var batchesLoneCalls = false
+        /// Whether the client asks all endpoints for their epochs (Rule C14). The simulator turns
+        /// this off for clients that must talk to one chosen node.
+        package var asksAllEndpoints = true
 
         /// Creates the default settings.
         package init() {}
@@ -103,6 +106,7 @@ package struct Dispatch {
     var cluster = ClusterID.none
     /// The highest epoch of all welcomes. The client refuses nodes of a lower epoch (Rule C10).
     var epoch = Epoch.first
+    var rollCall = RollCall()
     /// The unfinished request for the directory; nil if there is none.
     var directoryCall: RequestID?
     /// The numbers of the last request for the directory, and of the last answered request.
@@ -141,6 +145,9 @@ package struct Dispatch {
 
     /// Returns the slot of a call: a small number that no other unfinished call has.
     package static func slot(of id: RequestID) -> Int { SlotMap<PendingCall>.slot(of: id) }
+
+    /// The node that has welcomed the open connection to the first endpoint; nil without one.
+    package var nodeAtFirstEndpoint: NodeID? { links[0].state == .ready ? links[0].node : nil }
 
     /// Removes and returns the pending actions.
     package mutating func takeEffects() -> Effects {

@@ -158,6 +158,12 @@ package struct Link {
         return true
     }
 
+    /// Lets a link that pauses after a failure open again at once. A node that has just welcomed
+    /// the client keeps its pause, because it might drop each connection.
+    mutating func endPause() {
+        if case .resting = state, failures > 1 || !wasWelcomed { state = .resting(until: .zero) }
+    }
+
     /// Starts to open the link for a call. Returns whether `ClientLoop` must open a socket.
     mutating func openIfNeeded(asDetour isDetour: Bool, at now: Instant) -> Bool {
         switch state {

@@ -37,8 +37,17 @@ package struct RouteTable {
     /// The keyspace of the last call. Most calls use it again, which saves the hash of its name.
     private var selected: (name: String, id: KeyspaceID?) = ("", nil)
 
-    /// Whether a directory has arrived. A comparison with nil would copy the directory.
-    var hasDirectory: Bool { if case .some = directory { true } else { false } }
+    /// Whether a directory of the client's epoch has arrived.
+    private(set) var hasDirectory = false
+
+    /// Stops routing by a directory from before `epoch`, and returns whether there is one. The two
+    /// histories can use one number for different keyspaces or tablets (Rule C14).
+    mutating func outdate(before epoch: Epoch) -> Bool {
+        guard let known = directory?.epoch, known < epoch else { return false }
+        hasDirectory = false
+        leaders = leaders.map { _ in NodeID(0) }
+        return true
+    }
 
     /// Replaces the directory, but keeps the known leaders. The directory can come from a node that
     /// is cut off, so the nodes' own answers are newer.
@@ -65,7 +74,7 @@ package struct RouteTable {
             distances[node.id] = RouteTable.distance(from: locality, to: node.locality)
         }
         highestNode = max(highestNode, directory.nodes.map(\.id).max() ?? highestNode)
-        self.directory = directory
+        (self.directory, hasDirectory) = (directory, true)
         tablets = directory.tablets
     }
 

@@ -34,12 +34,16 @@ final class SimulatedClientLoop {
     private static let eagerPauses = PausePolicy(
         shortest: .milliseconds(5), longest: .milliseconds(30))
 
-    init(_ cluster: SimulatedCluster, isEager: Bool, hasBalancer: Bool, seed: UInt64) {
+    init(
+        _ cluster: SimulatedCluster, isEager: Bool, hasBalancer: Bool,
+        asksAllEndpoints: Bool = false, seed: UInt64
+    ) {
         self.hasBalancer = hasBalancer
         self.cluster = cluster
         draws = SeededGenerator(seed: seed)
         var settings = Dispatch.Settings()
         settings.batchesLoneCalls = seed % 2 == 1
+        settings.asksAllEndpoints = asksAllEndpoints
         if isEager { (settings.pauses, settings.reconnects) = (Self.eagerPauses, Self.eagerPauses) }
         dispatch = Dispatch(
             endpoints: hasBalancer ? [Self.balancer] : cluster.hosts.map(\.endpoint),
