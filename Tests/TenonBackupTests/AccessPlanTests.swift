@@ -71,6 +71,15 @@ import Testing
         #expect(try restore(wanted, in: cluster(present)).last?.grants == wanted.grants)
     }
 
+    @Test func `a sender who loses the role security learns who has it`() throws {
+        let cluster = try cluster(sender: certificate(.client("admin")))
+        var wanted = AccessRules.founding
+        #expect(AccessPlan(wanted, of: [], in: cluster).notes == [])
+        wanted.grants = [Grant(principal: "sam", role: "security", until: .never)]
+        let note = try #require(AccessPlan(wanted, of: [], in: cluster).notes.first)
+        #expect(note.contains("admin no role") && note.contains("`tenon cert client sam`"))
+    }
+
     @Test func `a sender that the backup revokes is refused`() throws {
         var wanted = AccessRules.founding
         wanted.revocations = [Revocation(.client("admin"), issuedThrough: now)]

@@ -104,6 +104,17 @@ import Testing
         #expect(try await Catalog(of: target).verify(in: target) == [])
     }
 
+    @Test func `nodes of an ended epoch add nothing to the backup of the recovered cluster`()
+        async throws
+    {
+        let (recovered, old) = (try await cluster(), try await cluster())
+        try await recovered.recover()
+        var agent = try await agent(of: recovered)
+        _ = try await agent.runRound()
+        let error = await #expect(throws: BackupError.self) { _ = try await self.agent(of: old) }
+        #expect(error?.description.contains("after a recovery") == true)
+    }
+
     @Test(arguments: 1...4 as ClosedRange<UInt64>)
     func `pages that are read at the same time miss no change`(seed: UInt64) async throws {
         let cluster = try await cluster(seed: seed)

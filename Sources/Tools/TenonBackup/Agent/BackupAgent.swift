@@ -88,6 +88,7 @@ package struct BackupAgent {
         self.target = target
         catalog = try await Catalog(.outline, of: target)
         try BackupAgent.require(catalog.cluster, in: target, is: directory.cluster)
+        try BackupAgent.require(directory.epoch, isNotBefore: catalog)
         let name = catalog.label?.name ?? settings.name
         copiesRules = try await source.accessRules() != nil
         record = BackupRecord(
@@ -135,6 +136,15 @@ package struct BackupAgent {
     ) throws {
         guard let found, found != cluster else { return }
         throw BackupError(.refused, "\(target) has a backup of cluster \(found): give a new --to")
+    }
+
+    /// Keeps a history that a recovery has ended from becoming the newest of a backup (Rule C14).
+    private static func require(_ epoch: Epoch, isNotBefore catalog: Catalog) throws {
+        guard let newest = catalog.manifests.last?.epoch, epoch < newest else { return }
+        throw BackupError(
+            .refused,
+            "the nodes are in epoch \(epoch), but the backup continues after a recovery, in epoch "
+                + "\(newest): name the recovered nodes in --endpoints, or give a new --to")
     }
 
     /// The error for a backup that began before the encryption. A backup never mixes both forms.
@@ -302,6 +312,7 @@ package struct BackupAgent {
     private mutating func nextRound() async throws -> Round {
         let deadline = ContinuousClock.now + settings.every.duration
         var directory = try await source.describe(notBefore: directoryVersion)
+        try BackupAgent.require(directory.epoch, isNotBefore: catalog)
         let listed = directory.keyspaces
         let ended = Set(directory.drops.filter(isCopied).map(\.keyspace))
             .union(listed.map(\.id).filter(directory.hasDestroyed))

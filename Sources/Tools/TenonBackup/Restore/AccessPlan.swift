@@ -55,6 +55,20 @@ struct AccessPlan {
         // Some principal must have the role security at all times.
         rights += revoke(ofSender: false, security: true)
         rights += revoke(ofSender: true, security: false) + revoke(ofSender: true, security: true)
+        if let sender { noteHandOver(from: sender, to: grants) }
+    }
+
+    /// Tells a sender who loses the role security how to go on. In a cluster with a new CA, no
+    /// other principal has a certificate yet.
+    private mutating func noteHandOver(from sender: String, to grants: [Grant]) {
+        let officers = grants.filter { $0.role == Duty.security.rawValue }.map(\.principal)
+        guard let officer = officers.first, !officers.contains(sender) else { return }
+        let kept = grants.filter { $0.principal == sender }.map(\.role)
+        let roles = kept.isEmpty ? "no role" : "only " + kept.joined(separator: ", ")
+        notes.append(
+            "the restored access rules give \(sender) \(roles), and \(officer) the role security. "
+                + "If the CA is new, run `tenon cert client \(officer)`, and the same for each "
+                + "principal that `tenon access list` then shows with this certificate")
     }
 
     /// Returns the revocation for the new cluster; nil if it would lock out a node.
