@@ -39,6 +39,17 @@ struct CertificateLifeTests {
         }
     }
 
+    @Test func `a renewal adds the address at which the node answers`() async throws {
+        try await TestCluster.with(nodes: 1) { cluster in
+            try await cluster.succeed("cert", "renew", "n1", "--host", "n1.example")
+            try #require(
+                try await cluster.comesToShow("[\"n1.example\"]", "cert", "show", "--json"))
+            try await cluster.succeed("cert", "renew", "n1")
+            let both = "[\"n1.example\",\"127.0.0.1\"]"
+            #expect(try await cluster.comesToShow(both, "cert", "show", "--json"))
+        }
+    }
+
     @Test func `links outlive expired certificates, and new files end the outage`() async throws {
         try await TestCluster.with { cluster in
             let list = "n1=a:1,n2=a:2,n3=a:3"

@@ -39,6 +39,7 @@ import Testing
             + ofSecurity.map { (.direct(.access($0)), .directory, ["security"]) } + [
                 (.direct(join), .directory, ["node"]),
                 (.direct(.access(.inviteSuccessor(node: "x"))), .directory, []),
+                (.direct(.access(.consentToSuccessor(node: "x"))), .directory, ["operator"]),
             ]
     }
 

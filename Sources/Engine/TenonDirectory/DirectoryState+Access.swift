@@ -50,6 +50,7 @@ extension DirectoryState {
         case .inviteSuccessor(let name):
             if let old = directory.node(named: name) { try requireReplaceable(old, isAlive) }
             try invite(name, at: time, numbers, &next, &change)
+        case .consentToSuccessor(let name): try consent(name, at: time, isAlive, &next)
         case .setAudit(let name, let mode):
             let id = try keyspace(named: name).id
             next.audited.removeAll { $0.keyspace == id }
@@ -158,6 +159,23 @@ extension DirectoryState {
         var unused = numbers
         unused.node = numbers.node.next
         change.put(unused)
+    }
+
+    /// Notes an operator's consent. It names the member's number, so it never covers the successor.
+    private func consent(
+        _ name: String, at time: WallTime, _ isAlive: (NodeID) -> Bool, _ next: inout AccessRules
+    ) throws(Refusal) {
+        guard let old = directory.node(named: name) else {
+            throw invalid("there is no node \(name): see `tenon node list`")
+        }
+        guard old.state != .leaving else {
+            throw invalid("\(name) is leaving: wait until its name is free, and invite a new node")
+        }
+        try requireReplaceable(old, isAlive)
+        next.invitations.removeAll { $0.isConsent(for: old.id) }
+        next.invitations.append(
+            Invitation(consentFor: old.id, until: time.later(by: DirectoryState.invitationLifetime))
+        )
     }
 
     /// Deletes invitations. The certificate in a join token lasts for years, so this function

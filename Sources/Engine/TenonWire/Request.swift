@@ -137,6 +137,7 @@ extension RequestBody {
         case .direct(.forced): .judging
         case .compact, .lifetime: .aging
         case .direct(.site): .combining
+        case .direct(.access(.consentToSuccessor)): .judging
         case .direct(.recordDrill(_, .some)), .direct(.recordVerification): .combining
         case .direct(.access(.safeguard(let order))): order.logicVersion
         case .direct(.createKeyspace(_, let settings)), .direct(.alterKeyspace(_, let settings)):

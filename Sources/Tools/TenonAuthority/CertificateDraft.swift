@@ -99,6 +99,11 @@ package struct CertificateDraft {
         ]
     }
 
+    /// Whether a certificate can name `host`, and then stands for no other host.
+    static func isSingleHost(_ host: String) -> Bool {
+        !host.contains("*") && (try? name(ofHost: host)) != nil
+    }
+
     private static func name(ofHost host: String) throws(SecurityError) -> String {
         // A comma would begin another name.
         guard !host.isEmpty,

@@ -61,13 +61,14 @@ package struct CertificateOffice: Sendable {
 
     /// Gives a node a new key and a new certificate, and revokes its earlier certificates.
     ///
-    /// - Parameter hosts: nil keeps the host names of the old certificate.
+    /// - Parameter hosts: nil keeps the hosts of the old certificate, and adds the node's addresses.
     package func renew(_ node: Directory.Node, hosts: [String]? = nil) async throws {
         try await requireRightClock(for: node.id)
         let old = try await asking(node) { try await client.certificateReport(of: node.id) }
+        let hosts = if let hosts { hosts } else { await provenHosts(of: node, adding: old.hosts) }
         let key = try PublicKey(
             pem: await asking(node) { try await client.ask(.createKey, of: node.id) })
-        let chain = try authority.issue(to: .node(node.id), key: key, hosts: hosts ?? old.hosts)
+        let chain = try authority.issue(to: .node(node.id), key: key, hosts: hosts)
         let pem = try chain.pem()
         // The node answers when its links use the new certificate, which can take seconds.
         _ = try await asking(node, seconds: 15) {
@@ -78,6 +79,26 @@ package struct CertificateOffice: Sendable {
             issuedThrough: WallTime(milliseconds: chain[0].issuedAt.milliseconds - 1))
         _ = try await client.changeAccess(.revokeCertificates(earlier), patience: Self.patience)
         progress("\(node.name) has a new certificate until \(chain[0].expiresAt.secondsText)")
+    }
+
+    /// Returns `known`, and the hosts of the node's addresses at which the node itself answers.
+    ///
+    /// A node chooses its own addresses. Unchecked, it could get a certificate for any server.
+    private func provenHosts(of node: Directory.Node, adding known: [String]) async -> [String] {
+        var hosts = known
+        for address in node.addresses {
+            guard let host = (try? Endpoint(address))?.host, !hosts.contains(host),
+                CertificateDraft.isSingleHost(host)
+            else { continue }
+            if await client.node(at: address) == node.id {
+                hosts.append(host)
+            } else {
+                progress(
+                    "\(node.name) does not answer here at \(address): for HTTPS at this address, "
+                        + "renew it with a --host for each of its hosts")
+            }
+        }
+        return hosts
     }
 
     /// Checks that a certificate of this moment would not count as revoked, which would cut its

@@ -151,6 +151,13 @@ final class ClientLoop: @unchecked Sendable {
         if inbox.release() { eventLoop.execute { self.drain() } }
     }
 
+    /// Returns the node that answers at the first endpoint; nil without an open connection.
+    func nodeAtFirstEndpoint() async -> NodeID? {
+        await withCheckedContinuation { answer in
+            eventLoop.execute { answer.resume(returning: self.dispatch.nodeAtFirstEndpoint) }
+        }
+    }
+
     /// Ends all calls and closes all connections. The event loop keeps running, so a connection
     /// that is still being made is closed when the attempt ends.
     func shutdown() async {

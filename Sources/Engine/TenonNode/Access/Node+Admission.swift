@@ -176,6 +176,12 @@ extension Node {
         switch request.body {
         case .keys(.forBackup), .direct(.key(.enrolAgent)), .direct(.key(.custody(.notePlace))):
             return reason ?? Permission.denial(ofAgent: caller, accessRules.safeguards)
+        case .direct(.access(.inviteSuccessor(let name))):
+            guard let old = cluster.directory.node(named: name) else { return reason }
+            let hasConsent = accessRules.invitations.contains {
+                $0.isConsent(for: old.id) && clock.eventTime < $0.until
+            }
+            return Permission.denial(ofReplacing: old.name, hasConsent: hasConsent, for: caller)
         case .get(let key, _, _) where reason != nil && key == GatewayMark.ownerKey:
             let listed = cluster.directory.keyspace(keyspace)
             return listed.map(caller.rights.maySeekGateway) == true ? nil : reason

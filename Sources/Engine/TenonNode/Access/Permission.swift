@@ -52,7 +52,8 @@ enum Permission {
                 || isPlanted(.anybodyBreaksGlass)
                 ? nil : "has not shown the key of the CA: see `tenon approval break-glass`"
         case .direct(.access(.inviteSuccessor)):
-            needs([.security], caller) ?? needs([.operator], caller)
+            denial(ofReplacing: "NAME", hasConsent: false, for: caller)
+        case .direct(.access(.consentToSuccessor)): needs([.operator], caller)
         case .direct(.access), .security(.createKey), .security(.installCertificate),
             .security(.installAuthorities):
             needs([.security], caller)
@@ -62,6 +63,14 @@ enum Permission {
             .clearFaults:
             needs([.operator], caller)
         }
+    }
+
+    /// Checks the invitation of a successor, which both issues a certificate and removes a member.
+    static func denial(ofReplacing name: String, hasConsent: Bool, for caller: Caller) -> String? {
+        let duties = caller.rights.duties
+        if duties.contains(.security), hasConsent || duties.contains(.operator) { return nil }
+        return "may not replace a node alone: the role operator first runs `tenon node invite "
+            + "\(name) --consent`, and the role security then `tenon node invite \(name) --replace`"
     }
 
     /// Checks a request for the keys of backups against the two-person rule (Rule H2).

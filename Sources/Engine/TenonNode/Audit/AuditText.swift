@@ -144,6 +144,7 @@ extension AccessOrder {
         case .revokeCertificates(let revocation): ("cert revoke", "\(revocation.holder)")
         case .invite(let node): ("node invite", node)
         case .inviteSuccessor(let node): ("node invite", "\(node) --replace")
+        case .consentToSuccessor(let node): ("node invite", "\(node) --consent")
         case .setAudit(let keyspace, let mode): ("audit mode", "\(keyspace): \(mode)")
         case .trimAudit(let number): (AuditEvent.trimVerb, "\(number)")
         case .safeguard(let order): order.auditText

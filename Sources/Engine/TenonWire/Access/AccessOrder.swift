@@ -15,13 +15,16 @@ package enum AccessOrder: Hashable, Sendable {
     /// Reserves a new number for the node with this name. An earlier invitation of the name ends.
     case invite(node: String)
     /// Invites a node that replaces the stopped member of this name. This removes the member, so the
-    /// order also needs the duty `operator`.
+    /// order also needs the duty `operator`, or an operator's ``consentToSuccessor(node:)``.
     case inviteSuccessor(node: String)
     case setAudit(keyspace: String, AuditMode)
     /// Allows the deletion of the audit records before this number.
     case trimAudit(before: UInt64)
     /// Changes the safeguards. An approval needs no particular duty.
     case safeguard(SafeguardOrder)
+    /// Lets the duty `security` alone invite a successor of this stopped member. This order needs
+    /// the duty `operator` instead.
+    case consentToSuccessor(node: String)
 }
 
 extension AccessOrder: WireValue {
@@ -67,6 +70,9 @@ extension AccessOrder: WireValue {
         case .inviteSuccessor(let node):
             writer.uint8(11)
             writer.lengthPrefixed(node)
+        case .consentToSuccessor(let node):
+            writer.uint8(13)
+            writer.lengthPrefixed(node)
         }
     }
 
@@ -89,6 +95,7 @@ extension AccessOrder: WireValue {
         case 10: self = .trimAudit(before: try reader.uint64())
         case 11: self = .inviteSuccessor(node: try reader.name())
         case 12: self = .safeguard(try SafeguardOrder(from: &reader))
+        case 13: self = .consentToSuccessor(node: try reader.name())
         default: throw .unknownKind(field: "access order", value: UInt64(kind))
         }
     }

@@ -57,6 +57,9 @@ package struct ServiceToken: Hashable, Sendable, WireValue {
 }
 
 /// A node number that is reserved for a node that will join.
+///
+/// A record without a name is an operator's consent to a successor of the member with this number.
+/// It lets nobody join, ends like an invitation, and older clients can read it.
 package struct Invitation: Hashable, Sendable, WireValue {
     package var node: NodeID
     package var name: String
@@ -68,6 +71,14 @@ package struct Invitation: Hashable, Sendable, WireValue {
         self.name = name
         self.until = until
     }
+
+    /// Creates an operator's consent to a successor of `member`.
+    package init(consentFor member: NodeID, until: WallTime) {
+        self.init(node: member, name: "", until: until)
+    }
+
+    /// Whether this record is an operator's consent to a successor of `member`.
+    package func isConsent(for member: NodeID) -> Bool { name.isEmpty && node == member }
 
     /// Layout: node 4 · name · until 8.
     package func encode(to writer: inout ByteWriter) {

@@ -56,6 +56,9 @@ extension CertCommand {
             discussion: """
                 Each node creates its own key. Its earlier certificates are revoked.
 
+                Without --host, the certificate keeps its hosts for HTTPS. It also gets each \
+                address of the node at which this command reaches the node.
+
                 EXAMPLES
                   tenon cert renew n4
                   tenon cert renew --all
@@ -149,10 +152,11 @@ extension NodeCommand {
 
                 With --replace, the new node takes the name of a member whose disk is lost, and may \
                 take its address. The old member leaves as soon as the new node joins. This also \
-                needs the role operator.
+                needs the role operator, or an operator's --consent from the last 24 hours.
 
                 EXAMPLES
                   tenon node invite n4 > n4.token
+                  tenon node invite n3 --consent
                   tenon node invite n3 --replace > n3.token
                   tenon node invite tenon-3 --out tenon-ca/tenon-3
                 """)
@@ -165,6 +169,8 @@ extension NodeCommand {
             help: "A host name or address for browsers. The option may be repeated.")
         var hosts: [String] = []
         @Flag(help: "Replace the stopped member of this name.") var replace = false
+        @Flag(help: "As an operator, let the role security run --replace. Prints no token.")
+        var consent = false
         @Option(help: "Write a folder for `tenon serve --node-certs` instead of a token.")
         var out: String?
 
@@ -172,9 +178,29 @@ extension NodeCommand {
             guard out == nil || !nameOnly else {
                 throw ValidationError("Give --out or --name-only.")
             }
+            guard !consent || (out == nil && !nameOnly && !replace && hosts.isEmpty) else {
+                throw ValidationError("--consent invites no node: give it only the member's name.")
+            }
+        }
+
+        private func giveConsent(_ client: TenonClient) async throws {
+            let directory = try await client.describe()
+            // An older program closes the connection if it gets an unknown order.
+            guard directory.logic.inForce >= .judging else {
+                throw InputError("--consent needs logic version 6: see `tenon upgrade status`")
+            }
+            let version = try await client.direct(.access(.consentToSuccessor(node: node)))
+            await client.awaitDirectory(version, on: directory.nodes.filter { $0.name != node })
+            print("for 24 hours, the role security may run `tenon node invite \(node) --replace`")
         }
 
         func run() async throws {
+            if consent { return try await options.connection.withClient(giveConsent) }
+            if replace, !nameOnly, !options.authority.existing.exists {
+                Console.note(
+                    "an operator without the CA runs `tenon node invite \(node) --consent`, and "
+                        + "leaves --replace to the role security")
+            }
             guard nameOnly else {
                 return try await options.withOffice { office, _ in
                     if out == nil { try PrivateFile.protectStandardOutput() }
