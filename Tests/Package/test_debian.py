@@ -75,6 +75,15 @@ class Service(unittest.TestCase):
         self.follow_guide()
         eventually(lambda: self.host("tenon put alice 100"))
 
+        self.assertNotIn("thread priority", self.host("journalctl --unit tenon"))
+
+        self.host(
+            "cp -r /tenon-ca/admin /etc/tenon-backup; chown -R tenon-backup: /etc/tenon-backup;"
+            "sed -i -E 's/^#(TENON_|BACKUP_)/\\1/; s/10.0.0.1:.*/127.0.0.1:7501/'"
+            " /etc/default/tenon-backup; systemctl start tenon-backup")
+        eventually(lambda: "can be restored" in self.host("journalctl --unit tenon-backup"))
+        self.host("systemctl stop tenon-backup; tenon backup end main")
+
         # Flushes and compactions need system calls that the unit could forbid.
         crashed = self.process()
         self.host("tenon bench --workload put --clients 32 --value-size 10000 --seconds 10")

@@ -25,7 +25,9 @@ package struct PrivateFile: Sendable {
     package var exists: Bool { unsafe access(path, F_OK) == 0 || errno == EACCES }
 
     package func read() throws(SecurityError) -> Bytes {
-        let descriptor = try check(unsafe open(path, O_RDONLY | O_CLOEXEC), "read")
+        let descriptor = unsafe open(path, O_RDONLY | O_CLOEXEC)
+        if descriptor < 0, errno == EACCES { throw denial() }
+        try check(descriptor, "read")
         defer { close(descriptor) }
         var (bytes, piece) = ([UInt8](), [UInt8](repeating: 0, count: 16 << 10))
         while bytes.count <= PrivateFile.bytesMax {
@@ -34,6 +36,20 @@ package struct PrivateFile: Sendable {
             bytes += piece[..<count]
         }
         throw SecurityError("\(path) has more than \(PrivateFile.bytesMax) bytes")
+    }
+
+    /// Returns the error for a file that this user may not read, often because root has copied it.
+    private func denial() -> SecurityError {
+        var status = stat()
+        let remedy =
+            if unsafe stat(path, &status) != 0 {
+                "let user \(geteuid()) enter its folders"
+            } else if status.st_uid != geteuid() {
+                "it belongs to user \(status.st_uid), so run `sudo chown \(geteuid()) \(path)`"
+            } else {
+                "run `chmod u+r \(path)`"
+            }
+        return SecurityError("\(path) cannot be read: Permission denied; \(remedy)")
     }
 
     /// Reads the file as a list of certificates.
