@@ -94,6 +94,7 @@ extension DirectoryController {
             planned.health.spaceBytes = measures.spaces[node.id]
             return planned
         }
+        let areSizesReported = directory.logic.inForce >= .judging
         let (goals, manual) = (PlacementGoals(directory), Set(state.manualMoves))
         // The planner ignores tablets that are still being created, and tablets of dropped
         // keyspaces.
@@ -104,7 +105,8 @@ extension DirectoryController {
                 var planned = measures.planned(tablet, goals)
                 planned.gone = gone(of: tablet)
                 planned.leader = reportedLeader(of: tablet.id) ?? NodeID(0)
-                planned.isHeld = isHeld(tablet)
+                // A new leader of the directory waits for the size of a copy.
+                planned.isHeld = isHeld(tablet) || areSizesReported && planned.bytes == nil
                 planned.isPlacedByHand = manual.contains(tablet.id)
                 return planned
             }.sorted { $0.id < $1.id })

@@ -174,6 +174,7 @@ package struct DirectoryController {
     package mutating func take(_ report: CopyReport, from node: NodeID, now: Instant) {
         let grows = report.spaceBytes ?? 0 > measures.spaces[node] ?? 0
         if grows, !moves.obstacles.isEmpty { hasNews = true }
+        if report.sizes.contains(where: { measures.sizes[$0.tablet] == nil }) { hasNews = true }
         measures.take(report, from: node, in: state)
         moves.progress.take(
             advancing: report.advancing.filter { state.tablet($0) != nil },

@@ -51,7 +51,7 @@ extension DirectoryState {
             guard members.canStart(tablet, of: keyspace) else {
                 throw Refusal(
                     .unavailable,
-                    "too few of the nodes that \(keyspace.name) needs answer: see `tenon status`",
+                    "too few of the nodes that \(keyspace.name) needs answer and have space: see `tenon status`",
                     retryAfterMilliseconds: 200)
             }
             change.put(tablet)

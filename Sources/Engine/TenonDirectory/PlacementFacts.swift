@@ -20,12 +20,11 @@ package struct PlacementFacts: Sendable {
 
     /// Takes the space and the sizes in a node's report.
     mutating func take(_ report: CopyReport, from node: NodeID, in state: DirectoryState) {
-        guard state.directory.node(node) != nil, !isPlanted(.placementIgnoresSpace) else { return }
-        spaces[node] = report.spaceBytes
-        for size in report.sizes where state.tablet(size.tablet) != nil {
-            sizes[size.tablet] = size.bytes
-        }
-        if sizes.count > 2 * state.directory.tablets.count {
+        guard state.directory.node(node) != nil else { return }
+        if !isPlanted(.placementIgnoresSpace) { spaces[node] = report.spaceBytes }
+        // The directory may record the new tablet of a split only later.
+        for size in report.sizes { sizes[size.tablet] = size.bytes }
+        if sizes.count > 2 * state.directory.tablets.count + CopyReport.tabletsMax {
             sizes = sizes.filter { state.tablet($0.key) != nil }
         }
     }

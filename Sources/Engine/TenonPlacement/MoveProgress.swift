@@ -39,6 +39,8 @@ package struct MoveProgress: Sendable {
     private var lastProgress = Instant.zero
     /// The nodes that a tablet's copies have not reached, until ``MoveHistory/window`` has passed.
     private var failures: [TabletID: (nodes: [NodeID], at: Instant)] = [:]
+    /// The time since which each tablet has been held, by a split or a merge.
+    private var heldSince: [TabletID: Instant] = [:]
     /// The copies that have just ended, which the reports of their nodes may not count yet.
     private var arrivals: [(node: NodeID, bytes: Int, at: Instant)] = []
 
@@ -73,6 +75,8 @@ package struct MoveProgress: Sendable {
         for (_, move) in earlier.sorted(by: { $0.key < $1.key }) where move.copies.bytes > 0 {
             arrivals += move.copies.nodes.map { ($0, move.copies.bytes, now) }
         }
+        let held = exchange(&heldSince, with: [:])
+        for tablet in tablets where tablet.isHeld { heldSince[tablet.id] = held[tablet.id] ?? now }
         arrivals.removeAll { now >= $0.at + Self.measuringDelay }
         copying = copying.filter { now < $1 + Self.reportLife }
         failures = failures.filter { now < $1.at + MoveHistory.window }
@@ -93,6 +97,11 @@ package struct MoveProgress: Sendable {
     /// Whether a tablet has not reached its target within ``MoveHistory/window``.
     func isOverdue(_ tablet: TabletID, now: Instant) -> Bool {
         moves[tablet].map { now >= $0.since + MoveHistory.window } ?? false
+    }
+
+    /// Whether a split or a merge has kept the members of a tablet fixed for longer than it should.
+    func isHeldTooLong(_ tablet: TabletID, now: Instant) -> Bool {
+        !heldSince.isEmpty && heldSince[tablet].map { now >= $0 + Self.shortPatience * 2 } == true
     }
 
     /// Restarts the patience of a move that has another obstacle.

@@ -160,7 +160,7 @@ package struct PlacementJudge: Sendable {
     /// Whether the voters on `voters` that answer and have space can commit.
     package func canCommit(on voters: [NodeID], under policy: Placement.Policy) -> Bool {
         VoterSet(voters.compactMap(layout.index), of: voters.count, under: policy, in: layout)
-            .keeping { nodes[$0].isAlive }.canCommit
+            .keeping { nodes[$0].takesWrites }.canCommit
     }
 
     private func present(_ tablet: Placement.Tablet) -> VoterSet {
@@ -175,14 +175,14 @@ package struct PlacementJudge: Sendable {
 
     /// Whether the tablet can lose as many further voters as before.
     ///
-    /// Fewer voters always can lose fewer. So a tablet shrinks only to voters that all take writes.
-    /// If an operator waits for the change, a majority of them is enough (Rule G1).
+    /// Fewer voters may be unable to lose as many, and then all of them must work. Unless an operator
+    /// waits for the change, a tablet shrinks only to voters that all take writes (Rule G1).
     private func keepsWorkingVoters(
         _ old: VoterSet, _ new: VoterSet, of tablet: Placement.Tablet, _ view: PolicyLayout
     ) -> Bool {
-        guard new.count < old.count else {
-            return new.keeping(works).margin >= old.keeping(works).margin
-        }
+        let (before, after) = (old.keeping(works).margin, new.keeping(works).margin)
+        guard new.count < old.count else { return after >= before }
+        guard after >= min(before, new.margin) else { return false }
         let writing = new.keeping { assumesHealth || nodes[$0].takesWrites }
         let isAsked =
             view.hasDrains || old.count > tablet.replicas

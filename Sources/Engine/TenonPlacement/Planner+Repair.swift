@@ -27,8 +27,7 @@ extension Planner {
                 begin(place, towards: repair.voters)
             } catch {
                 // The cluster's own choice of more or fewer voters is no need.
-                guard leaving != nil || wanted > tablet.voters.count && !tablet.followsClusterSize
-                else { continue }
+                guard leaving != nil || !tablet.followsClusterSize else { continue }
                 note(error, of: tablet, on: leaving)
             }
         }
@@ -64,16 +63,15 @@ extension Planner {
     func repaired(_ tablet: Placement.Tablet, toHave wanted: Int, _ view: PolicyLayout)
         throws(Refused) -> Repair
     {
-        guard let leaving = leavingNode(of: tablet) else {
-            let care: PlacementJudge.Care = wanted < tablet.voters.count ? .forced : .promised
-            return Repair(voters: try voters(wanted, for: tablet, view, care), care: care)
-        }
+        let (leaving, present) = (leavingNode(of: tablet), tablet.voters.count)
+        var cares: [PlacementJudge.Care] = [.levels, .promised, .forced]
+        if leaving == nil { cares = wanted < present ? [.promised, .forced] : [.promised] }
         var recovered = self
         recovered.judge = judge.afterRecovery
         var failure = Refused.noNode
         // A voter is replaced before the number changes, if only this order keeps the survival.
-        let counts = wanted == tablet.voters.count ? [wanted] : [wanted, tablet.voters.count]
-        for care in [PlacementJudge.Care.levels, .promised, .forced] {
+        let counts = wanted == present || leaving == nil ? [wanted] : [wanted, present]
+        for care in cares {
             for count in counts {
                 do {
                     return Repair(voters: try voters(count, for: tablet, view, care), care: care)
@@ -81,7 +79,7 @@ extension Planner {
                     failure = max(failure, error)
                 }
             }
-            guard node(leaving)?.isAlive == true else { continue }
+            if let leaving, node(leaving)?.isAlive != true { continue }
             for count in counts
             where (try? recovered.voters(count, for: tablet, view, care)) != nil {
                 throw failure
@@ -148,11 +146,9 @@ extension Planner {
             voters = rests.map { (rank($0), $0) }.min { $0.0 < $1.0 }?.1 ?? []
         }
         let subsets = voters.count == count ? [voters] : Planner.subsets(count, of: voters)
-        guard let kept = subsets.map({ (rank($0), $0) }).min(by: { $0.0 < $1.0 })?.1 else {
+        let allowed = subsets.filter { judge.objection(to: $0, of: tablet, view, care) == nil }
+        guard let kept = allowed.map({ (rank($0), $0) }).min(by: { $0.0 < $1.0 })?.1 else {
             throw .noNode
-        }
-        if let objection = judge.objection(to: kept, of: tablet, view, care) {
-            throw Refused(objection)
         }
         return kept
     }

@@ -13,6 +13,10 @@ extension Planner {
                 note(.noQuorum, of: tablet, on: leavingNode(of: tablet))
                 progress.excuse(tablet.id, now: now)
             }
+            if !isStuck, progress.isHeldTooLong(tablet.id, now: now), leavingNode(of: tablet) != nil
+            {
+                note(.noProgress, of: tablet, on: nil)
+            }
             guard !tablet.isSettled else { continue }
             isHandled[place] = true
             if dropImpossibleLearner(place) { continue }
