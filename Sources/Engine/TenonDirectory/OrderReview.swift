@@ -196,8 +196,13 @@ struct OrderReview {
     private func tablets(of directory: Directory, on nodes: [NodeID]) -> [TabletDescriptor] {
         let dropped = Set(directory.keyspaces.filter(\.isDropped).map(\.id))
         return directory.tablets.filter { tablet in
-            !tablet.voters.isEmpty && !dropped.contains(tablet.keyspace)
+            !dropped.contains(tablet.keyspace)
                 && (tablet.voters + tablet.target).contains { nodes.contains($0.node) }
+        }.map { tablet in
+            // The first members of a new tablet are about to vote.
+            var started = tablet
+            if tablet.voters.isEmpty { started.voters = tablet.target }
+            return started
         }
     }
 
