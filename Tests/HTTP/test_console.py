@@ -42,7 +42,7 @@ class ThreeNodes(ConsoleTest):
         self.addCleanup(self.cluster.heal)
         self.cluster.cut_off("n1")
         self.browser.expect("n1 is not ready: the node has reached no majority")
-        self.browser.expect("Next: start n2, n3, or repair the network")
+        self.browser.expect("Next: start n1, or repair the network")
         self.browser.show("network")
         self.browser.expect("do not hear n1")
         self.assertEqual(self.browser.violations(), [])
