@@ -9,12 +9,10 @@ extension Planner {
     mutating func advanceThoseUnderWay(now: Instant) {
         for place in tablets.indices {
             let (tablet, isStuck) = (tablets[place], isHandled[place])
-            if isStuck, !tablet.isSettled || leavingNode(of: tablet) != nil {
+            if isStuck, !tablet.isSettled || needsChange(tablet) {
                 note(.noQuorum, of: tablet, on: leavingNode(of: tablet))
                 progress.excuse(tablet.id, now: now)
-            }
-            if !isStuck, progress.isHeldTooLong(tablet.id, now: now), leavingNode(of: tablet) != nil
-            {
+            } else if progress.isHeldTooLong(tablet.id, now: now), needsChange(tablet) {
                 note(.noProgress, of: tablet, on: nil)
             }
             guard !tablet.isSettled else { continue }
@@ -44,6 +42,16 @@ extension Planner {
                 steps.append(.advance(tablet.id))
             }
         }
+    }
+
+    /// Whether a removal or the policy of a keyspace waits for other voters.
+    private mutating func needsChange(_ tablet: Placement.Tablet) -> Bool {
+        guard leavingNode(of: tablet) == nil else { return true }
+        guard !tablet.followsClusterSize else { return false }
+        guard votersWanted(tablet) == tablet.voters.count else { return true }
+        let view = view(of: tablet)
+        return leastCost(tablet.voters.count, under: tablet.policy, view)
+            .map(view.cost(of: places(tablet.voters)).isRiskier) ?? false
     }
 
     private func keepsRule(_ target: [Member], _ tablet: Placement.Tablet) -> Bool {

@@ -67,7 +67,7 @@ struct Planner {
 
     /// Returns the lowest cost of any layout with `count` voters, even on nodes that are down. The
     /// result is nil if there are too few nodes.
-    private mutating func leastCost(
+    mutating func leastCost(
         _ count: Int, under policy: Placement.Policy, _ view: PolicyLayout
     ) -> LayoutCost? {
         if let known = leastCosts[policy]?[count] { return known }
