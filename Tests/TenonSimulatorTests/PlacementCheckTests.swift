@@ -76,6 +76,10 @@ import Testing
         moves.take(directory, now: second)
         #expect(moves.overdue(workingSince: .zero, now: late)?.contains("leaving node 3") == true)
         #expect(moves.overdue(workingSince: second, now: late) == nil)
+        var held = moves
+        held.note(held: tablet)
+        #expect(held.overdue(workingSince: .zero, now: late) == nil)
+        #expect(held.overdue(workingSince: .zero, now: late + .seconds(10)) != nil)
         directory.obstacles = [.init(.noNode, keyspace: .default, node: NodeID(3), tablet: tablet)]
         moves.take(directory, now: second)
         #expect(moves.overdue(workingSince: .zero, now: late) == nil)

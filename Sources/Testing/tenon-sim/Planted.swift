@@ -244,6 +244,7 @@
             case .acknowledgedWithinSite: "elsewhere"
             case .witnessDropsEarly, .witnessServes: "witness"
             case .replicaAddedUnderOldID: "moves"
+            case .judgeIgnoresSurvival, .judgeIgnoresSpace, .stuckMoveStays: "placement"
             case .ownClockTrusted: "time"
             case .quietSetNumberIgnored: "quiet"
             case .leaseNeverEnds, .promiseForgotten: "leases"
@@ -279,7 +280,19 @@
 
         /// The checks that must find the fault. Failures of other checks do not count: their cause
         /// may be chance or another defect.
-        fileprivate var checks: [Check] { transactionChecks ?? garbageChecks ?? engineChecks }
+        fileprivate var checks: [Check] {
+            transactionChecks ?? garbageChecks ?? placementChecks ?? engineChecks
+        }
+
+        /// The checks for faults of the planner; nil for all other faults.
+        private var placementChecks: [Check]? {
+            switch self {
+            case .judgeIgnoresSurvival: [.survivalKept]
+            case .judgeIgnoresSpace: [.copiesFit]
+            case .stuckMoveStays: [.movesEnd]
+            default: nil
+            }
+        }
 
         /// The checks for faults of the removal of garbage; nil for all other faults.
         private var garbageChecks: [Check]? {

@@ -6,10 +6,13 @@ struct OpenMoves {
     private struct Wait {
         var voters: [Member]
         var since: Instant
+        var patience = OpenMoves.patience
     }
 
     /// The time for which a tablet may wait without an obstacle, while the directory works.
     static let patience = TimeSpan.seconds(15)
+    /// The same for a tablet whose members a split or a merge has kept fixed.
+    private static let heldPatience = TimeSpan.seconds(25)
 
     private var waits: [TabletID: Wait] = [:]
     /// The tablets that need a change, and whose keyspace names no obstacle.
@@ -31,8 +34,8 @@ struct OpenMoves {
         }
         let earlier = exchange(&waits, with: [:])
         for (tablet, _) in open {
-            let since = earlier[tablet.id].flatMap { $0.voters == tablet.voters ? $0.since : nil }
-            waits[tablet.id] = Wait(voters: tablet.voters, since: since ?? now)
+            let same = earlier[tablet.id].flatMap { $0.voters == tablet.voters ? $0 : nil }
+            waits[tablet.id] = same ?? Wait(voters: tablet.voters, since: now)
         }
     }
 
@@ -45,13 +48,17 @@ struct OpenMoves {
         }
     }
 
+    /// Notes that a tablet is being split or merged.
+    mutating func note(held tablet: TabletID) { waits[tablet]?.patience = Self.heldPatience }
+
     /// Returns a tablet that has waited for too long, as a text.
     ///
     /// - Parameter workingSince: the time since which the directory has had one leader, and could
     ///   record an obstacle.
     func overdue(workingSince: Instant, now: Instant) -> String? {
-        open.first { now >= max(workingSince, waits[$0.tablet.id]?.since ?? now) + Self.patience }
-            .map(Self.text)
+        open.first { tablet, _ in
+            waits[tablet.id].map { now >= max(workingSince, $0.since) + $0.patience } == true
+        }.map(Self.text)
     }
 
     private static func text(_ tablet: TabletDescriptor, _ need: String) -> String {

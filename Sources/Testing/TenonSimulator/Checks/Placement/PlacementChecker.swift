@@ -26,8 +26,9 @@ final class PlacementChecker {
     private static let decisionDelay = TimeSpan.seconds(1)
     /// The number of versions that can always lead to a decision. An order can overtake a plan.
     private static let versionsMin = 3
-    /// The time after a fault within which the directory may begin to call a node sick.
-    private static let verdictDelay = TimeSpan.seconds(15)
+    /// The time after a fault within which the directory may begin to call a node sick. A node
+    /// remembers its freezes for half of this time.
+    private static let verdictDelay = TimeSpan.seconds(60)
 
     private unowned let cluster: SimulatedCluster
     private unowned let checker: StepChecker
@@ -72,10 +73,16 @@ final class PlacementChecker {
         guard let directory = versions.last?.directory else { return }
         machines.look(at: cluster, directory)
         moves.excuse(unless: { machines.canWrite($0, in: cluster) }, now: cluster.now)
+        for node in cluster.hosts.compactMap(\.node) {
+            let merging = node.probeMerges.flatMap { [$0.plan.source, $0.plan.receiver] }
+            for id in merging.map(\.tablet) + node.probeSplits.map(\.tablet) {
+                moves.note(held: id)
+            }
+        }
         guard let term = workingTerm(of: directory) else { return working = nil }
         guard let working, working.term == term else { return working = (term, cluster.now) }
         if let work = moves.overdue(workingSince: working.since, now: cluster.now) {
-            checker.fail(.movesEnd, "after \(OpenMoves.patience.wholeMilliseconds) ms, \(work)")
+            checker.fail(.movesEnd, work)
         }
     }
 
