@@ -43,6 +43,12 @@ struct TwoCityDrillTests {
                 ("--lose city=beijing", ["n4", "n5"]),
                 ("--lose city=shanghai --switch-over", ["n1", "n2", "n3"]),
             ] {
+                // A drill waits only briefly for a whole cluster.
+                let isWhole = try await Eventually.holds {
+                    try await cluster.tenon(arguments: drill("\(options) --dry-run", cluster))
+                        .exitCode == 0
+                }
+                try #require(isWhole)
                 let run = try await cluster.tenon(
                     arguments: drill("\(options) --seconds 1 --json", cluster))
                 try #require(run.exitCode <= 1, "\(run.errors)")
