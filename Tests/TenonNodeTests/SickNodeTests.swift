@@ -195,7 +195,7 @@ struct SickNodeTests {
 
     // MARK: Stalled nodes
 
-    @Test func `a node with a hung disk is repaired like a dead one, and can be removed`() throws {
+    @Test func `a node with a hung disk is repaired, and can be removed`() throws {
         let stage = try Stage(nodes: 5)
         let node = try #require(stage.cluster.leader())
         stage.hang(node)
@@ -236,7 +236,7 @@ struct SickNodeTests {
                     frozen: 200, running: 20)
             }
             BrokenPromise.find(.sickNodePassesForHealthy, breaking: "the node is stalled") {
-                try tests.`a node with a hung disk is repaired like a dead one, and can be removed`()
+                try tests.`a node with a hung disk is repaired, and can be removed`()
             }
             BrokenPromise.find(.overloadCondemnsNodes, breaking: "no node is condemned") {
                 try tests.`ten minutes of even overload condemn no node`()

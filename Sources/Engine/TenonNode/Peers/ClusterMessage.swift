@@ -125,9 +125,7 @@ extension ClusterMessage {
             writer.identifier(configuration)
         case .replicaRemoved(let tablet, let replica):
             encode(9, tablet, replica, to: &writer)
-        case .haveDirectory(let version):
-            writer.uint8(11)
-            writer.identifier(version)
+        case .haveDirectory(let version): encode(11, { $0.identifier(version) }, to: &writer)
         case .askMembership(let tablet, let replica, let newest):
             encode(10, tablet, replica, to: &writer)
             writer.identifier(newest)
@@ -154,9 +152,7 @@ extension ClusterMessage {
             writer.uint64(request.bytesFrom)
         case .backupKeys(let message): encode(95, message.encode(to:), to: &writer)
         case .access(let message): encode(50, message.encode(to:), to: &writer)
-        case .logicSaved(let version):
-            writer.uint8(60)
-            writer.identifier(version)
+        case .logicSaved(let version): encode(60, { $0.identifier(version) }, to: &writer)
         }
     }
 
