@@ -112,4 +112,15 @@ struct ReusedKeyTests {
         #expect([uninformed.pay(to: "b"), informed.pay(to: "b")] == [otherForm, later])
         #expect([stage.value(of: "a"), stage.value(of: "b")] == ["1", "1"])
     }
+
+    #if PLANTED_FAULTS
+        @Test func `the scenario finds its planted fault`() async {
+            await #expect(processExitsWith: .success) {
+                BrokenPromise.find(.keyRunsOtherWrite, breaking: "another write is refused") {
+                    try ReusedKeyTests()
+                        .`another write is refused after a split, a restart and a merge`()
+                }
+            }
+        }
+    #endif
 }

@@ -63,7 +63,7 @@
                 true
             case .saltKeptAfterRecovery, .batchHeaderTrusted, .namedSegmentWiped, .onlyHeaderWiped:
                 true
-            case .mergeKeepsOwnOutcome: true
+            case .mergeKeepsOwnOutcome, .keyRunsOtherWrite: true
             case .waitingAmountsNotFlushed, .readInsidePool, .lostVoteCountsAsNo: true
             case .recoveryKeyUnguarded, .laterKeysNotWrapped, .pruningIgnoresExports: true
             case .exportCountsAtOnce, .wrappedKeysOutliveDestruction: true

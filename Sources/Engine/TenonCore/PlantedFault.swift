@@ -470,6 +470,8 @@ package enum PlantedFault: Sendable {
     case firstWelcomeTrusted
     /// A client keeps the links and the directory of an ended epoch (Rule C14).
     case endedEpochKept
+    /// A tablet runs a second write with the idempotency key of the first (Rule S3).
+    case keyRunsOtherWrite
 }
 
 /// Whether `fault` is planted in this process. Always `false` without the trait `PlantedFaults`.

@@ -9,7 +9,8 @@ extension SessionTable {
     /// - Complexity: O(1) for other clients than idempotency keys; otherwise O(refused attempts).
     func conflict(of session: Session, client slot: Int) -> WriteFingerprint.Conflict? {
         guard let highest = clients[slot].records.last?.sequence,
-            WriteFingerprint(in: max(highest, session.sequence)) != nil
+            WriteFingerprint(in: max(highest, session.sequence)) != nil,
+            !isPlanted(.keyRunsOtherWrite)
         else { return nil }
         let own = WriteFingerprint(in: session.sequence)
         var conflict: WriteFingerprint.Conflict?
