@@ -65,7 +65,7 @@ struct CommandReference {
 
             This page lists every setting of `tenon serve`. It is generated from the program.
             A setting comes from its flag, from its variable, or from the JSON file of `--config`, in this order.
-            The flag of `name` is `--name`. An unknown key in the file is an error.
+            The flag of `name` is `--name`. The file may have comments, but an unknown key is an error.
 
             | Setting | Variable | Kind | Meaning |
             |---|---|---|---|

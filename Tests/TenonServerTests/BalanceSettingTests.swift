@@ -9,7 +9,7 @@ import Testing
             "name": "n1", "data": "/nowhere", "listen": "\(host):1", "cluster": "n1=\(host):1",
         ]
         flags["balance-above"] = given
-        let settings = try await ServeSettings.load(flags: flags, file: nil, fileKeys: [])
+        let settings = try await ServeSettings.load(flags: flags, file: nil)
         return settings.nodeConfiguration.balanceAboveRate
     }
 

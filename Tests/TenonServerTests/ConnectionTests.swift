@@ -24,7 +24,7 @@ import Testing
                 "name": "n1", "data": data, "listen": "127.0.0.1:\(port)",
                 "cluster": "n1=127.0.0.1:\(port)", "allow-volatile": "true", "insecure": "true",
                 "io-threads": "\(ioThreads)", "founding-wait": "0s",
-            ], file: nil, fileKeys: [])
+            ], file: nil)
         let server = TenonServer(settings: settings, logger: Logger(label: "test"))
         let (driver, listener) = try await server.begin()
         try await driver.loop.submit { driver.inbound.clientsMax = clientsMax }.get()

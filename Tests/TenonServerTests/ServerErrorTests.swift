@@ -21,7 +21,7 @@ import Testing
             flags: [
                 "name": name, "data": data + "/node", "listen": listen, "cluster": "n1=\(listen)",
                 "allow-volatile": "true", "node-certs": certificates,
-            ], file: nil, fileKeys: [])
+            ], file: nil)
         do {
             _ = try await TenonServer(settings: settings, logger: Logger(label: "test")).begin()
             return nil

@@ -13,10 +13,9 @@ struct SettingsTests {
         "cluster": "n1=127.0.0.1:7501,n2=[::1]:7502",
     ]
 
-    private func problem(_ flags: [String: String], fileKeys: [String] = []) async -> SettingError?
-    {
+    private func problem(_ flags: [String: String]) async -> SettingError? {
         do throws(SettingError) {
-            _ = try await ServeSettings.load(flags: flags, file: nil, fileKeys: fileKeys)
+            _ = try await ServeSettings.load(flags: flags, file: nil)
             return nil
         } catch {
             return error
@@ -27,7 +26,7 @@ struct SettingsTests {
         let data = FileManager.default.temporaryDirectory.path + "/tenon-name-\(UUID())"
         let flags = complete.merging(["name": "a b", "data": data, "cluster": "a b=127.0.0.1:7501"])
         { $1 }
-        let settings = try await ServeSettings.load(flags: flags, file: nil, fileKeys: [])
+        let settings = try await ServeSettings.load(flags: flags, file: nil)
         #expect(throws: SettingError.self) { try settings.checkNameOfNewNode() }
         defer { try? FileManager.default.removeItem(atPath: data) }
         var generator = SystemRandomNumberGenerator()
@@ -38,7 +37,7 @@ struct SettingsTests {
     }
 
     @Test func `flags alone are enough, with defaults for the rest`() async throws {
-        let settings = try await ServeSettings.load(flags: complete, file: nil, fileKeys: [])
+        let settings = try await ServeSettings.load(flags: complete, file: nil)
         #expect(settings.name == "n1")
         #expect(settings.tablets == 1)
         #expect(settings.retentionMilliseconds == 60_000)
@@ -61,7 +60,7 @@ struct SettingsTests {
     ])
     func `a node has several addresses`(key: String, value: String) async throws {
         let flags = complete.merging([key: value]) { $1 }
-        let node = try await ServeSettings.load(flags: flags, file: nil, fileKeys: [])
+        let node = try await ServeSettings.load(flags: flags, file: nil)
             .nodeConfiguration
         #expect(node.address == "127.0.0.1:7501" && node.otherAddresses == ["[::1]:7501"])
     }
@@ -102,7 +101,7 @@ struct SettingsTests {
 
     @Test func `the shares of the memory stay within the budget`() async throws {
         let flags = complete.merging(["memory-bytes": "512MiB"]) { $1 }
-        let settings = try await ServeSettings.load(flags: flags, file: nil, fileKeys: [])
+        let settings = try await ServeSettings.load(flags: flags, file: nil)
         let node = settings.nodeConfiguration
         let shares = [
             node.blockCacheBytes, node.writeMemoryBytesMax, node.requestBytesMax,
@@ -115,7 +114,7 @@ struct SettingsTests {
     @Test func `sizes are bytes, or have a unit`() async throws {
         let sizes = ["cache-bytes": "1GiB", "memtable-bytes": "8388608", "segment-bytes": "16MiB"]
         let settings = try await ServeSettings.load(
-            flags: complete.merging(sizes) { $1 }, file: nil, fileKeys: [])
+            flags: complete.merging(sizes) { $1 }, file: nil)
         #expect(settings.memory.cacheBytes == 1 << 30)
         #expect(settings.memtableBytes == 8 << 20)
         #expect(settings.segmentBytes == 16 << 20)
@@ -124,22 +123,21 @@ struct SettingsTests {
     @Test func `a small log takes every write and keeps little of it for followers`() async throws {
         let least = LogConfiguration.smallestServingSegmentBytes
         let small = complete.merging(["segment-bytes": "\(least)", "segments": "5"]) { $1 }
-        let settings = try await ServeSettings.load(flags: small, file: nil, fileKeys: [])
+        let settings = try await ServeSettings.load(flags: small, file: nil)
         try settings.logConfiguration.validate()
         #expect(settings.logConfiguration.batchBytesMax > Limits.commandBytesMax)
         #expect(settings.nodeConfiguration.retainedLogBytes == least / 4)
-        let usual = try await ServeSettings.load(flags: complete, file: nil, fileKeys: [])
+        let usual = try await ServeSettings.load(flags: complete, file: nil)
         #expect(usual.nodeConfiguration.retainedLogBytes == 32 << 20)
     }
 
     @Test func `a node takes orders to be faulty only when it is told to`() async throws {
         let told = complete.merging(["enable-fault-injection": "true"]) { $1 }
-        #expect(try await ServeSettings.load(flags: told, file: nil, fileKeys: []).takesFaults)
+        #expect(try await ServeSettings.load(flags: told, file: nil).takesFaults)
     }
 
-    @Test func `unknown flags and unknown keys of a file are errors`() async {
+    @Test func `unknown flags are errors`() async {
         #expect(await problem(complete.merging(["colour": "red"]) { $1 })?.setting == "colour")
-        #expect(await problem(complete, fileKeys: ["tablets", "colour"])?.setting == "colour")
     }
 
     @Test(arguments: ["0.0.0.0:7501", "[::]:7501", "127.example.com:7501"])

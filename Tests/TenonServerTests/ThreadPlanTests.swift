@@ -10,7 +10,7 @@ import Testing
             "name": "n1", "data": "/nowhere", "listen": "127.0.0.1:1", "cluster": "n1=127.0.0.1:1",
         ]
         return try await ServeSettings.load(
-            flags: flags.merging(more) { $1 }, file: nil, fileKeys: [])
+            flags: flags.merging(more) { $1 }, file: nil)
     }
 
     private func cores(_ files: [String: String]) -> Int {

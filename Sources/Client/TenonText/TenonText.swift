@@ -30,6 +30,7 @@
 //
 // - `JSON/JSON.swift`: a JSON value, and its text.
 // - `JSON/JSONParser.swift`: the parser and its limits.
+// - `JSON/JSONFile.swift` and `JSON/JSONField.swift`: the reader of files that people write.
 // - `TerminalText.swift`: the escapes for users' text on terminals and in logs.
 // - `TimeSpan+Text.swift` and `ByteSize.swift`: the units of options.
 

@@ -141,10 +141,9 @@ struct Serve: AsyncParsableCommand {
         try Serve.plantRequestedFault()
         let settings: ServeSettings
         do {
-            settings = try await ServeSettings.load(
-                flags: flags, file: config, fileKeys: try fileKeys())
+            settings = try await ServeSettings.load(flags: flags, file: config)
             try settings.checkNameOfNewNode()
-        } catch let error as SettingError {
+        } catch {
             throw ValidationError("\(error)")
         }
         guard let level = Logger.Level(rawValue: settings.logLevel) else {
@@ -219,28 +218,6 @@ struct Serve: AsyncParsableCommand {
             if let value { flags[key] = value }
         }
         return flags
-    }
-
-    /// Returns the keys of the settings file, so that the caller can reject unknown keys. The
-    /// library swift-configuration ignores them.
-    private func fileKeys() throws -> [String] {
-        guard let config else { return [] }
-        let data: Data
-        do {
-            data = try Data(contentsOf: URL(fileURLWithPath: config))
-        } catch {
-            throw ValidationError("config: \(config) cannot be read: \(error)")
-        }
-        let json: JSON
-        do {
-            json = try JSONParser.parse([UInt8](data)[...])
-        } catch {
-            throw ValidationError("config: \(config) is not JSON: \(error)")
-        }
-        guard case .object(let members) = json else {
-            throw ValidationError("config: \(config) is not a JSON object")
-        }
-        return members.map(\.name)
     }
 }
 

@@ -116,18 +116,12 @@ package struct ServeSettings: Sendable {
     /// - Parameters:
     ///   - flags: the values from the command line, by the name of the setting.
     ///   - file: the path of a JSON file, if any.
-    ///   - fileKeys: the keys in that file, which must all be known settings.
     /// - Throws: ``SettingError`` for an unknown key, a missing setting or an invalid value. An
     ///   invalid value never becomes a default.
     package static func load(
-        flags: [String: String], file: String?, fileKeys: [String]
+        flags: [String: String], file: String?
     ) async throws(SettingError) -> ServeSettings {
-        for key in fileKeys.sorted() where !kinds.contains(where: { $0.name == key }) {
-            throw SettingError(
-                setting: key, problem: "\(file ?? "the file") sets it, but there is no such setting"
-            )
-        }
-        let reader = try await SettingReader(flags: flags, file: file, kinds: kinds)
+        let reader = try SettingReader(flags: flags, file: file, kinds: kinds)
         let (name, data) = (try await reader.required("name"), try await reader.required("data"))
         let listens = try NetworkAddress.list(
             parsing: await reader.required("listen"), setting: "listen")

@@ -1,5 +1,6 @@
 internal import Configuration
-internal import SystemPackage
+internal import TenonCore
+internal import TenonSecurity
 internal import TenonText
 
 /// The type of a setting's value.
@@ -14,11 +15,13 @@ package enum SettingKind: Sendable {
 /// Reads settings from the flags, the environment and a file, in this order. An invalid value is an
 /// error, never a reason to use the default.
 struct SettingReader {
+    /// The flags and the environment.
     private let reader: ConfigReader
+    private let file: (path: String, fields: JSONField.Object)?
 
     init(
         flags: [String: String], file: String?, kinds: [(name: String, kind: SettingKind)]
-    ) async throws(SettingError) {
+    ) throws(SettingError) {
         var values: [AbsoluteConfigKey: ConfigValue] = [:]
         for (key, text) in flags {
             guard let kind = kinds.first(where: { $0.name == key })?.kind else {
@@ -26,20 +29,45 @@ struct SettingReader {
             }
             values[AbsoluteConfigKey([key])] = try SettingReader.value(text, kind, of: key)
         }
-        var providers: [any ConfigProvider] = [
+        let providers: [any ConfigProvider] = [
             InMemoryProvider(name: "flags", values: values),
             EnvironmentVariablesProvider().prefixKeys(with: ["tenon"]),
         ]
-        if let file {
-            do {
-                providers.append(
-                    try await FileProvider<JSONSnapshot>(filePath: FilePath(file)))
-            } catch {
-                throw SettingError(
-                    setting: "config", problem: "\(file) cannot be read as JSON: \(error)")
-            }
-        }
         reader = ConfigReader(providers: providers)
+        self.file = try file.map { path throws(SettingError) in
+            (path, try Self.fields(at: path, names: kinds.map(\.name)))
+        }
+    }
+
+    private static func fields(at path: String, names: [String]) throws(SettingError)
+        -> JSONField.Object
+    {
+        let bytes: Bytes
+        do {
+            bytes = try PrivateFile(path: path).read()
+        } catch {
+            throw SettingError(setting: "config", problem: "\(error)")
+        }
+        let fields: (known: JSONField.Object, others: [JSONField.Unknown])
+        do {
+            fields = try JSONFile.parse(written: bytes.array).object(of: names)
+        } catch {
+            throw SettingError(setting: "config", problem: "\(path): \(error)")
+        }
+        guard let unknown = fields.others.first else { return fields.known }
+        throw SettingError(setting: "config", problem: "\(path): \(unknown)")
+    }
+
+    /// Returns the value of the file, for a setting that no flag and no variable has.
+    private func fromFile<Value>(_ key: String, _ read: (JSONField) throws -> Value)
+        throws(SettingError) -> Value?
+    {
+        guard let file, let field = file.fields[key] else { return nil }
+        do {
+            return try read(field)
+        } catch {
+            throw SettingError(setting: key, problem: "\(file.path): \(error)")
+        }
     }
 
     private static func value(
@@ -84,31 +112,34 @@ struct SettingReader {
 
     func text(_ key: String) async throws(SettingError) -> String? {
         do {
-            return try await reader.fetchString(forKey: ConfigKey([key]))
+            if let text = try await reader.fetchString(forKey: ConfigKey([key])) { return text }
         } catch {
             throw SettingError(setting: key, problem: "must be a text: \(error)")
         }
+        return try fromFile(key) { try $0.text() }
     }
 
     func integer(_ key: String) async throws(SettingError) -> Int? {
         do {
-            return try await reader.fetchInt(forKey: ConfigKey([key]))
+            if let number = try await reader.fetchInt(forKey: ConfigKey([key])) { return number }
         } catch {
             throw SettingError(setting: key, problem: "must be a whole number: \(error)")
         }
+        return try fromFile(key) { try $0.integer(Int.self) }
     }
 
     func size(_ key: String) async throws(SettingError) -> Int? {
-        if let number = try? await reader.fetchInt(forKey: ConfigKey([key])) { return number }
+        if let number = try? await integer(key) { return number }
         guard let text = try await text(key) else { return nil }
         return try SettingReader.size(text, of: key)
     }
 
     func flag(_ key: String) async throws(SettingError) -> Bool? {
         do {
-            return try await reader.fetchBool(forKey: ConfigKey([key]))
+            if let flag = try await reader.fetchBool(forKey: ConfigKey([key])) { return flag }
         } catch {
             throw SettingError(setting: key, problem: "must be true or false: \(error)")
         }
+        return try fromFile(key) { try $0.flag() }
     }
 }

@@ -117,7 +117,7 @@ struct PurgeCommand: AsyncParsableCommand {
             let bytes = try PrivateFile(path: certificate).read().array
             do {
                 return try DestructionCertificate.verify(
-                    JSONParser.parse(bytes.trimmingPrefix("\u{FEFF}".utf8)), trusting: trusted)
+                    JSONFile.parse(bytes), trusting: trusted)
             } catch {
                 Console.error("\(certificate) cannot be trusted: \(error)")
                 throw Exit.negative
