@@ -113,8 +113,9 @@ extension LocalCluster {
     {
         var version = Timestamp.zero
         do throws(TenonError) {
-            version = try await client.direct(
-                .remove(node: node.name, replacement: replacement?.name))
+            // A local cluster only plays its places, so it needs to keep only the policies.
+            let order = DirectoryOrder.remove(node: node.name, replacement: replacement?.name)
+            version = try await client.direct(client.describe().forcing(order))
         } catch {
             // After `tenon node remove`, only the file `cluster.json` still has the node.
             guard error.kind == .invalid,

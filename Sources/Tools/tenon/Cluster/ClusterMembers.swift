@@ -30,7 +30,8 @@ struct ClusterRemove: AsyncParsableCommand {
         commandName: "remove",
         abstract: "Move a node's replicas to other nodes, then remove and stop the node.",
         discussion: """
-            The node may run, or be killed before. Its files stay in the folder of the cluster.
+            The node may run, or be killed before. Its files stay in the folder of the cluster. \
+            The removal is forced, as by `tenon node remove --force`.
 
             EXAMPLE
               tenon cluster add && tenon cluster remove n1 --replacement n4
