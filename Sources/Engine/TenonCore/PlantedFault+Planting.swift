@@ -14,7 +14,7 @@ package func isPlanted(_ fault: PlantedFault) -> Bool {
     @usableFromInline
     nonisolated(unsafe) package var plantedFault: PlantedFault?
 
-    extension PlantedFault: CaseIterable {
+    extension PlantedFault {
         /// Creates the fault with this name, as given to `--plant`.
         package init?(name: String) {
             guard let fault = PlantedFault.allCases.first(where: { "\($0)" == name }) else {

@@ -473,3 +473,7 @@ package enum PlantedFault: Sendable {
     /// A tablet runs a second write with the idempotency key of the first (Rule S3).
     case keyRunsOtherWrite
 }
+
+#if PLANTED_FAULTS
+    extension PlantedFault: CaseIterable {}
+#endif
