@@ -101,6 +101,52 @@ extension ModelCluster {
         #expect(users.allSatisfy { $0.voters.contains { [1, 4].contains($0.node.rawValue) } })
     }
 
+    @Test func `the replacement of a dead node keeps the survival, too`() throws {
+        var cluster = try ModelCluster(["a/1", "b/1", "c/1", "a/2", "c/2"])
+        try cluster.give(.repair(.delay(.zero)))
+        cluster.set(.down, 3)
+        try cluster.settle()
+        #expect(try cluster.give(.remove(node: "n3", replacement: "n4")) == nil)
+        try cluster.settle()
+        #expect(cluster.voters(of: "default").suffix(1) == [5])
+        #expect(cluster.directory.node(named: "n3") == nil)
+    }
+
+    @Test func `a node that has only just fallen silent does not leave unjudged`() throws {
+        var cluster = try ModelCluster(["a/1", "b/1", "c/1", "a/1"])
+        try cluster.settle()
+        cluster.set(.down, 3)
+        let order = DirectoryOrder.remove(node: "n3", replacement: nil)
+        #expect(try cluster.give(order)?.reason == .unavailable)
+        try cluster.settle()
+        #expect(try cluster.give(order) == nil)
+    }
+
+    @Test func `a tablet grows as far as the working nodes allow`() throws {
+        var cluster = try ModelCluster(plain)
+        try cluster.create("one", with: KeyspaceSettings(replicas: 1))
+        let others = (1...5).filter { !cluster.voters(of: "one").contains($0) }
+        cluster.set(.down, others[2], others[3])
+        try cluster.give(.alterKeyspace(name: "one", KeyspaceSettings(replicas: 5)))
+        try cluster.settle()
+        #expect(cluster.voters(of: "one").count == 3 && cluster.causes.contains(.noNode))
+    }
+
+    @Test func `after a recovery, a new tablet waits for a survivor that may have its writes`()
+        throws
+    {
+        var cluster = try ModelCluster(["a/1", "a/2", "c/1", "b/1", "b/2"])
+        try cluster.settle()
+        let home = KeyspaceSettings(homes: [.init(prefix: Bytes(), city: "b")])
+        try cluster.give(.createKeyspace(name: "orders", home))
+        let first = cluster.tablet(of: "orders")?.id
+        cluster.set(.down, 4, 5)
+        cluster.lost = [NodeID(4)]
+        cluster.changeLeader()
+        try cluster.settle(seconds: 40)
+        #expect(cluster.tablet(of: "orders")?.id == first && cluster.causes.contains(.notStarted))
+    }
+
     @Test func `a second city takes no majority by itself`() throws {
         var cluster = try ModelCluster(["a/1", "a/2", "a/3"])
         try cluster.create("k", "l", "m", "n", with: KeyspaceSettings(survive: .dc))

@@ -54,10 +54,10 @@ extension DirectoryController {
     func review() -> OrderReview { OrderReview(state.directory, facts, isAlive: isAlive) }
 
     /// Returns a change that replaces the first members of tablets that do not start.
-    mutating func startChange(now: Instant) -> DirectoryChange {
+    mutating func startChange(isAfterRecovery: Bool, now: Instant) -> DirectoryChange {
         var starts = self.starts
         defer { self.starts = starts }
-        return starts.change(in: state, review, now: now)
+        return starts.change(in: state, isAfterRecovery: isAfterRecovery, review, now: now)
     }
 
     /// Returns the directory's new list of obstacles; nil if the list stays.

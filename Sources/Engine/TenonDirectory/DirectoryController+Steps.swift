@@ -70,7 +70,10 @@ extension DirectoryController {
             state.logicChange(folders: folders),
         ]
         if let change = changes.first(where: { !$0.isEmpty }) { return change }
-        if case let change = startChange(now: now), !change.isEmpty { return change }
+        if case let change = startChange(isAfterRecovery: !lost.isEmpty, now: now), !change.isEmpty
+        {
+            return change
+        }
         if case let change = loadSplitChange(now: now), !change.isEmpty { return change }
         let splits = sizeSplitChange(now: now)
         let change = splits.isEmpty ? smallMergeChange(now: now) : splits

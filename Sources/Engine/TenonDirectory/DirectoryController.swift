@@ -114,11 +114,16 @@ package struct DirectoryController {
         proposedIndex = .zero
         moves = MoveHistory()
         merges = MergeNews()
-        (starts, obstacles, measures) = (TabletStarts(), ObstacleBook(), PlacementFacts())
+        (starts, obstacles) = (TabletStarts(), ObstacleBook())
         splitRequests = [:]
         sizeSplits = SizeSplits()
         hasNews = true
     }
+
+    /// Forgets the space of the nodes and the sizes of the tablets, because another node leads.
+    ///
+    /// Nodes report everything to a new leader, but not to the same node in a new term.
+    package mutating func forgetMeasures() { measures = PlacementFacts() }
 
     // MARK: Inputs
 

@@ -34,6 +34,11 @@ struct FirstMembers {
             under: keyspace.placement(from: tablet.lower, to: tablet.upper, logic))
     }
 
+    /// Whether a node is silent, and may still return.
+    func isAwaited(_ node: NodeID) -> Bool {
+        judge.layout.nodes.contains { $0.id == node && $0.keepsReplicas && !$0.isAlive }
+    }
+
     /// Returns the record of an empty tablet, which has no voters yet. The controller creates the
     /// first replicas on the nodes of the target.
     ///

@@ -61,12 +61,28 @@ struct OrderReview {
     /// Checks that the other nodes can take all voters of the nodes in `leaving`, which have their
     /// new records.
     ///
-    /// A full or absent node has no working copy to lose, so it may always leave.
+    /// A full or absent node has no working copy to lose, so it may always leave. But a node that has
+    /// only just fallen silent may be restarting.
     func requireRemoval(of leaving: [Directory.Node], named name: String) throws(Refusal) {
         guard !isForced else { return }
+        try requireRemoval(of: leaving, named: name, isAlive: alive.contains)
+        guard !mayWeaken, !leaving.allSatisfy({ alive.contains($0.id) }) else { return }
+        do {
+            try requireRemoval(of: leaving, named: name) { _ in true }
+        } catch {
+            throw Refusal(
+                .unavailable,
+                "\(name) has only just fallen silent, and counts as lost after ten seconds; until "
+                    + "then: \(error.message)", retryAfterMilliseconds: 500)
+        }
+    }
+
+    private func requireRemoval(
+        of leaving: [Directory.Node], named name: String, isAlive: (NodeID) -> Bool
+    ) throws(Refusal) {
         var after = directory
         after.nodes = after.nodes.map { old in leaving.first { $0.id == old.id } ?? old }
-        let nodes = facts.nodes(of: after) { alive.contains($0.id) || $0.state != .leaving }
+        let nodes = facts.nodes(of: after) { isAlive($0.id) || $0.state != .leaving }
         let working = nodes.filter { node in
             node.isAlive && !node.health.isFull && leaving.contains { $0.id == node.id }
         }

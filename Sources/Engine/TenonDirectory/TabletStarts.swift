@@ -7,6 +7,9 @@ import TenonWire
 /// The old members may still form a group, so their tablet is deleted, and the keys get a tablet
 /// with a new number. No write is lost: clients learn of a tablet only after the directory has
 /// recorded its voters, and that change conflicts with this one.
+///
+/// Only a recovery can undo that record. A tablet that may be older than a recovery therefore waits
+/// for all its surviving members, which may have its writes.
 struct TabletStarts {
     /// The time after which first members that do not answer are replaced.
     private static let shortPatience = TimeSpan.seconds(3)
@@ -15,11 +18,15 @@ struct TabletStarts {
 
     /// The time at which the controller first saw each tablet without voters.
     private var seenAt: [TabletID: Instant] = [:]
+    /// The first tablet number that this controller has not found in use.
+    private var firstOwn: TabletID?
     /// The tablets that have not started, and for which no other members were found.
     private(set) var obstacles: [MoveObstacle] = []
 
     /// Returns a change that replaces the tablets that are overdue.
-    mutating func change(in state: DirectoryState, _ review: () -> OrderReview, now: Instant)
+    mutating func change(
+        in state: DirectoryState, isAfterRecovery: Bool, _ review: () -> OrderReview, now: Instant
+    )
         -> DirectoryChange
     {
         let earlier = exchange(&seenAt, with: [:])
@@ -28,6 +35,8 @@ struct TabletStarts {
         guard var numbers = state.numbers, state.directory.logic.inForce >= .combining,
             !isPlanted(.stuckMoveStays)
         else { return change }
+        let firstOwn = self.firstOwn ?? numbers.tablet
+        self.firstOwn = firstOwn
         var chooser: FirstMembers?
         for tablet in state.directory.tablets where tablet.voters.isEmpty {
             let since = earlier[tablet.id] ?? now
@@ -40,7 +49,10 @@ struct TabletStarts {
             let canStart = members.canStart(tablet, of: keyspace)
             guard !canStart || now >= since + Self.longPatience else { continue }
             let old = tablet.target.map(\.node)
-            guard
+            let mayHaveWrites =
+                isAfterRecovery && tablet.id < firstOwn
+                && (now < since + Self.longPatience || old.contains(where: members.isAwaited))
+            guard !mayHaveWrites,
                 let new = try? members.newTablet(
                     numbers.tablet, of: keyspace, from: tablet.lower, to: tablet.upper,
                     avoiding: canStart ? old : []),

@@ -9,8 +9,8 @@ extension Placement {
         package var weakened: (tablet: TabletID, level: FailureLevel)?
     }
 
-    /// The number of tablets that a rehearsal examines. Each stands for its neighbours, because the
-    /// rehearsal runs on the event loop.
+    /// The number of tablets whose space a rehearsal adds up. Each stands for its neighbours, because
+    /// the rehearsal runs on the event loop. Of the others, it examines one of each ``Shape``.
     private static let rehearsedMax = 512
 
     /// Runs the planner's repairs of all ``tablets`` to their end, as if each copy took no time.
@@ -20,13 +20,15 @@ extension Placement {
         var planner = Planner(self, MoveProgress())
         var result = Rehearsal()
         let share = tablets.count / Self.rehearsedMax + 1
-        for first in stride(from: 0, to: tablets.count, by: share) {
-            let group = tablets[first..<min(first + share, tablets.count)]
-            var tablet = tablets[first]
-            let bytes = group.reduce(0) {
-                min($0 + min(planner.judge.bytes(of: $1), CopyReport.bytesMax), CopyReport.bytesMax)
-            }
+        var seen: Set<Shape> = []
+        for (place, var tablet) in tablets.enumerated() {
             if !tablet.target.isEmpty { tablet.voters = tablet.target }
+            let isNew = seen.insert(Shape(tablet, name: planner.kinds.of)).inserted
+            guard isNew || place % share == 0 else { continue }
+            // A sum of assumed sizes would refuse orders that can work.
+            tablet.bytes = tablet.bytes ?? 0
+            let group = tablets[place...].prefix(place % share == 0 ? share : 0)
+            let bytes = group.reduce(0) { min($0 + ($1.bytes ?? 0), CopyReport.bytesMax) }
             do {
                 let level = try planner.rehearse(&tablet, bytes: bytes)
                 if let level, !tablet.followsClusterSize, result.weakened == nil {
@@ -58,7 +60,7 @@ extension Planner {
             let (wanted, leaving) = (votersWanted(tablet), leavingNode(of: tablet))
             guard wanted != tablet.voters.count || leaving != nil else { break }
             let repair = try repaired(tablet, toHave: wanted, view)
-            if leaving != nil, repair.care < .levels,
+            if leaving.flatMap(node)?.takesWrites == true, repair.care < .levels,
                 case .survivesLess(let level) = judge.objection(
                     to: repair.voters, of: tablet, view, .levels)
             {

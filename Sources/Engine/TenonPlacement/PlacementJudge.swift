@@ -204,14 +204,11 @@ package struct PlacementJudge: Sendable {
         {
             return .survivesLess(level)
         }
-        // Absent voters may return, so the places of all voters count, too. Only a node that leaves
-        // in silence never returns.
+        // Absent voters may return, so the places of all voters count, too.
+        if old.places.count < old.count || view.hasDrains && new.count != old.count { return nil }
         let removed = old.places.filter { !new.places.contains($0) }
-        let isWrittenOff =
-            old.places.count < old.count
-            || removed.contains { !nodes[$0].keepsReplicas && !nodes[$0].isAlive }
-        if isWrittenOff || view.hasDrains && new.count != old.count { return nil }
-        let isChosen = care == .cities || removed.allSatisfy(works)
+        let isChosen =
+            care == .cities || removed.allSatisfy { works($0) || !nodes[$0].keepsReplicas }
         // A tablet that shrinks to a single voter survives nothing, as the operator has asked.
         if new.count > 1, let level = old.level(lostBy: new, upTo: isChosen ? highest : promised) {
             return .survivesLess(level)

@@ -62,13 +62,4 @@ extension Planner {
                 && view.cost(of: staying + [place]).misplaced <= misplaced
         }
     }
-
-    /// Whether a move for balance or for load may give a tablet the voters at `places`.
-    func allowsBalance(to places: [Int], of tablet: Placement.Tablet, _ view: PolicyLayout) -> Bool
-    {
-        !tablet.isPlacedByHand
-            && !places.contains { progress.hasFailed(tablet.id, on: nodes[$0].id) }
-            && view.cost(of: places) <= view.cost(of: self.places(tablet.voters))
-            && judge.objection(to: places, of: tablet, view, .cities) == nil
-    }
 }

@@ -13,7 +13,7 @@ extension Planner {
 
     /// Begins the changes for leaving nodes and for the number of voters.
     mutating func repair() {
-        var deadEnds = DeadEnds()
+        var deadEnds = DeadEnds(kinds)
         for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
             guard movesUnderWay < Placement.concurrentMovesMax else { return }
             let tablet = tablets[place]
@@ -69,8 +69,10 @@ extension Planner {
         var recovered = self
         recovered.judge = judge.afterRecovery
         var failure = Refused.noNode
-        // A voter is replaced before the number changes, if only this order keeps the survival.
-        let counts = wanted == present || leaving == nil ? [wanted] : [wanted, present]
+        // A tablet grows as far as it can. A voter is replaced before the number changes, if only
+        // this order keeps the survival.
+        var counts = [wanted] + stride(from: wanted - 2, to: present, by: -2)
+        if leaving != nil, wanted != present { counts.append(present) }
         for care in cares {
             for count in counts {
                 do {
@@ -79,7 +81,8 @@ extension Planner {
                     failure = max(failure, error)
                 }
             }
-            if let leaving, node(leaving)?.isAlive != true { continue }
+            // A copy on a lost node is worth nothing, so any other node is better than a wait.
+            if let leaving, node(leaving)?.isAlive != true, failure != .busy { continue }
             for count in counts
             where (try? recovered.voters(count, for: tablet, view, care)) != nil {
                 throw failure

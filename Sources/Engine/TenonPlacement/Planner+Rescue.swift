@@ -44,7 +44,7 @@ extension Planner {
         }
         let others = tablets.count { !$0.isSettled && unwanted(of: $0).isEmpty }
         let movesMax = Placement.concurrentMovesMax + min(others, Planner.reservedMoves)
-        var deadEnds = DeadEnds()
+        var deadEnds = DeadEnds(kinds)
         // Among equals, the directory comes first, because all other repairs need it.
         for (_, place) in needy.map({ (margin(of: tablets[$0]), $0) }).sorted(by: <) {
             guard movesUnderWay < movesMax else { return }

@@ -21,6 +21,7 @@ struct Planner {
     let ableToTake: [Int]
     /// Whether the cluster has lost nodes in a recovery (Rule C10).
     let isAfterRecovery: Bool
+    let kinds: NodeKinds
     private var views: [Placement.Policy: PolicyLayout] = [:]
     var voterCounts: [Placement.Policy: [Int: Int]] = [:]
     private var leastCosts: [Placement.Policy: [Int: LayoutCost]] = [:]
@@ -33,6 +34,7 @@ struct Planner {
         tablets = placement.tablets
         isAfterRecovery = placement.isAfterRecovery
         let nodes = judge.layout.nodes
+        kinds = NodeKinds(nodes)
         replicaCounts = Array(repeating: 0, count: nodes.count)
         leaderCounts = replicaCounts
         isHandled = Array(repeating: false, count: tablets.count)
@@ -95,7 +97,7 @@ struct Planner {
 
     func node(_ id: NodeID) -> Placement.Node? { index(of: id).map { nodes[$0] } }
 
-    private func isAlive(_ member: Member) -> Bool { node(member.node)?.isAlive ?? false }
+    func isAlive(_ member: Member) -> Bool { node(member.node)?.isAlive ?? false }
 
     mutating func count(_ node: NodeID, _ change: Int) {
         if let place = index(of: node) { replicaCounts[place] += change }
@@ -194,8 +196,6 @@ struct Planner {
             || node(id)?.locality.name(at: "city").map(cities.contains) == true
     }
 
-    private func load(_ node: NodeID) -> Int { index(of: node).map { replicaCounts[$0] } ?? 0 }
-
     // MARK: Policy
 
     /// Moves voters to the nodes that the policy prefers. A tablet moves a single voter at a time.
@@ -205,7 +205,7 @@ struct Planner {
     /// again and again. There is no limit for a tablet that would not survive the loss that its
     /// policy names.
     mutating func bringToPolicy(_ history: inout MoveHistory, now moment: Instant) {
-        var deadEnds = DeadEnds()
+        var deadEnds = DeadEnds(kinds)
         for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
             guard movesUnderWay < Placement.concurrentMovesMax else { return }
             let tablet = tablets[place]
@@ -270,67 +270,6 @@ struct Planner {
             movesUnderWay += 1
             retarget(place, tablet.voters, tablet.nextReplica)
         }
-    }
-
-    // MARK: Balance
-
-    /// Moves replicas from nodes with more replicas to nodes with fewer. A difference of a single
-    /// replica stays, because a move would only reverse the difference.
-    mutating func balanceReplicas(_ history: inout MoveHistory, now: Instant) {
-        let fewest = ableToTake.map { replicaCounts[$0] }.min() ?? .max
-        var deadEnds = DeadEnds()
-        for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
-            guard movesUnderWay < Placement.concurrentMovesMax else { return }
-            let tablet = tablets[place]
-            guard !tablet.isPlacedByHand,
-                tablet.voters.contains(where: { load($0.node) - 2 >= fewest })
-            else { continue }
-            let view = view(of: tablet)
-            let staying = history.load.isPlacedByLoad(tablet.id, now: now) ? tablet.leader : nil
-            let pair = try? deadEnds.search(for: tablet, leaving: staying) { () throws(Refused) in
-                guard let pair = unevenPair(for: tablet, view, keeping: staying) else {
-                    throw .noNode
-                }
-                return pair
-            }
-            guard let (from, to) = pair, history.beginBalanceMove(of: tablet.id, now: now) else {
-                continue
-            }
-            exchange(place, from, for: to)
-        }
-    }
-
-    /// Returns the best exchange for balance: from a voter's node to a node without a voter, with
-    /// the largest difference in replicas. The exchange must keep all survival (Rule R6).
-    ///
-    /// While a voter is down, the live voters stay. Otherwise, the replacement of the absent voter
-    /// would copy the tablet back to the node that has just deleted it (Docs/Design/Tablets.md).
-    ///
-    /// - Parameter staying: a node whose voter must not move.
-    private func unevenPair(
-        for tablet: Placement.Tablet, _ view: PolicyLayout, keeping staying: NodeID?
-    ) -> (from: NodeID, to: Int)? {
-        let voters = tablet.voters
-        guard tablet.isSettled, places(voters).count == voters.count else { return nil }
-        let down = voters.filter { !isAlive($0) }
-        if down.contains(where: { node($0.node)?.health.isExpectedBack == true }) { return nil }
-        var best: (rank: (Int, Int, UInt64), from: NodeID, to: Int)?
-        for member in down.isEmpty ? voters : down where member.node != staying {
-            for place in ableToTake where !voters.contains(where: { $0.node == nodes[place].id }) {
-                let difference = load(member.node) - replicaCounts[place]
-                let rank = (
-                    difference, member.node == tablet.leader ? 0 : 1, member.replica.rawValue
-                )
-                guard difference >= 2, best.map({ rank > $0.rank }) ?? true,
-                    nodes[place].health.takesLoad, evensOut(tablet, member.node, nodes[place].id)
-                else { continue }
-                let others = places(voters.filter { $0 != member })
-                guard !nodes[place].isDrained, allowsBalance(to: others + [place], of: tablet, view)
-                else { continue }
-                best = (rank, member.node, place)
-            }
-        }
-        return best.map { ($0.from, $0.to) }
     }
 }
 

@@ -18,8 +18,9 @@ struct CopyReporter {
     private var receiver = NodeID(0)
     /// The numbers that the ``receiver`` has.
     private var told: (space: Int?, sizes: [TabletID: Int]) = (nil, [:])
-    /// The entries that the new voters of each moving tablet had at the last look, added up.
-    private var matches: [TabletID: UInt64] = [:]
+    /// For each moving tablet, the last entries of its slowest new voter and of its leader, as of the
+    /// last look.
+    private var matches: [TabletID: (voter: LogIndex, leader: LogIndex)] = [:]
 
     /// Whether ``report(to:space:of:targets:snapshots:now:reaches:)`` should be called.
     func isDue(for node: NodeID, now: Instant) -> Bool {
@@ -73,12 +74,16 @@ struct CopyReporter {
                 !tablet.raft.membership.incoming.contains($0)
             }
             guard let coming, !coming.isEmpty else { continue }
-            let match = tablet.raft.followers.filter { coming.contains($0.member) }
-                .reduce(0) { $0 &+ $1.match.rawValue }
-            matches[id] = match
+            let match =
+                tablet.raft.followers.filter { coming.contains($0.member) }.map(\.match).min()
+                ?? .zero
+            matches[id] = (match, tablet.raft.lastPosition.index)
             // A relay carries entries, but no snapshot.
             if !coming.allSatisfy({ reaches($0.node) }) { report.unreached.append(id) }
-            if let before = earlier[id], match > before { report.advancing.append(id) }
+            // A voter that only follows the newest writes has nothing left to copy.
+            if let before = earlier[id], match > before.voter, match < before.leader {
+                report.advancing.append(id)
+            }
         }
     }
 

@@ -61,6 +61,7 @@ extension Node {
         guard isFormed else { return }
         switch message {
         case .directoryVersion(let version):
+            if cluster.leader != node { controller.forgetMeasures() }
             cluster.leader = node
             fetchDirectory(version, from: node, now: now)
             followLogic()

@@ -36,10 +36,16 @@ package struct SiteReport {
     )
         throws(Refusal)
     {
-        let given = force ? directory.forcing(.site(order)) : .site(order)
-        self.init(
-            order, in: try directory.rehearsing(given, down: down), down: down,
-            missing: MissingReplicas(directory, []))
+        let forced = directory.forcing(.site(order))
+        let after: Directory
+        do {
+            after = try directory.rehearsing(force ? forced : .site(order), down: down)
+        } catch {
+            // The cluster accepts the order as soon as it has recorded the loss of the site.
+            guard error.reason == .unavailable else { throw error }
+            after = try directory.rehearsing(forced, down: down)
+        }
+        self.init(order, in: after, down: down, missing: MissingReplicas(directory, []))
     }
 
     private func isInside(_ node: NodeID) -> Bool { members.contains { $0.id == node } }
