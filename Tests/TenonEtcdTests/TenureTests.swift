@@ -9,7 +9,7 @@ import Testing
 @Suite("The tenure of a gateway", .timeLimit(.minutes(10)))
 struct TenureTests {
     @Test(arguments: [
-        EtcdRequest.get("a"), .set("a", "late"), .remove("absent"),
+        EtcdRequest.get("a"), .set("a", "late"), .remove("absent"), .watchAll(),
         .watch(.with { $0.progressRequest = .init() }),
     ])
     func `a replaced gateway answers nothing`(request: EtcdRequest) async throws {
@@ -25,8 +25,9 @@ struct TenureTests {
         #expect(try await new.contents() == ["a": "new"])
     }
 
-    @Test func `a new watch reads no row, and gets all later events`() async throws {
+    @Test func `after a pulse, a new watch reads no row, and gets all later events`() async throws {
         let gateway = try await MemoryGateway()
+        gateway.service.unchallengedUntil.withLock { $0 = .now + .seconds(3_600) }
         try await gateway.call(.set("a"))
         gateway.rows.state.withLock { $0.rowsRead = 0 }
         let stream = try await gateway.call(.watchAll())
@@ -35,8 +36,11 @@ struct TenureTests {
         #expect(try await gateway.events(of: stream).map(\.kv.key.text) == ["b"])
     }
 
-    @Test func `a watch that a replaced gateway creates resumes without a gap`() async throws {
+    @Test func `a watch of a replaced gateway with a slow clock resumes without a gap`()
+        async throws
+    {
         let old = try await MemoryGateway()
+        old.service.unchallengedUntil.withLock { $0 = .now + .seconds(3_600) }
         try await old.call(.set("a"))
         let new = try await MemoryGateway(old.rows)
         try await new.call(.set("b"))

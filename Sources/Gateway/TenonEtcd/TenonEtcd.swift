@@ -11,8 +11,8 @@
 //
 // ## Invariants
 //
-// - No answer and no event leaves before the cluster has confirmed the tenure (Rule E1). Only
-//   the creation and the end of a watch need no new proof.
+// - No answer and no event leaves before the cluster has confirmed the tenure (Rule E1). For
+//   the creation and the end of a watch, a recent pulse suffices.
 // - An ``EtcdError`` fails one call, which then changes nothing. A ``SpaceRefusal`` takes its batch
 //   back. Any other error ends the tenure.
 //

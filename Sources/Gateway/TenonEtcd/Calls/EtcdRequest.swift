@@ -21,10 +21,10 @@ package indirect enum EtcdRequest: Sendable {
     case alarms
     case defragment
 
-    /// Whether the answer claims to show the present, and so needs a proof of the tenure (Rule E1).
+    /// Whether the answer needs a proof of the tenure, even after a recent pulse (Rule E1).
     ///
-    /// A new watch only names a committed revision, after which it gets all events. If the tenure
-    /// has ended, so does the stream, and the client resumes from that revision.
+    /// A new watch only names a committed revision, after which it gets all events. So a wrong
+    /// clock can make it begin too early, but cannot lose an event.
     var needsProof: Bool {
         guard case .watch(let request) = self else { return true }
         if case .progressRequest = request.requestUnion { return true }

@@ -116,16 +116,19 @@ final class BatchExecutor {
                 return keyCount < Self.keysMax
             })
         let isTick = leases.now - lastTick >= Self.tickInterval
-        let needsProof = isTick || batch.contains(where: \.request.needsProof)
+        let needsProof = isTick || self.needsProof(batch)
         // For a batch of reads, the confirmation travels together with the loads.
         let provesEarly = needsProof && !batch.contains { $0.use.writes }
         let (held, oldSweeper) = (tenure, sweeper)
-        async let early = provesEarly ? try held.confirm() : nil
-        try await keepHouse(isTick: isTick)
-        try await load(batch)
-        let answers = try await run(batch)
+        let answers: [Verdict]
+        if provesEarly {
+            async let version = held.confirm()
+            answers = try await prepare(batch, isTick: isTick)
+            store.view.version = try await version
+        } else {
+            answers = try await prepare(batch, isTick: isTick)
+        }
         var changes: [KeyChange] = []
-        if let version = try await early { store.view.version = version }
         if store.view.writeCount > 0 || store.head != tenure.head {
             do {
                 changes = try await store.commit(
@@ -147,6 +150,19 @@ final class BatchExecutor {
         lastChangeCount = changes.count
         try await finish(batch, answers, changes)
         if isTick { try await store.view.extendFilter() }
+    }
+
+    /// Without a proof, a replaced gateway would begin a watch before its successor's writes.
+    private func needsProof(_ batch: [Submission]) -> Bool {
+        batch.contains(where: \.request.needsProof)
+            || !batch.isEmpty && service.unchallengedUntil.withLock { $0 } <= .now
+    }
+
+    /// Takes the first two steps of a turn.
+    private func prepare(_ batch: [Submission], isTick: Bool) async throws -> [Verdict] {
+        try await keepHouse(isTick: isTick)
+        try await load(batch)
+        return try await run(batch)
     }
 
     private func keepHouse(isTick: Bool) async throws {
@@ -184,6 +200,7 @@ final class BatchExecutor {
     /// Brings the records of single keys into the cache, and then their values.
     private func load(_ batch: [Submission]) async throws {
         let wanted = batch.flatMap { $0.isSideRead ? [] : $0.use.records }
+        guard !wanted.isEmpty else { return }
         var valueRows: Set<Bytes> = []
         var bytesLeft = min(Self.answerBytesMax, settings.cacheBytesMax / 4)
         for (use, row) in zip(wanted, try await store.view.rows(wanted.map(\.row)))

@@ -26,6 +26,9 @@ struct Succession {
     static let silentLooksMax = 10
     /// The same number for an owner that also takes no connection.
     static let unreachableLooksMax = 4
+    static let lookInterval = Duration.milliseconds(250)
+    /// The time from the start of a pulse in which no standby claims. It allows for slow clocks.
+    static let calmAfterPulse = lookInterval * unreachableLooksMax * 9 / 10
 
     private let own: (url: String, process: UInt64)
     private var versions: [Timestamp?] = []
@@ -69,7 +72,7 @@ package final class Candidate: Sendable {
         var drains: [Bytes: Set<String>] = [:]
     }
 
-    private static let lookInterval = Duration.milliseconds(250)
+    private static let lookInterval = Succession.lookInterval
     private static let pulseInterval = Duration.milliseconds(500)
 
     private let rows: any RowStore
@@ -170,7 +173,11 @@ package final class Candidate: Sendable {
             if state.isStopped { service.stop() }
         }
         // The executor notices by itself if the tenure has ended.
-        async let _ = Self.every(Self.pulseInterval) { try? await tenure.pulse() }
+        async let _ = Self.every(Self.pulseInterval) {
+            let start = ContinuousClock.now
+            guard (try? await tenure.pulse()) != nil else { return }
+            service.unchallengedUntil.withLock { $0 = start + Succession.calmAfterPulse }
+        }
         async let _ = Self.every(Self.pulseInterval) { try? await self.readRoster(for: service) }
         async let _ = Self.every(BatchExecutor.tickInterval) { service.wake() }
         let executor = try await BatchExecutor(

@@ -68,6 +68,8 @@ package final class EtcdService: Sendable {
     /// The same for ``Renewals``.
     var renewalSignals: AsyncStream<Void> { renewalSignal.stream }
     let leaseCovers = LeaseCovers()
+    /// The time before which no standby claims the keyspace, because of the owner's last pulse.
+    let unchallengedUntil = Locked(ContinuousClock.now)
     let published = Locked(Figures())
     /// The URLs of all running gateways.
     let members = Locked<[String]>([])
