@@ -10,7 +10,9 @@ struct TerminalTests {
     private static let word = "x\u{1B}[2K\u{7F}\u{9B}\u{202E}FORGED"
 
     /// Returns both outputs of a command on a pseudo-terminal.
-    private func screen(_ arguments: [String], _ environment: [String: String]) async throws
+    private func screen(
+        _ arguments: [String], _ environment: [String: String], input: String = "/dev/null"
+    ) async throws
         -> String
     {
         let process = Process()
@@ -21,7 +23,7 @@ struct TerminalTests {
             var (screen, line): (Int32, Int32) = (0, 0)
             guard unsafe openpty(&screen, &line, nil, nil, nil) == 0 else { throw POSIXError(.EIO) }
             defer { close(line) }
-            process.standardInput = FileHandle.nullDevice
+            process.standardInput = try FileHandle(forReadingFrom: URL(filePath: input))
             process.standardOutput = FileHandle(fileDescriptor: line)
             process.standardError = FileHandle(fileDescriptor: line)
             try process.run()
@@ -38,59 +40,226 @@ struct TerminalTests {
         }
     }
 
-    /// Expects that a command shows the text, but nothing that a terminal would obey.
-    private func expectEscaped(_ arguments: [String], _ environment: [String: String] = [:])
-        async throws
-    {
+    /// Whether a screen has no forged line, and nothing that a terminal would obey.
+    private static func isHarmless(_ screen: String) -> Bool {
         // A line of progress erases the previous one.
-        let shown = try await screen(arguments, environment)
-            .replacingOccurrences(of: "\r\u{1B}[K", with: "")
+        let shown = screen.replacingOccurrences(of: "\r\u{1B}[K", with: "")
             .replacingOccurrences(of: "\r\n", with: "\n")
             .replacingOccurrences(of: "\r\n", with: "\n")
         let raw = shown.unicodeScalars.filter {
             [.control, .format].contains($0.properties.generalCategory) && $0 != "\n" && $0 != "\t"
         }
+        return raw.isEmpty && !shown.contains("\nFORGED")
+    }
+
+    /// Expects that a command shows the text, and harmlessly.
+    private func expectEscaped(
+        _ arguments: [String], _ environment: [String: String], input: String = "/dev/null"
+    ) async throws {
+        let shown = try await screen(arguments, environment, input: input)
         let comment: Comment = "\(arguments): \(shown.debugDescription)"
-        #expect(raw.isEmpty && !shown.contains("\nFORGED"), comment)
+        #expect(Self.isHarmless(shown), comment)
         #expect(shown.contains("FORGED"), comment)
     }
 
-    @Test func `commands escape stored text on a terminal, and not in a pipe`() async throws {
-        let (text, place) = (Self.hostile, "city=" + Self.word)
-        try await TestCluster.with(nodes: 1, options: ["locality=" + place]) { cluster in
-            let (backup, file) = (cluster.folder + "/" + text, cluster.folder + "/rows.ndjson")
-            let first = try await cluster.succeed("put", "a", "1")
-            let before = String(first.filter(\.isNumber))
-            try await cluster.succeed("put", text, text)
-            try await cluster.succeed("tablet", "split", "2", "--at", text)
-            try await cluster.succeed(
-                "access", "role", "create", "clerk", "--allow", "default: read", "--purpose", text)
-            try await cluster.succeed("access", "grant", "carol", "clerk")
-            try await cluster.succeed(
-                "keyspace", "create", "homes", "--replicas", "1", "--home", "\(text)=\(Self.word)")
-            try await cluster.succeed("backup", "run", "--to", backup, "--once")
-            try await cluster.succeed("export").write(
-                toFile: file, atomically: false, encoding: .utf8)
-            #expect(try await cluster.succeed("get", text) == text + "\n")
-
-            let withJSON = [
-                ["get", text], ["history", text], ["scan", "--prefix", "x"], ["tablet", "list"],
-                ["node", "list"],
-                ["keyspace", "describe", "default"], ["keyspace", "describe", "homes"],
-                ["explain", "homes"], ["access", "list"], ["access", "show", "carol"],
-                ["access", "test", "carol", "read", "default", "a"],
-                ["watch", "--after", before, "--limit", "1"],
-            ]
-            let others = [
-                ["export"], ["export", "--format", "csv"], ["export", "--format", "tsv"],
-                ["import", file, "--dry-run"], ["audit", "list"], ["keyspace", "describe", text],
-                ["backup", "list", "--from", backup + "/absent"], ["get", "a", "--" + text],
-            ]
-            for arguments in withJSON + withJSON.map({ $0 + ["--json"] }) + others {
-                try await expectEscaped(arguments, cluster.environment)
-            }
+    /// Expects this of commands that change nothing, as text and as JSON.
+    private func expectEscaped(withJSON commands: [[String]], _ environment: [String: String])
+        async throws
+    {
+        for arguments in commands {
+            async let json: Void = expectEscaped(arguments + ["--json"], environment)
+            try await expectEscaped(arguments, environment)
+            try await json
         }
     }
+
+    /// Expects this of each command, in their order.
+    private func expectEscaped(each commands: [[String]], _ environment: [String: String])
+        async throws
+    {
+        for arguments in commands { try await expectEscaped(arguments, environment) }
+    }
+
+    @Test func `commands escape stored text on a terminal, and not in a pipe`() async throws {
+        let folder = NSTemporaryDirectory() + "tenon-e2e-\(UUID().uuidString)"
+        let files = folder + "/" + Self.hostile
+        try FileManager.default.createDirectory(atPath: files, withIntermediateDirectories: true)
+        defer { try? FileManager.default.removeItem(atPath: folder) }
+        try Data(1...32).base64EncodedData().write(to: URL(filePath: folder + "/master"))
+        let options = [
+            "locality=city=\(Self.word),dc=\(Self.word)", "master-key=file:\(folder)/master",
+            Patience.retention,
+        ]
+        try await TestCluster.with(nodes: 1, options: options) { cluster in
+            try await cluster.succeed("key", "enable")
+            try await checkKeysAndValues(cluster, files)
+            try await checkPlaces(cluster, files)
+            try await checkAccess(cluster, files)
+            try await checkBackups(cluster, files)
+            try await checkRefusals(cluster)
+            try await checkRecovery(cluster, files)
+        }
+    }
+
+    /// Keys, values, borders of tablets, and the names of imported files and columns.
+    private func checkKeysAndValues(_ cluster: TestCluster, _ files: String) async throws {
+        let (text, environment) = (Self.hostile, cluster.environment)
+        let before = String(try await cluster.succeed("put", "a", "1").filter(\.isNumber))
+        try await cluster.succeed("audit", "mode", "default", "strict")
+        try await cluster.succeed("keyspace", "signatures", "default", "on")
+        try await cluster.succeed("put", text, text)
+        #expect(try await cluster.succeed("get", text) == text + "\n")
+        try save(try await cluster.succeed("export"), as: files + "/rows.ndjson")
+        try save(try await cluster.succeed("proof", "default", text), as: files + "/proof")
+        try save("\"\(text)\",b\n1,2\n", as: files + "/rows.csv")
+        try await expectEscaped(["tablet", "split", "default", "--at", "y" + text], environment)
+        try await expectEscaped(
+            withJSON: [
+                ["get", text], ["history", text], ["scan", "--prefix", "x"], ["tablet", "list"],
+                ["keyspace", "describe", "default"], ["watch", "--after", before, "--limit", "1"],
+                ["proof", "verify", files + "/proof", "--authorities", authorities(of: cluster)],
+            ], environment)
+        try await expectEscaped(
+            each: ["ndjson", "json", "csv", "tsv"].map { ["export", "--format", $0] } + [
+                ["scan", "--prefix", "x", "--keys-only"], ["proof", "default", text],
+                ["put", text, "1", "--if-absent", "--json"],
+                ["import", files + "/rows.ndjson", "--dry-run"],
+                ["import", files + "/rows.csv", "--key", "b", "--dry-run"],
+                ["import", files + "/rows.csv", "--key", "absent", "--dry-run"],
+                ["tablet", "split", "default", "--at", "z" + text, "--json"],
+                ["tablet", "merge", "default", "--at", "z" + text],
+            ], environment)
+        let request = #"{"op":"scan","prefix":"x","timeoutMs":\#(Patience.seconds * 1_000)}"#
+        try save(request + "\n", as: files + "/requests")
+        try await expectEscaped(["pipe"], environment, input: files + "/requests")
+    }
+
+    /// Localities, homes, the cities of a policy, and the commands of a drill.
+    private func checkPlaces(_ cluster: TestCluster, _ files: String) async throws {
+        let (text, city) = (Self.hostile, Self.word)
+        try await cluster.succeed(
+            "keyspace", "create", "homes", "--replicas", "1", "--home", "\(text)=\(city)",
+            "--only-in", city)
+        let nodes = [["name": text, "city": city, "dc": city]]
+        try JSONEncoder().encode(["nodes": nodes]).write(to: URL(filePath: files + "/topology"))
+        try await expectEscaped(
+            withJSON: [
+                ["node", "list"], ["keyspace", "describe", "homes"], ["explain", "homes"],
+                ["topology", "check"], ["explain", "--topology", files + "/topology"],
+            ], cluster.environment)
+        try await expectEscaped(
+            each: [
+                ["status", "--json"], ["keyspace", "list", "--json"],
+                ["site", "drain", city, "--dry-run"], ["site", "undrain", city],
+                ["site", "remove", city, "--dry-run"],
+                ["keyspace", "alter", "homes", "--then", text],
+                [
+                    "drill", "run", "custom", "--lose", "city=" + city, "--fault", text, "--heal",
+                    text, "--dry-run",
+                ],
+            ], cluster.environment)
+    }
+
+    /// Rules, purposes, reasons, and the files of certificates and reports.
+    private func checkAccess(_ cluster: TestCluster, _ files: String) async throws {
+        let (text, environment) = (Self.hostile, cluster.environment)
+        try await cluster.succeed(
+            "access", "role", "create", "clerk", "--allow", "default: read", "--allow",
+            "homes:\(Self.word) read", "--purpose", text)
+        try await cluster.succeed("access", "grant", "carol", "clerk")
+        _ = try await cluster.client("bob", roles: "auditor")
+        try await cluster.succeed("approval", "on", "admin", "bob")
+        try await cluster.succeed("approval", "break-glass", "--reason", "gone\u{9B}\u{202E}FORGED")
+        #expect(try await cluster.comesToShow("gone", "audit", "list"))
+        try save("{}", as: files + "/drill.json")
+        try await expectEscaped(
+            withJSON: [
+                ["access", "list"], ["access", "show", "carol"], ["audit", "list"],
+                ["access", "test", "carol", "read", "default", "a"],
+                ["drill", "check", files + "/drill.json"],
+            ], environment)
+        try await expectEscaped(
+            each: [
+                ["cert", "ca", "--ca", files + "/ca"],
+                ["cert", "node", "--ca", files + "/ca", "--cluster", "n1=127.0.0.1:1"],
+                ["cert", "client", "carol", "--out", files + "/carol"],
+                ["node", "invite", "n2", "--out", files + "/n2"],
+                ["debug", "bundle", "--out", files + "/bundle.tar"],
+            ], environment)
+    }
+
+    /// The locations of backups, which the cluster stores, and the files of keys.
+    private func checkBackups(_ cluster: TestCluster, _ files: String) async throws {
+        let (backup, key, proof) = (files + "/backup", files + "/key", files + "/destroyed")
+        let environment = cluster.environment
+        try await expectEscaped(
+            each: [
+                ["key", "recovery", "create", "--out", key],
+                ["key", "export", "--out", files + "/keys", "--dry-run"],
+                ["key", "export", "--out", files + "/keys"],
+            ], environment)
+        try await cluster.succeed("backup", "run", "--to", backup, "--once")
+        try await expectEscaped(
+            each: [
+                ["report", "--output", files + "/report.html"], ["report", "--json"],
+                ["keyspace", "destroy", "homes", "--yes", "--out", proof],
+                ["purge", "certify", "homes", "--out", proof + "2", "--json"],
+                ["backup", "list", "--from", backup + "/absent"],
+                ["restore", "--from", backup + "/absent", "--dry-run"],
+            ], environment)
+        try await expectEscaped(
+            withJSON: [
+                ["key", "recovery", "show"], ["backup", "audit", "--from", backup, "--keys", key],
+                ["purge", "verify", proof, "--data", backup],
+            ], environment)
+    }
+
+    /// Refusals, which can repeat the text, and the lists that could keep a refused text.
+    private func checkRefusals(_ cluster: TestCluster) async throws {
+        let text = Self.hostile
+        let commands = [
+            ["add", text, "1"], ["delete", text, "--if-value", "1"],
+            ["lock", text, "--wait", "0", "--", "true"], ["get", "a", "--" + text],
+            ["get", "a", "--keyspace", text],
+            ["keyspace", "create", text], ["keyspace", "describe", text],
+            ["keyspace", "hold", "default", text], ["node", "drain", text],
+            ["site", "drain", text], ["backup", "end", text], ["cert", "client", text],
+            ["cert", "client", "dave", "--host", text], ["cert", "revoke", text],
+            ["access", "role", "create", text, "--allow", "default: read"],
+            ["access", "grant", text, "clerk"], ["access", "token", "create", text],
+            ["access", "test", text, "read", text], ["approval", "on", "admin", text],
+            ["approval", "give", "backup", text], ["approval", "withdraw", "backup", text],
+        ]
+        for arguments in commands {
+            let shown = try await screen(arguments, cluster.environment)
+            #expect(Self.isHarmless(shown) && !shown.isEmpty, "\(shown.debugDescription)")
+        }
+        for arguments in [
+            ["events"], ["slow"], ["status"], ["approval", "list"], ["audit", "list"],
+        ] {
+            let shown = try await screen(arguments, cluster.environment)
+            #expect(Self.isHarmless(shown) && !shown.isEmpty, "\(shown.debugDescription)")
+        }
+    }
+
+    /// The refusal of the folders and files of a recovery.
+    private func checkRecovery(_ cluster: TestCluster, _ files: String)
+        async throws
+    {
+        try await expectEscaped(
+            each: [
+                ["recover", "inspect", "--data", files],
+                ["recover", "plan", files + "/proof", "--lost", "n2"],
+                ["recover", "apply", files + "/proof", "--data", files],
+                ["recover", "approve", files + "/proof", "--certs", cluster.certificates],
+            ], cluster.environment)
+    }
+
+    private func save(_ text: String, as path: String) throws {
+        try text.write(toFile: path, atomically: false, encoding: .utf8)
+    }
+
+    private func authorities(of cluster: TestCluster) -> String { cluster.certificates + "/ca.pem" }
 
     @Test func `a new node refuses a name that is not one visible word`() async throws {
         for name in ["a b", "a\nb", "a\u{1B}b"] {

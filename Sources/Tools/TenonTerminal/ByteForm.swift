@@ -30,7 +30,6 @@ package struct ByteForm: ParsableArguments {
     /// The printed form of bytes in output that has no escapes of its own. On a terminal, it has
     /// no tabs and line feeds.
     package func field(of bytes: Bytes, _ what: String) throws(InputError) -> String {
-        let text = try text(of: bytes, what)
-        return Console.showsResults ? TerminalText.field(text) : text
+        Console.field(try text(of: bytes, what))
     }
 }

@@ -13,6 +13,11 @@ package enum Console {
     /// Whether standard output is a terminal. Only then are results escaped: scripts need the bytes.
     package static let showsResults = isatty(STDOUT_FILENO) == 1
 
+    /// Returns a user's text, such as a path, for a result. On a terminal, it stays in its line.
+    package static func field(_ text: String) -> String {
+        showsResults ? TerminalText.field(text) : text
+    }
+
     /// Writes an error message. The message names the failure and the remedy.
     package static func error(_ message: String) { note("error: \(message)") }
 

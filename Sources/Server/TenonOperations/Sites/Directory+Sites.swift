@@ -45,7 +45,8 @@ extension Directory {
 extension Directory.Keyspace {
     /// The policy and the allowed cities, as options of the command line.
     package var policyText: String {
-        policy.text + (onlyIn.isEmpty ? "" : " --only-in \(onlyIn.joined(separator: ","))")
+        let cities = TerminalText.field(onlyIn.joined(separator: ","))
+        return policy.text + (onlyIn.isEmpty ? "" : " --only-in \(cities)")
     }
 
     /// The policy and the allowed cities, for scripts.

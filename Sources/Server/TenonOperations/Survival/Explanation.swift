@@ -247,11 +247,11 @@ extension Explanation {
     package var text: String {
         let head = "\(keyspace.name): \(keyspace.policyText) --replicas \(keyspace.replicas)"
         return
-            ([head] + parts.map(text) + notes.map { "note: \($0)" }
-            + risks.map { "AT RISK: \($0)" }).joined(separator: "\n")
+            ([head] + parts.flatMap(lines) + notes.map { "note: \($0)" }
+            + risks.map { "AT RISK: \($0)" }).map(TerminalText.field).joined(separator: "\n")
     }
 
-    private func text(_ part: Part) -> String {
+    private func lines(of part: Part) -> [String] {
         let voters = part.voters.map { voter in
             let place = voter.locality.description
             let notes =
@@ -279,7 +279,7 @@ extension Explanation {
             lines.append(label + text(loss, part))
         }
         for loss in part.beyond { lines.append("  not       " + text(loss, part)) }
-        return lines.joined(separator: "\n")
+        return lines
     }
 
     /// The task of a witness (Rule C7).

@@ -11,7 +11,7 @@ extension PlacementPolicy {
         if reads != .quorum { parts.append("--reads \(reads.name)") }
         if acknowledgement != .majority { parts.append("--ack \(acknowledgement.name)") }
         if let localReadsWithin { parts.append("--local-reads-within \(localReadsWithin.text)") }
-        return parts.joined(separator: " ")
+        return TerminalText.field(parts.joined(separator: " "))
     }
 
     package var json: [JSON.Member] {
@@ -34,5 +34,5 @@ extension PlacementPolicy {
 extension PlacementPolicy.Home {
     fileprivate var prefixText: String { String(decoding: prefix.array, as: UTF8.self) }
 
-    package var text: String { "\(TerminalText.field(prefix))=\(TerminalText.field(city))" }
+    package var text: String { "\(TerminalText.field(prefix))=\(city)" }
 }

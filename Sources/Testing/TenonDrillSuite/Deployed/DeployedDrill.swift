@@ -68,7 +68,8 @@ package struct DeployedDrill: Sendable {
 
         /// The plan for a person.
         package var text: String {
-            (steps + variables.map { "\($0)=\($1)" }.sorted() + warnings).joined(separator: "\n")
+            (steps + variables.map { "\($0)=\($1)" }.sorted() + warnings).map(TerminalText.field)
+                .joined(separator: "\n")
         }
     }
 

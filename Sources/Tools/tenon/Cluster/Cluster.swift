@@ -136,7 +136,7 @@ struct ClusterStart: AsyncParsableCommand {
             export TENON_ENDPOINTS=\(endpoints)
             """)
         if let certificates = cluster.certificates {
-            print("export TENON_CERTS=\(certificates.quotedForShell)")
+            print("export TENON_CERTS=\(Console.field(certificates.quotedForShell))")
         }
     }
 }

@@ -114,12 +114,14 @@ struct DrillCheck: AsyncParsableCommand {
         guard let result else {
             return print(
                 """
-                \(file): NOT IN THE AUDIT LOG
+                \(Console.field(file)): NOT IN THE AUDIT LOG
                 The report was changed, belongs to another cluster, or was never recorded.
                 If the log was trimmed, name an older export with --audit.
                 """)
         }
-        for file in files { print("\(file.path): \(isKnown(file) ? "unchanged" : "CHANGED")") }
+        for file in files {
+            print("\(Console.field(file.path)): \(isKnown(file) ? "unchanged" : "CHANGED")")
+        }
         print(
             "signed record \(result.record): \(result.outcome), by \(result.event.principal) "
                 + "at \(result.event.time.secondsText)")

@@ -59,7 +59,8 @@ struct Certifier {
         let content = try certificate.file(signedBy: officer).text
         try file.write(Bytes(content + "\n"))
         let kind = officer == nil ? "unsigned (--insecure)" : "signed"
-        print(asJSON ? content : "\(certificate.text)\nthe \(kind) certificate is in \(file.path)")
+        let place = "the \(kind) certificate is in \(Console.field(file.path))"
+        print(asJSON ? content : "\(certificate.text)\n\(place)")
         guard certificate.isComplete else { throw Exit.negative }
     }
 

@@ -195,12 +195,13 @@ struct KeyCommand: AsyncParsableCommand {
                 let file = try PrivateFile(new: out)
                 let directory = try await client.encryptedDirectory()
                 guard !dryRun else {
-                    print("would write the keys of all backups to \(out)")
+                    print("would write the keys of all backups to \(Console.field(out))")
                     return try await connection.rehearse(GuardedAction(.exportKey), client)
                 }
                 try await client.direct(.key(.export))
                 let count = try await save(to: file, directory, client)
-                print("\(count) keys are in \(out): keep it secret, and apart from the backups")
+                let path = Console.field(out)
+                print("\(count) keys are in \(path): keep it secret, and apart from the backups")
                 guard directory.epoch > .first else { return }
                 Console.note(
                     "note: keep the exports from before the recovery, because the cluster may have "

@@ -42,7 +42,7 @@ struct KeyChangeOptions: ParsableArguments {
     /// Prints the result of `--dry-run`.
     func showIntention(_ intention: String) {
         let answer: JSON = ["dryRun": true, "would": .string(intention)]
-        print(json ? answer.text : "would \(intention)")
+        print(json ? answer.text : "would \(Console.field(intention))")
     }
 
     /// Gives an order, and shows its progress until the answering nodes have finished.

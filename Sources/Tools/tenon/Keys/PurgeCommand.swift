@@ -102,12 +102,10 @@ struct PurgeCommand: AsyncParsableCommand {
                     (closed.isEmpty ? "" : "the other files of ") + data.joined(separator: ", ")
                 let gaps = closed.map { "NOT SEARCHED: \($0) has parts that no key at hand opens" }
                 let lines =
-                    [checked.text, "the signatures of \(officer) and of the nodes are valid"]
+                    ["the signatures of \(officer) and of the nodes are valid"]
                     + gaps + (isClean ? ["\(subject) is found in \(places)"] : [])
-                print(
-                    json
-                        ? answer.text
-                        : (lines + findings.map(TerminalText.field)).joined(separator: "\n"))
+                let report = [checked.text] + (lines + findings).map(Console.field)
+                print(json ? answer.text : report.joined(separator: "\n"))
                 guard checked.isComplete, findings.isEmpty else { throw Exit.negative }
             }
         }

@@ -171,7 +171,7 @@ struct RecoveryKeyOptions: ParsableArguments {
         ]
         let text =
             "recovery key \(name) opens each backup from its next round on\n"
-            + "keep \(file) offline, and apart from the backups"
+            + "keep \(Console.field(file)) offline, and apart from the backups"
         print(change.json ? fields.text : text)
         if replace {
             Console.note(

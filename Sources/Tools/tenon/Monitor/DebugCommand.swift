@@ -64,7 +64,7 @@ extension DebugCommand {
                     }
                 }
                 try PrivateFile(path: out).write(Bytes(archive.bytes))
-                print("\(out): \(complete) of \(answers.count) nodes")
+                print("\(Console.field(out)): \(complete) of \(answers.count) nodes")
             }
         }
 

@@ -60,7 +60,7 @@ struct RecoverApply: AsyncParsableCommand {
                 let outcome = try apply(plan, to: folder, hasBegun: hasBegun)
                 if outcome != .alreadyApplied { hasBegun = true }
                 lines.append(outcome.json(folder))
-                if !json { print("\(folder): \(outcome.text)") }
+                if !json { print("\(Console.field(folder)): \(outcome.text)") }
             }
             if json { print(JSON.array(lines).text) }
         }

@@ -53,7 +53,7 @@ struct RecoverDismiss: AsyncParsableCommand {
             Console.error("\(folder): the node has met no higher epoch")
             throw Exit.negative
         }
-        print("\(folder): epoch \(epoch) is dismissed; start the node")
+        print("\(Console.field(folder)): epoch \(epoch) is dismissed; start the node")
     }
 
     private func acceptOldFolder() throws {
@@ -70,7 +70,9 @@ struct RecoverDismiss: AsyncParsableCommand {
             Console.error("\(folder): the folder belongs to no cluster")
             throw Exit.negative
         }
-        print("\(folder): the folder is accepted; start the nodes, and run `tenon verify`")
+        print(
+            "\(Console.field(folder)): the folder is accepted; start the nodes, and run `tenon verify`"
+        )
     }
 
     private func dismissFence(in folder: String) throws -> Epoch? {

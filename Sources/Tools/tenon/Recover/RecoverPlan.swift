@@ -38,7 +38,7 @@ struct RecoverPlan: AsyncParsableCommand {
                 print(
                     "",
                     "To apply the plan, run this command on every survivor while its node is stopped:",
-                    "  tenon recover apply \(out ?? "PLAN") --data DIR "
+                    "  tenon recover apply \(Console.field(out ?? "PLAN")) --data DIR "
                         + "--confirm '\(plan.confirmation)'", separator: "\n")
             }
         }

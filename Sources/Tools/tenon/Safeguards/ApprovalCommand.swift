@@ -158,7 +158,7 @@ extension ApprovalCommand {
                     throw InputError("\"\(action)\" had no approval: see `tenon approval list`")
                 }
             }
-            print("no longer approved: \(action)")
+            print(Console.field("no longer approved: \(action)"))
         }
     }
 

@@ -71,7 +71,8 @@ extension AccessCommand {
                 let answer: JSON = [
                     "allowed": .bool(verdict.isAllowed), "reason": .string(verdict.reason),
                 ]
-                print(json ? answer.text : "\(verdict.isAllowed ? "yes" : "no"): \(verdict.reason)")
+                let reason = Console.field(verdict.reason)
+                print(json ? answer.text : "\(verdict.isAllowed ? "yes" : "no"): \(reason)")
                 if !verdict.isAllowed { throw Exit.negative }
             }
         }
@@ -106,7 +107,7 @@ struct AccessVerdict {
             reason =
                 "role \(role) \(isAllowed ? "allows" : "allowed") '\(rule.text)'"
                 + (end == .never ? "" : " until \(end.secondsText)")
-                + (rule.purpose.isEmpty ? "" : " for \(TerminalText.field(rule.purpose))")
+                + (rule.purpose.isEmpty ? "" : " for \(rule.purpose)")
         } else if let (role, rule) = ever.first(where: { fits($1) && $1.keyspaceName == keyspace })
         {
             reason = "role \(role) allows '\(rule.text)' only for a dropped keyspace of this name"

@@ -36,9 +36,9 @@ extension CertCommand.CA {
             try await reportingErrors(isOrder: true) {
                 let new = authority.new
                 try new.create()
-                print("\(new.path): a new CA; keep ca.key off the nodes")
+                print("\(Console.field(new.path)): a new CA; keep ca.key off the nodes")
                 let admin = LocalFile.absolute(try new.folder(named: AccessRules.firstPrincipal))
-                print("export TENON_CERTS=\(admin.quotedForShell)")
+                print("export TENON_CERTS=\(Console.field(admin.quotedForShell))")
             }
         }
     }

@@ -209,7 +209,7 @@ extension NodeCommand {
                     let folder = CertificateFolder(out, of: .node)
                     try folder.joinFile.write(Bytes(token.endpoints.joined(separator: ",")))
                     try folder.save(token.credentials)
-                    print("\(node) joins with --node-certs \(out)")
+                    print("\(node) joins with --node-certs \(Console.field(out))")
                 }
             }
             try await options.connection.withClient { client in

@@ -158,6 +158,6 @@ extension CertCommand {
 extension Certificate {
     /// Returns the line that announces a new certificate.
     fileprivate func line(in path: String) -> String {
-        "\(path): \(holder?.description ?? subject) until \(expiresAt.secondsText)"
+        "\(Console.field(path)): \(holder?.description ?? subject) until \(expiresAt.secondsText)"
     }
 }
