@@ -37,13 +37,13 @@ struct RescueOrderTests {
         #expect(moved(nodes, (1...3).map { tablet($0, voters: 3) }).isEmpty == isExpected)
     }
 
-    @Test(arguments: [(209, 0), (210, 2)])
+    @Test(arguments: [(209, 0), (210, 1), (310, 2)])
     func `the copies of a dead node do not fill a small disk`(spare: Int, moves: Int) {
         var nodes = (1...4).map { Placement.Node(id: NodeID($0), isAlive: $0 > 1) }
         (nodes[0].health.losesVoters, nodes[3].health.hasLowSpace) = (true, true)
         nodes[3].health.disk = DiskReport(
             spareBytes: spare, reserveBytes: 10, largestReplicaBytes: 100, isFull: false)
-        #expect(moved(nodes, (1...5).map { tablet($0, voters: 3) }).count == moves)
+        #expect(moved(nodes, (2...6).map { tablet($0, voters: 3) }).count == moves)
     }
 
     @Test func `other moves leave two places to repairs`() {

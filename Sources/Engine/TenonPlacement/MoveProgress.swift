@@ -108,11 +108,13 @@ package struct MoveProgress: Sendable {
     mutating func excuse(_ tablet: TabletID, now: Instant) { moves[tablet]?.progressAt = now }
 
     /// Returns the remedy that is due, and restarts the patience; nil if the move may take longer.
-    mutating func remedy(for tablet: TabletID, now: Instant) -> Remedy? {
+    ///
+    /// - Parameter isUnheard: whether the tablet's leader has not even begun the move.
+    mutating func remedy(for tablet: TabletID, isUnheard: Bool, now: Instant) -> Remedy? {
         guard isReported, var move = moves[tablet], !isPlanted(.stuckMoveStays) else { return nil }
         let isUnreached = move.unreachedAt.map { now < $0 + Self.reportLife } ?? false
         let end =
-            isUnreached
+            isUnreached || isUnheard
             ? move.progressAt + Self.shortPatience
             : max(move.progressAt, lastProgress) + Self.longPatience
         guard now >= end else { return nil }

@@ -14,6 +14,7 @@ extension Planner {
                 progress.excuse(tablet.id, now: now)
             } else if progress.isHeldTooLong(tablet.id, now: now), needsChange(tablet) {
                 note(.noProgress, of: tablet, on: nil)
+                if node(tablet.leader) == nil { bringDirectory(to: tablet) }
             }
             guard !tablet.isSettled else { continue }
             isHandled[place] = true
@@ -44,10 +45,11 @@ extension Planner {
         }
     }
 
-    /// Whether a removal or the policy of a keyspace waits for other voters.
+    /// Whether a removal, a repair or the policy of a keyspace waits for other voters.
     private mutating func needsChange(_ tablet: Placement.Tablet) -> Bool {
         guard leavingNode(of: tablet) == nil else { return true }
         guard !tablet.followsClusterSize else { return false }
+        if places(tablet.voters).contains(where: { nodes[$0].health.losesVoters }) { return true }
         guard votersWanted(tablet) == tablet.voters.count else { return true }
         let view = view(of: tablet)
         return leastCost(tablet.voters.count, under: tablet.policy, view)
@@ -94,23 +96,48 @@ extension Planner {
     private mutating func giveUpIfStalled(_ place: Int, now: Instant) -> Bool {
         let tablet = tablets[place]
         let newcomers = tablet.newcomers.map(\.node)
-        let remedy = progress.remedy(for: tablet.id, now: now)
+        let isUnheard =
+            !tablet.isJoint && tablet.newcomers.contains { !tablet.learners.contains($0) }
+        let remedy = progress.remedy(for: tablet.id, isUnheard: isUnheard, now: now)
         if progress.isHindered(tablet.id, newcomers) {
             note(.noProgress, of: tablet, on: newcomers.first)
         }
         guard let remedy else { return false }
         reached(.moveStalled)
-        let successor = places(tablet.voters.filter(tablet.target.contains)).first {
-            nodes[$0].mayLead && nodes[$0].takesWrites && !nodes[$0].health.isSick
-                && nodes[$0].id != tablet.leader
-        }
-        if remedy == .otherLeader, let successor {
+        if remedy == .otherLeader, isUnheard, bringDirectory(to: tablet) { return false }
+        if remedy == .otherLeader,
+            let successor = successors(in: tablet).first(where: { place in
+                tablet.target.contains { $0.node == nodes[place].id }
+            })
+        {
             transfer(place, to: successor)
             return false
         }
         guard !newcomers.isEmpty, !tablet.isJoint else { return false }
         progress.giveUp(tablet.id, on: newcomers, now: now)
         retarget(place, tablet.voters, tablet.nextReplica)
+        return true
+    }
+
+    /// Returns the voters that could lead a tablet instead of its leader.
+    private func successors(in tablet: Placement.Tablet) -> [Int] {
+        places(tablet.voters).filter {
+            nodes[$0].mayLead && nodes[$0].takesWrites && nodes[$0].health.isFitToLead
+                && nodes[$0].id != tablet.leader
+        }
+    }
+
+    /// Hands the directory to a voter of `tablet`, because no relay carries orders and reports. A
+    /// directory that such a voter leads already stays, so the leadership does not circle.
+    ///
+    /// - Returns: whether a voter can take the directory.
+    @discardableResult
+    private mutating func bringDirectory(to tablet: Placement.Tablet) -> Bool {
+        guard let directory = tablets.first, directory.id == .directory,
+            !tablet.voters.contains(where: { $0.node == directory.leader }),
+            let next = successors(in: tablet).first(where: successors(in: directory).contains)
+        else { return false }
+        transfer(0, to: next)
         return true
     }
 }
