@@ -183,11 +183,15 @@ package struct PlacementJudge: Sendable {
         let (before, after) = (old.keeping(works).margin, new.keeping(works).margin)
         guard new.count < old.count else { return after >= before }
         guard after >= min(before, new.margin) else { return false }
-        let writing = new.keeping { assumesHealth || nodes[$0].takesWrites }
-        let isAsked =
-            view.hasDrains || old.count > tablet.replicas
-            || old.keeping { nodes[$0].keepsReplicas }.places.count < old.count
-        return writing.places.count == new.count || isAsked && writing.margin >= 0
+        func writing(_ voters: VoterSet) -> VoterSet {
+            voters.keeping { assumesHealth || nodes[$0].takesWrites }
+        }
+        if writing(new).places.count == new.count { return true }
+        guard writing(new).margin >= 0 else { return false }
+        if view.hasDrains || old.count > tablet.replicas { return true }
+        // A removal must not cost a working copy.
+        return old.keeping { nodes[$0].keepsReplicas }.places.count < old.count
+            && writing(new).places.count >= writing(old).places.count
     }
 
     private func weakening(
