@@ -245,7 +245,8 @@ let tests: [Target] = [
         name: "TenonKVTests",
         dependencies: ["TenonKV", "TenonStore", "TenonCore", "TenonSimulator"]),
     .testTarget(
-        name: "TenonDirectoryTests", dependencies: ["TenonDirectory", "TenonWire", "TenonCore"]),
+        name: "TenonDirectoryTests",
+        dependencies: ["TenonDirectory", "TenonPlacement", "TenonWire", "TenonCore"]),
     .testTarget(
         name: "TenonNodeTests",
         dependencies: [

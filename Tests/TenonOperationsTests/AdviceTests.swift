@@ -181,8 +181,15 @@ struct AdviceTests {
     }
 
     @Test func `the first members of a keyspace are silent`() throws {
-        for node in [4, 5] { cluster.crash(node) }
+        // The directory refuses the keyspace as soon as it misses the nodes.
+        let leader = try #require(cluster.leader(of: .directory))
+        for node in [4, 5] where node == leader {
+            try stage.give(.drain(node: "n\(node)"))
+            cluster.run(for: .seconds(2))
+        }
+        for node in [4, 5] { cluster.pause(node) }
         try stage.give(.createKeyspace(name: "new", KeyspaceSettings(replicas: 1).only(in: "b")))
+        for node in [4, 5] { cluster.crash(node) }
         try cure(.notStarted, of: "new")
     }
 

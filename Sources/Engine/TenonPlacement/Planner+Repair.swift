@@ -149,7 +149,12 @@ extension Planner {
             voters = rests.map { (rank($0), $0) }.min { $0.0 < $1.0 }?.1 ?? []
         }
         let subsets = voters.count == count ? [voters] : Planner.subsets(count, of: voters)
-        let allowed = subsets.filter { judge.objection(to: $0, of: tablet, view, care) == nil }
+        // Only a removal takes worse voters instead of waiting for the best ones.
+        let least = leavingNode(of: tablet) == nil ? subsets.map(view.cost).min() : nil
+        let allowed = subsets.filter { kept in
+            least.map { view.cost(of: kept).duties == $0.duties } ?? true
+                && judge.objection(to: kept, of: tablet, view, care) == nil
+        }
         guard let kept = allowed.map({ (rank($0), $0) }).min(by: { $0.0 < $1.0 })?.1 else {
             throw .noNode
         }
