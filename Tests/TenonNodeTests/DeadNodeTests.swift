@@ -196,6 +196,26 @@ struct DeadNodeTests {
         }
     }
 
+    @Test func `a voter that missed the creation helps to replace the lost leader`() throws {
+        let stage = try Stage("a1 b1 c1")
+        let cluster = stage.cluster
+        try stage.order(.drain(node: "n3"))
+        cluster.run(for: .seconds(2))
+        cluster.crash(3)
+        try stage.order(.createKeyspace(name: "new", .init()))
+        func tablet() -> TabletDescriptor? {
+            let id = cluster.directory?.keyspace(named: "new")?.id
+            return cluster.directory?.tablets.first { $0.keyspace == id }
+        }
+        try stage.wait("the keyspace has all voters") { tablet()?.voters.count == 3 }
+        let id = try #require(tablet()).id
+        cluster.run(for: .seconds(2))
+        let lost = try #require(cluster.leader(of: id))
+        cluster.crash(lost)
+        cluster.start(3)
+        try stage.wait("the others elect a leader") { cluster.leader(of: id) ?? lost != lost }
+    }
+
     @Test func `a node in a crash loop leads again only after a minute`() throws {
         let stage = try Stage("a1 b1 c1")
         try stage.order(
@@ -273,6 +293,13 @@ struct DeadNodeTests {
                 (
                     .stuckMoveStays, "the move ends",
                     tests.`a keyspace whose first members freeze serves on other nodes`
+                ),
+                (
+                    .judgeIgnoresSpace, "the copies fit",
+                    {
+                        try RescueOrderTests().`the copies of a dead node do not fill a small disk`(
+                            spare: 209, moves: 0)
+                    }
                 ),
                 (.repairLowersSurvival, "the voter stays", tests.`no datacenter gets a majority`),
                 (

@@ -38,12 +38,14 @@ struct RescueOrderTests {
     }
 
     @Test(arguments: [(209, 0), (210, 1), (310, 2)])
-    func `the copies of a dead node do not fill a small disk`(spare: Int, moves: Int) {
+    func `the copies of a dead node do not fill a small disk`(spare: Int, moves: Int) throws {
         var nodes = (1...4).map { Placement.Node(id: NodeID($0), isAlive: $0 > 1) }
         (nodes[0].health.losesVoters, nodes[3].health.hasLowSpace) = (true, true)
         nodes[3].health.disk = DiskReport(
             spareBytes: spare, reserveBytes: 10, largestReplicaBytes: 100, isFull: false)
-        #expect(moved(nodes, (2...6).map { tablet($0, voters: 3) }).count == moves)
+        guard moved(nodes, (2...6).map { tablet($0, voters: 3) }).count == moves else {
+            throw BrokenPromise(promise: "the copies fit")
+        }
     }
 
     @Test func `other moves leave two places to repairs`() {

@@ -42,7 +42,7 @@
             case .deadNodeKeepsVoters, .repairLowersSurvival, .repairIgnoresDanger: true
             case .repairCopiesLostCity, .repairIgnoresMaintenance, .placementIgnoresSpace: true
             case .crashLoopLeads, .removalTrustsRecords: true
-            case .stuckMoveStays: true
+            case .stuckMoveStays, .judgeIgnoresSpace: true
             case .sickNodePassesForHealthy, .overloadCondemnsNodes, .hotLeadershipCircles: true
             case .frozenNodeUnawaited: true
             case .loadSplitsUnasked, .loadSplitsStay, .closedKeyspaceServes, .dropLeavesMajority:

@@ -81,8 +81,28 @@ extension DirectoryController {
     }
 
     private var creations: [Step] {
-        state.directory.tablets.filter { $0.voters.isEmpty && !isDropped($0) }
-            .map { .createReplicas(of: $0) }
+        state.directory.tablets.filter {
+            ($0.voters.isEmpty || mayLackReplicas($0)) && !isDropped($0)
+        }
+        .map { tablet in
+            guard !tablet.voters.isEmpty else { return .createReplicas(of: tablet) }
+            var first = tablet
+            (first.target, first.targetAcknowledgement) = (tablet.voters, tablet.acknowledgement)
+            return .createReplicas(of: first)
+        }
+    }
+
+    /// Whether a tablet of a created keyspace still has its first members, and no leader.
+    ///
+    /// A member that was away at the creation gets its replica from the leader. Without a leader,
+    /// its vote may be needed, so the directory repeats the first order. A node that has or had the
+    /// replica ignores the order (Rule I3).
+    private func mayLackReplicas(_ tablet: TabletDescriptor) -> Bool {
+        guard tablet.generation == .first, tablet.configuration == .first,
+            tablet.keyspace != .default, !tablet.keyspace.isSystem
+        else { return false }
+        return reportedLeader(of: tablet.id).map { !isAlive($0) || findings[$0]?.isHeard == false }
+            ?? true
     }
 
     private var removals: [Step] {
