@@ -155,7 +155,8 @@ struct DeadNodeTests {
         #expect(refusal?.contains("full or down: n\(node)") == true)
     }
 
-    @Test func `a repair goes on although the leader does not reach its target`() throws {
+    @Test(arguments: [false, true])
+    func `a repair goes on although the leader does not reach its target`(isBreaking: Bool) throws {
         let stage = try Stage("a1 a1 a1 a1 a1")
         let (cluster, voters) = (stage.cluster, stage.voters())
         let leader = try #require(cluster.leader())
@@ -165,8 +166,8 @@ struct DeadNodeTests {
             _ = cluster.put(Bytes("k\(number)"), Bytes(.init(repeating: 7, count: 9_000)))
         }
         for spare in 1...5 where !voters.contains(spare) {
-            cluster.cut(from: leader, to: spare)
-            cluster.cut(from: spare, to: leader)
+            cluster.cut(from: leader, to: spare, isBreaking: isBreaking)
+            cluster.cut(from: spare, to: leader, isBreaking: isBreaking)
         }
         cluster.crash(dead)
         try stage.wait("the move ends", seconds: 40) {
@@ -288,7 +289,10 @@ struct DeadNodeTests {
                 ),
                 (
                     .stuckMoveStays, "the move ends",
-                    tests.`a repair goes on although the leader does not reach its target`
+                    {
+                        try tests.`a repair goes on although the leader does not reach its target`(
+                            isBreaking: false)
+                    }
                 ),
                 (
                     .stuckMoveStays, "the move ends",

@@ -11,7 +11,7 @@ extension DirectoryController {
         var placement = self.placement
         placement.isAfterRecovery = isAfterRecovery
         moves.progress.isReported = state.directory.logic.inForce >= .judging
-        let steps = placement.steps(&moves, now: now)
+        let steps = placement.steps(&moves, now: now) + escapeFromCut(placement)
         var change = DirectoryChange(state)
         for step in steps where !change.isFull {
             switch step {
@@ -38,6 +38,25 @@ extension DirectoryController {
         if let record = repairs.record(after: steps, of: placement) { change.put(record) }
         if let list = obstacleList(now: now) { change.put(list) }
         return (steps, change)
+    }
+
+    /// Returns the hand-over of the directory to a voter of a tablet that only seems to lack its
+    /// quorum, because this node reaches another voter only through a relay (Rule R7).
+    private func escapeFromCut(_ placement: Placement) -> [Placement.Step] {
+        guard let own = reportedLeader(of: .directory), let directory = state.tablet(.directory)
+        else { return [] }
+        for obstacle in state.directory.obstacles where obstacle.cause == .noQuorum {
+            let voters = state.tablet(obstacle.tablet)?.voters.map(\.node) ?? []
+            guard !voters.contains(own),
+                voters.contains(where: { !isAlive($0) && findings[$0]?.isHeard == true }),
+                let next = placement.nodes.first(where: { node in
+                    node.isAlive && node.mayLead && !node.health.isSick && voters.contains(node.id)
+                        && directory.voters.contains { $0.node == node.id }
+                })
+            else { continue }
+            return [.transfer(.directory, to: next.id)]
+        }
+        return []
     }
 
     /// The facts by which the directory judges an order.
