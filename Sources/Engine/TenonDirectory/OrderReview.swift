@@ -82,7 +82,9 @@ struct OrderReview {
     ) throws(Refusal) {
         var after = directory
         after.nodes = after.nodes.map { old in leaving.first { $0.id == old.id } ?? old }
-        let nodes = facts.nodes(of: after) { isAlive($0.id) || $0.state != .leaving }
+        var nodes = facts.nodes(of: after) { isAlive($0.id) || $0.state != .leaving }
+        // A node is often slow only for seconds, and the planner waits for it.
+        for place in nodes.indices { nodes[place].health.isSick = false }
         let working = nodes.filter { node in
             node.isAlive && !node.health.isFull && leaving.contains { $0.id == node.id }
         }
@@ -96,13 +98,13 @@ struct OrderReview {
         {
             let broken = nodes.filter {
                 $0.keepsReplicas
-                    && (!$0.isAlive || $0.isDrained || $0.health.isFull || $0.health.isSick)
+                    && (!$0.isAlive || $0.isDrained || $0.health.isFull)
             }.compactMap { directory.node($0.id) }
             let cause =
                 obstacle.cause == .noSpace && !nodes.contains(where: \.health.isFull)
                     || broken.isEmpty
                 ? "the other disks lack the space: delete data, enlarge them, or add a node first"
-                : "these are drained, sick, full or down: \(names(broken)); repair them, or add a "
+                : "these are drained, stalled, full or down: \(names(broken)); repair them, or add a "
                     + "node first"
             throw Refusal(
                 .invalid,
@@ -177,6 +179,10 @@ struct OrderReview {
         switch objection {
         case .outside(let node):
             cause = "\(name(node)) is outside the cities of \(keyspace?.name ?? "") (--only-in)"
+        case .unfit(let node) where directory.repair.troubles(of: node) == .slow:
+            return Refusal(
+                .unavailable, "\(name(node)) is much slower than its peers: see `tenon status`",
+                retryAfterMilliseconds: 500)
         case .unfit(let node): cause = "\(name(node)) is absent, sick or leaving"
         case .noSpace(let node):
             let isFull = directory.repair.troubles(of: node).contains(.full)

@@ -135,8 +135,8 @@ final class PlacementChecker {
         let change = change(of: tablet, to: tablet.target, decidedOn: leader)
         checker.tell?("   tablet \(tablet.id) goes from the nodes \(change.old) to \(change.new)")
         if let failure = change.failure { checker.fail(failure.check, failure.message) }
-        // The directory may use the reserve of a disk (Rule L6).
-        guard !change.isForcedMove, tablet.id != .directory else { return }
+        // The directory may use the reserve of a disk (Rule L6). A new tablet has nothing to copy.
+        guard !change.isForcedMove, tablet.id != .directory, !change.old.isEmpty else { return }
         for node in change.newcomers
         where change.soundNodes.contains(node) && awaitsCopy(node, of: tablet) {
             guard let free = machines.freeBytesMax(on: node) else { continue }
