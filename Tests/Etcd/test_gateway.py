@@ -139,7 +139,8 @@ class Serving(ClusterTest):
         self.assertEqual(run(*anybody, "--user", f"app:{token}", "get", "--prefix", "/app/").stdout, "/app/a\n1\n")
         self.assertIn("etcdserver", run(
             "curl", "-s", "--cacert", certs / "app/ca.pem", f"https://{second.address}/version").stdout)
-        eventually("both are members", lambda: run(*app, "member", "list").stdout.count("https://") == 2)
+        eventually("both are members", lambda: sum(
+            line.split(", ")[4].startswith("https://") for line in run(*app, "member", "list").stdout.splitlines()) == 2)
         eventually("the login is recorded", lambda: "gateway login" in self.tenon("audit", "list", "--principal", "app"))
 
         watcher = Process(self, *app, "watch", "--rev", "1", "/app/a")
