@@ -60,7 +60,12 @@ long_drills() {
 }
 
 long_verdicts() { step "tell slow nodes from a paused machine" Tests/Verdicts/run; }
-long_responsiveness() { step "check the bounds for speed" Benchmarks/responsiveness; }
+
+long_responsiveness() {
+    step "check the bounds for speed" Benchmarks/responsiveness
+    step "time new watches beside etcd" Tests/Etcd/run new_watches
+}
+
 long_aging() { step "check that costs follow the live data" Benchmarks/aging; }
 
 long_soak() {
