@@ -169,6 +169,13 @@ let tools: [Target] = [
             .nioPosix, .nioHTTP1,
         ]),
     .target(
+        name: "TenonFolders",
+        dependencies: [
+            "TenonCompression", "TenonCore", "TenonKeys", "TenonLocalCluster", "TenonLog",
+            "TenonNode", "TenonRecovery", "TenonSecurity", "TenonServer", "TenonStore", "TenonText",
+            "TenonWire",
+        ]),
+    .target(
         name: "TenonTerminal",
         dependencies: [
             "TenonAudit", "TenonBackup", "TenonClient", "TenonCore", "TenonLocalCluster",
@@ -189,7 +196,7 @@ let tools: [Target] = [
             "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonDrills",
             "TenonLocalCluster", "TenonServer", "TenonClient", "TenonText", "TenonBackup",
             "TenonPlacement", "TenonNode", "TenonRecovery", "TenonWire", "TenonCore",
-            "TenonReports", .argumentParser, .logging, .unixSignals,
+            "TenonReports", "TenonFolders", .argumentParser, .logging, .unixSignals,
         ]),
 ]
 
@@ -218,8 +225,8 @@ let testing: [Target] = [
     .target(
         name: "TenonDrillSuite",
         dependencies: [
-            "TenonKeys", "TenonDrills", "TenonServer", "TenonNode", "TenonStore", "TenonLog",
-            "TenonCompression", "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
+            "TenonKeys", "TenonDrills", "TenonServer", "TenonFolders",
+            "TenonAuthority", "TenonSecurity", "TenonOperations", "TenonBackup",
             "TenonLocalCluster", "TenonHistory", "TenonChecker", "TenonClient", "TenonText",
             "TenonRecovery", "TenonWire", "TenonCore", "TenonReports", "TenonPlacement",
             "TenonDirectory", .nioCore,
@@ -333,7 +340,7 @@ let tests: [Target] = [
     .testTarget(
         name: "EndToEndTests",
         dependencies: [
-            "TenonDrillSuite", "TenonAuthority", "TenonSecurity", "TenonText", "TenonWire",
+            "TenonFolders", "TenonAuthority", "TenonSecurity", "TenonText", "TenonWire",
             "TenonDrills", "TenonLocalCluster", "TenonClient", "TenonDispatch", "TenonChecker",
             "TenonCore",
         ]),

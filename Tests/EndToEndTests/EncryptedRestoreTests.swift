@@ -1,5 +1,5 @@
 import Foundation
-import TenonDrillSuite
+import TenonFolders
 import TenonLocalCluster
 import Testing
 

@@ -62,7 +62,7 @@ import Testing
     func replacedTable(isGone: Bool, isInstalled: Bool) throws {
         try write(Data(count: 100), to: "1.table", in: store)
         let flip = try BitFlip(path: store + "/1.table", offset: 50)
-        let log = NodeLog(path: data + "/log")
+        let log = NodeLog(paths: [data + "/log"])
         let line = isInstalled ? "the snapshot is installed" : "receiving a snapshot"
         try write(Data("info tablet 2: \(line)\n".utf8), to: "log", in: data)
         if isGone { try FileManager.default.removeItem(atPath: flip.path) }

@@ -7,11 +7,10 @@ import Testing
     private func verdict(mayElect: Bool = false, _ change: (inout BurstReport) -> Void)
         -> DrillVerdict
     {
-        var report = BurstReport(seed: 1, seconds: 60)
+        var report = BurstReport(seconds: 60)
         (report.sustainableRate, report.reachedRate, report.goodputRate) = (100, 1_000, 90)
         change(&report)
-        report.judge(mayElect: mayElect)
-        return report.verdict
+        return report.result(mayElect: mayElect).verdict
     }
 
     @Test func `a burst passes only with the whole load and without a broken rule`() {

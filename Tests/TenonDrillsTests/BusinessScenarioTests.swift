@@ -97,11 +97,11 @@ private final class MemoryStore: BusinessStore {
     private func load(_ scenario: BusinessScenario, on store: MemoryStore) -> any BusinessLoad {
         let homes = ["sh/00-", "bj/00-"]
         return switch scenario {
-        case .transfer, .endOfDay: AccountTransfers(store, homes, scenario: scenario)
+        case .transfer, .endOfDay: AccountTransfers(scenario: scenario, store: store, homes: homes)
         case .clearing: Clearing(store, homes.map { Bytes($0) })
         case .journal: JournalAppends(store, homes)
-        case .queries: RecordQueries(store, homes)
-        case .burst: FlashSale(store, homes)
+        case .queries: RecordQueries(store: store, homes: homes)
+        case .burst: FlashSale(store: store, homes: homes)
         }
     }
 
@@ -118,7 +118,7 @@ private final class MemoryStore: BusinessStore {
         }
         spoiling(store)
         try await load.settle()
-        return BusinessVerdict(scenario, load.tally.current)
+        return load.tally.verdict(of: scenario)
     }
 
     @Test("On a store that keeps its promises each passes", arguments: BusinessScenario.allCases)
@@ -150,13 +150,15 @@ private final class MemoryStore: BusinessStore {
 
     @Test("One that did nothing has not passed")
     func idle() {
-        #expect(!BusinessVerdict(.journal, BusinessTally.Sums()).passed)
+        #expect(!BusinessTally().verdict(of: .journal).passed)
     }
 
     @Test("Problems are bounded")
     func bounded() {
         let tally = BusinessTally()
+        tally.noteDone()
         for number in 0..<1_000 { tally.check(false, "\(number)") }
-        #expect(tally.current.problems.count == 20 && tally.current.checked == 1_000)
+        let verdict = tally.verdict(of: .journal)
+        #expect(verdict.problems.count == 20 && verdict.checked == 1_000)
     }
 }

@@ -15,7 +15,7 @@ import Testing
             change(number, &second)
             return second
         }
-        return HotRangeReport(seed: 1, seconds, tally, pauses: pauses).verdict
+        return HotRangeReport.result(seconds, tally, pauses: pauses).verdict
     }
 
     @Test func `the load must be even from second 30 on, and no leader may return then`() {

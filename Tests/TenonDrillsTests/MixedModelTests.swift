@@ -166,8 +166,9 @@ struct MixedModelTests {
 
     @Test func `a round fails if a kind of load or fault never happened`() {
         var counts = Dictionary(uniqueKeysWithValues: MixedActivity.allCases.map { ($0, 1) })
-        func judged(_ error: String? = nil) -> EverythingReport {
-            .init(seed: 7, rounds: [.init(seed: 7, history, counts: counts, brokenBy: error)])
+        func judged(_ error: String? = nil) -> DrillSummary {
+            EverythingReport(rounds: [.init(seed: 7, history, counts: counts, brokenBy: error)])
+                .result.summary
         }
         #expect(judged().verdict == .passed)
         #expect(judged("n1 has ended").verdict == .failed)

@@ -83,8 +83,12 @@ import Testing
         let folder = FileManager.default.temporaryDirectory.appending(path: UUID().uuidString)
         try FileManager.default.createDirectory(at: folder, withIntermediateDirectories: true)
         defer { try? FileManager.default.removeItem(at: folder) }
-        let report = RestoreDrill.Report(seed: 7)
-        let filing = try DrillFiling(report, report.summary)
+        let plan = DrillPlan.restore
+        var runner = DrillRunner(plan, rounds: plan.rounds(1, injections: plan.injections), in: "")
+        runner.seed = 7
+        var result = RestoreDrill.Report().result
+        result.name(by: runner)
+        let filing = try DrillFiling(result)
         #expect(filing.line.contains(#""seed":7,"summary":{"#) && !filing.line.contains("unknown"))
         try await filing.file(at: folder.appending(path: name).path, recordingWith: nil) { _ in }
         let files = try FileManager.default.contentsOfDirectory(atPath: folder.path)

@@ -55,17 +55,20 @@ struct VerdictTests {
         return [tablet: [first, LeaderWatch.Claim(at: at(milliseconds), term: 2, node: NodeID(2))]]
     }
 
-    private func attempts(_ verdicts: DrillVerdict...) -> DrillFindings {
+    private func attempts(_ verdicts: DrillVerdict...) -> DrillReport {
         let attempts = verdicts.enumerated().map { place, verdict in
             let stops = verdict == .passed ? [] : [12_000..<13_000]
             return judged(stops: stops, paused: verdict == .failed ? [] : stops) {
                 $1.attempt = place + 1
             }
         }
-        return DrillFindings(
-            attempts: attempts,
-            counters: .init(acknowledged: 0, foundApplied: 0, sum: 0, answersDropped: 0),
-            historySha256: "", linearizability: "holds", failures: [])
+        let configuration = DrillReport.Configuration(
+            nodes: 3, tablets: 1, workers: 1, keysPerRound: 1, valueBytes: 1,
+            maximumOperationsPerSecond: 1, operationsPerSecond: 1, operationsPerSecondAtFault: 1,
+            writesInFlight: 1, dropsOneAnswerIn: 1, gapBoundSeconds: 0.5, serveOptions: [])
+        return DrillReport(
+            plan: .leaderDrain, injections: [.drain], configuration: configuration,
+            attempts: attempts)
     }
 
     @Test func `late and overdue turns of the probe are pauses`() {
@@ -183,16 +186,15 @@ struct VerdictTests {
         #expect(!attempts(.passed).attempts.needsRepetition)
         let disturbed = attempts(.inconclusive, .inconclusive, .inconclusive)
         #expect(!disturbed.attempts.needsRepetition && disturbed.discardedRounds.count == 2)
-        let (verdict, reasons) = disturbed.judgement(mayLose: false)
-        #expect(verdict == .inconclusive && reasons.count == 1)
+        #expect(disturbed.verdict == .inconclusive && disturbed.failures.count == 1)
     }
 
     @Test func `the last attempt decides, unless a discarded attempt has lost a write`() {
-        #expect(attempts(.inconclusive, .failed).judgement(mayLose: false).verdict == .failed)
+        #expect(attempts(.inconclusive, .failed).verdict == .failed)
         var findings = attempts(.inconclusive, .passed)
-        #expect(findings.judgement(mayLose: false).verdict == .passed)
+        #expect(findings.verdict == .passed)
         findings.attempts[0].lost = 1
-        #expect(findings.judgement(mayLose: false).verdict == .failed)
+        #expect(findings.verdict == .failed)
     }
 
     @Test func `the write RTO shows a late stop, and counts from its start`() {

@@ -35,6 +35,21 @@ struct ImportTests {
         }
     }
 
+    @Test("No command for real data, such as `recover` or `purge`, imports the drills")
+    func commandsWithoutDrills() {
+        let drills: Set = ["TenonDrillSuite", "TenonDrills"]
+        let commands = SourceTree.sources.filter { $0.module == "tenon" }
+        #expect(commands.contains { $0.path.contains("/Recover/") })
+        // A node announces the planted fault of a negative control.
+        for file in commands
+        where !file.path.contains("/Drills/") && !file.path.hasSuffix("/Serve.swift") {
+            #expect(drills.isDisjoint(with: file.imports.map(\.module)), "\(file.path)")
+        }
+        for file in SourceTree.sources where file.module == "TenonFolders" {
+            #expect(drills.isDisjoint(with: file.imports.map(\.module)), "\(file.path)")
+        }
+    }
+
     @Test(
         "The layers forbid these imports",
         arguments: [

@@ -3,11 +3,23 @@ package import TenonCore
 /// The measures of a drill report, as pure functions of a history. `Docs/Reference/JSON.md`
 /// describes the report.
 package enum DrillMeasures {
+    /// Whether an acknowledged write is lost, in every drill: its key has no value, an older value,
+    /// or another value at the version of the write.
+    ///
+    /// - Parameters:
+    ///   - value: the written value; nil if the caller has not kept it.
+    ///   - found: the present value of the key.
+    package static func isLost(_ version: Timestamp, value: Bytes? = nil, found: StoredValue?)
+        -> Bool
+    {
+        guard let found, found.version >= version else { return true }
+        return found.version == version && found.bytes != value ?? found.bytes
+    }
+
     /// Returns the acknowledged writes that are missing at the end of a drill.
     ///
     /// Only the newest acknowledged write of each key counts, and only if its version is known.
-    /// This write is lost in two cases: the key has an older value now, or the key has no value and
-    /// no delete explains this.
+    /// A delete can explain that the key has no value.
     ///
     /// - Parameter contents: returns the present value of a key.
     package static func lostWrites(
@@ -18,13 +30,9 @@ package enum DrillMeasures {
         return keys.acknowledged.compactMap { write in
             guard let key = write.key else { return nil }
             let now = contents(key)
-            if write.isRemoval {
-                // A lost delete is visible only if an older value is back.
-                guard let now, now.version < write.writtenVersion else { return nil }
-                return write
-            }
-            if let now { return now.version < write.writtenVersion ? write : nil }
-            return keys.hasUnknownRemoval(of: key) ? nil : write
+            // A lost delete is visible only if an older value is back.
+            if now == nil, write.isRemoval || keys.hasUnknownRemoval(of: key) { return nil }
+            return isLost(write.writtenVersion, found: now) ? write : nil
         }
     }
 

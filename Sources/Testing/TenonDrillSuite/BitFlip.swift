@@ -59,12 +59,17 @@ struct BitFlip: Sendable {
 struct NodeFiles {
     let data: String
 
+    /// The files of all tablets.
+    var tables: [(path: String, bytes: Int)] {
+        get throws { try LocalFile.files(under: data + "/cell-0/tablets") }
+    }
+
     /// Returns the middle of a random batch of the log. Later batches follow, so recovery must
     /// report damage and not a torn tail (Rule L2). The batch is recent, so no table contains its
     /// entries yet.
     func placeInLog(_ random: inout SeededGenerator) throws -> (path: String, offset: Int) {
         var batches: [UInt64: LogBatch] = [:]
-        for path in try files(under: data + "/cell-0/log") {
+        for (path, _) in try LocalFile.files(under: data + "/cell-0/log") {
             for batch in LogBatch.all(in: try Data(contentsOf: URL(filePath: path)), path) {
                 // Recovery writes the last valid batch again, so a batch number can occur twice.
                 // The copy with the higher use number counts.
@@ -86,11 +91,7 @@ struct NodeFiles {
     /// Returns the middle of the largest table that a manifest names. An interrupted merge or
     /// snapshot leaves other tables, which the node deletes at its start without reading them.
     func placeInTable() throws -> (path: String, offset: Int) {
-        let sizes = try files(under: data + "/cell-0/tablets").map { path in
-            let attributes = try FileManager.default.attributesOfItem(atPath: path)
-            return (path: path, bytes: (attributes[.size] as? Int) ?? 0)
-        }
-        let tables = try sizes.filter { try isInManifest($0.path, bytes: $0.bytes) }
+        let tables = try tables.filter { try isInManifest($0.path, bytes: $0.bytes) }
         guard let largest = tables.max(by: { $0.bytes < $1.bytes }),
             largest.bytes > NodeFiles.tableBytesMin
         else { throw ClusterError.badFile(path: data, reason: "it has no table yet") }
@@ -117,14 +118,6 @@ struct NodeFiles {
     private static let lastSpared: UInt64 = 10
     private static let lookedBack: UInt64 = 60
     private static let tableBytesMin = 64 << 10
-
-    private func files(under folder: String) throws -> [String] {
-        let names = FileManager.default.enumerator(atPath: folder)?.compactMap { $0 as? String }
-        return try (names ?? []).map { folder + "/" + $0 }.filter {
-            let type = try FileManager.default.attributesOfItem(atPath: $0)[.type]
-            return type as? FileAttributeType == .typeRegular
-        }
-    }
 }
 
 /// The position of a batch in a segment of the log (Rule L1). `BatchHeader` in TenonLog shows the
@@ -182,7 +175,7 @@ extension DrillFault {
             plan.injection == .flipLog
             ? try files.placeInLog(&random) : try files.placeInTable()
         let flip = try BitFlip(path: place.path, offset: place.offset)
-        let log = NodeLog(of: node, in: cluster)
+        let log = NodeLog(paths: [cluster.logPath(of: node)])
         try start([node])
         let begin = DrillClock.now
         var seen = FaultObservation()
@@ -198,7 +191,7 @@ extension DrillFault {
         }
         let subject = attempt > 1 ? "a snapshot replaced the damaged file; flip \(attempt) " : ""
         let noticed = "\(subject)noticed after \(DrillClock.now.since(begin).seconds) s"
-        if await repairs(node) {
+        if try await repairs(node) {
             seen.found = "\(noticed), repaired after \(DrillClock.now.since(begin).seconds) s"
         } else {
             seen.found =
@@ -222,17 +215,17 @@ extension DrillFault {
         _ flip: BitFlip, on node: LocalCluster.Node, _ log: NodeLog
     ) async throws -> Bool {
         var orders = DigestOrders(tablets: session.tablets)
-        let deadline = ContinuousClock.now + .seconds(DrillFault.noticeSeconds)
-        while ContinuousClock.now < deadline {
+        let limit = Duration.seconds(DrillFault.noticeSeconds)
+        return try await Polling.value(within: limit, every: .milliseconds(200)) { () -> Bool? in
             if flip.isReplacedBySnapshot(accordingTo: log) { return log.hasSaid("damage") }
             if log.hasSaid("damage") { return true }
-            if let status = await session.probe.status(of: session.number(of: node)) {
-                if status.tablets.contains(where: { $0.health != "whole" }) { return true }
-                if plan.injection == .flipTable { await send(&orders, for: status.tablets) }
+            guard let status = await session.probe.status(of: session.number(of: node)) else {
+                return nil
             }
-            try await Task.sleep(for: .milliseconds(200))
-        }
-        return false
+            if status.tablets.contains(where: { $0.health != "whole" }) { return true }
+            if plan.injection == .flipTable { await send(&orders, for: status.tablets) }
+            return nil
+        } ?? false
     }
 
     private func send(_ orders: inout DigestOrders, for replicas: [NodeStatus.Tablet]) async {
@@ -244,18 +237,10 @@ extension DrillFault {
         }
     }
 
-    private func repairs(_ node: LocalCluster.Node) async -> Bool {
-        let deadline = ContinuousClock.now + .seconds(DrillFault.repairSeconds)
-        while ContinuousClock.now < deadline {
-            let status = await session.probe.status(of: session.number(of: node))
-            if let status, !status.tablets.isEmpty,
-                status.tablets.allSatisfy({ $0.health == "whole" })
-            {
-                return true
-            }
-            // The polling interval.
-            _ = try? await Task.sleep(for: .milliseconds(200))
+    private func repairs(_ node: LocalCluster.Node) async throws -> Bool {
+        try await Polling.holds(within: .seconds(Self.repairSeconds), every: .milliseconds(200)) {
+            let tablets = await session.probe.status(of: session.number(of: node))?.tablets ?? []
+            return !tablets.isEmpty && tablets.allSatisfy { $0.health == "whole" }
         }
-        return false
     }
 }

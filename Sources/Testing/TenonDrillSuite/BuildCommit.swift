@@ -10,18 +10,10 @@ enum BuildCommit {
         let release = "v\(Release.version)"
         guard let executable = try? ProcessLauncher.ownExecutable(), executable.contains("/.build")
         else { return release }
-        let git = Process()
-        git.executableURL = URL(filePath: "/usr/bin/env")
         let folder = URL(filePath: executable).deletingLastPathComponent().path
-        git.arguments = ["git", "-C", folder, "rev-parse", "HEAD"]
-        let output = Pipe()
-        git.standardOutput = output
-        git.standardError = FileHandle.nullDevice
-        guard (try? git.run()) != nil else { return release }
-        let text = String(
-            decoding: output.fileHandleForReading.readDataToEndOfFile(), as: UTF8.self)
-        git.waitUntilExit()
-        let commit = text.trimmingCharacters(in: .whitespacesAndNewlines)
-        return git.terminationStatus == 0 && !commit.isEmpty ? commit : release
+        let output = try? ProcessLauncher.output(
+            of: "/usr/bin/env", arguments: ["git", "-C", folder, "rev-parse", "HEAD"],
+            hidesErrors: true)
+        return output?.split(separator: "\n").first.map(String.init) ?? release
     }
 }

@@ -1,4 +1,3 @@
-import TenonChecker
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -20,9 +19,6 @@ struct ConfinedReader: Sendable {
     private static let writeTimeout = Duration.seconds(3)
     private static let pause = Duration.milliseconds(5)
 
-    /// The worker number of both clients in the history.
-    private var worker: Int { session.load.configuration.workers + 1 }
-
     /// Reads and writes until `isStopped` is set.
     func run(until isStopped: StopFlag) async throws {
         let others = session.cluster.endpoints.filter { $0 != node.address }
@@ -31,45 +27,35 @@ struct ConfinedReader: Sendable {
         let outside = try ClientProxy.starting(to: session.cluster, hiding: [node.address])
         defer { for proxy in outside { proxy.stop() } }
         try await session.cluster.withClient(endpoints: outside.map(\.address)) { writer in
-            async let writing: Void = write(with: writer, until: isStopped)
             try await session.cluster.withClient(endpoints: inside.map(\.address)) { reader in
-                await read(with: reader, until: isStopped)
-            }
-            await writing
-        }
-    }
-
-    private func read(with client: TenonClient, until isStopped: StopFlag) async {
-        let keyspace = client.keyspace("default")
-        while !isStopped.isSet {
-            await record(isWrite: false) {
-                await keyspace.recordedGet(key, worker: worker, timeout: ConfinedReader.timeout)
+                async let writing: Void = repeatCalls(
+                    of: writer, Self.writeTimeout, until: isStopped
+                ) {
+                    await $0.put(key, Bytes("\($1)"), due: DrillClock.now)
+                }
+                await repeatCalls(of: reader, Self.timeout, until: isStopped) { client, _ in
+                    await client.get(key, due: DrillClock.now)
+                }
+                await writing
             }
         }
     }
 
-    private func write(with client: TenonClient, until isStopped: StopFlag) async {
-        let keyspace = client.keyspace("default")
-        var number = 0
-        while !isStopped.isSet {
-            number += 1
-            let value = Bytes("\(number)")
-            await record(isWrite: true) {
-                await keyspace.recordedPut(
-                    key, value, worker: worker, timeout: ConfinedReader.writeTimeout)
-            }
-        }
-    }
-
-    private func record(
-        isWrite: Bool, _ operation: () async -> HistoryOperation
+    /// Repeats `call`, which also gets the number of the call.
+    private func repeatCalls(
+        of client: TenonClient, _ timeout: Duration, until isStopped: StopFlag,
+        _ call: (RecordedClient, Int) async -> Void
     ) async {
-        let due = DrillClock.now
-        if session.load.recorder.begin(isWrite: isWrite) {
-            session.load.recorder.end(await operation(), due: due)
+        // Both clients have the worker number after that of the counters.
+        let recorded = RecordedClient(
+            keyspace: client.keyspace("default"), worker: session.load.configuration.workers + 1,
+            timeout: timeout, recorder: session.load.recorder)
+        for number in 1... {
+            guard !isStopped.isSet else { return }
+            await call(recorded, number)
+            // The pause between two operations of a client.
+            _ = try? await Task.sleep(for: ConfinedReader.pause)
         }
-        // The pause between two operations of a client.
-        _ = try? await Task.sleep(for: ConfinedReader.pause)
     }
 }
 
@@ -80,34 +66,6 @@ extension DrillFault {
     ) async throws {
         let reader = ConfinedReader(
             session: session, node: nodes[0], key: session.load.keys.marker(round: round))
-        let flag = StopFlag()
-        async let reading: Void = reader.run(until: flag)
-        do {
-            try await body()
-        } catch {
-            flag.set()
-            _ = try? await reading  // The first error is the cause.
-            throw error
-        }
-        flag.set()
-        try await reading
-    }
-}
-
-extension Keyspace {
-    /// Writes a key, and returns the operation for the history.
-    func recordedPut(
-        _ key: Bytes, _ value: Bytes, worker: Int, timeout: Duration
-    ) async -> HistoryOperation {
-        var operation = HistoryOperation(
-            worker: worker, sentAt: DrillClock.now, answeredAt: nil,
-            action: .put(key: key, value: value), result: .unknown)
-        do throws(TenonError) {
-            let stood = try await write(key, value, timeout: timeout)
-            operation.succeed(version: stood.value, at: stood.at)
-        } catch {
-            operation.fail(error)
-        }
-        return operation
+        try await StopFlag.running({ try await reader.run(until: $0) }, around: body)
     }
 }

@@ -42,6 +42,10 @@ package struct DrillPlan: Sendable {
     /// The planted fault of the negative control, as the name of a case of `PlantedFault`. If the
     /// drill passes although the nodes break this rule, the result of the drill is void.
     package var control: String
+    /// Whether the nodes of a temporary cluster get a master key.
+    var isEncrypted = false
+    /// The drill that runs instead of rounds; nil for rounds under the usual load.
+    var ownLoad: (any OwnLoadDrill.Type)?
 
     package static let all = [
         leaderKill, leaderPause, leaderDrain, diskFull, diskStall, bitFlip, partition, oneWay,
@@ -145,31 +149,33 @@ package struct DrillPlan: Sendable {
         injections: [.rotate, .revoke], gapBoundSeconds: 2, control: "oldAuthorityTrusted")
 
     /// The memtables are small, so that the rotation has tables to rewrite.
-    package static let keyRotation = DrillPlan(
+    static let keyRotation = DrillPlan(
         name: "key-rotation",
         summary: "encrypt the disks, then replace all keys and the master key while a node is down",
         injections: [.rekey], gapBoundSeconds: 2, tablets: 3,
-        settings: ["segment-bytes=9MiB", "memtable-bytes=256KiB"], control: "rotationSkipsTables")
+        settings: ["segment-bytes=9MiB", "memtable-bytes=256KiB"], control: "rotationSkipsTables",
+        isEncrypted: true)
 
-    /// ``HotRangeDrill`` runs this drill. The low threshold lets a slow machine reach it.
-    package static let hotRange = DrillPlan(
+    /// The low threshold lets a slow machine reach it.
+    static let hotRange = DrillPlan(
         name: "hot-range",
         summary: "send all requests to one small range, which the nodes must then share",
-        injections: [.hotRange], settings: ["balance-above=200"], control: "loadIgnored")
+        injections: [.hotRange], settings: ["balance-above=200"], control: "loadIgnored",
+        ownLoad: HotRangeDrill.self)
 
-    /// ``RepairDrill`` runs this drill.
-    package static let repair = DrillPlan(
+    static let repair = DrillPlan(
         name: "repair", summary: "destroy two of five nodes in turn, without an operator",
-        injections: [.destroyInTurn], nodes: 5, tablets: 6, control: "deadNodeKeepsVoters")
+        injections: [.destroyInTurn], nodes: 5, tablets: 6, control: "deadNodeKeepsVoters",
+        ownLoad: RepairDrill.self)
 
-    /// ``BurstDrill`` runs this drill. Load moves no leader, so that each new term is an election.
+    /// Load moves no leader, so that each new term is an election.
     package static let burst = DrillPlan(
         name: "burst", summary: "send ten times the sustainable load, then ten times a quota",
         injections: [.burst], tablets: 3, settings: ["balance-above=0", "memory-bytes=512MiB"],
-        control: "admissionOff")
+        control: "admissionOff", ownLoad: BurstDrill.self)
 
-    /// ``EverythingDrill`` runs this drill. Even a light load uses all threads and fills tables,
-    /// and the retention outlasts a round on a slow machine.
+    /// Even a light load uses all threads and fills tables, and the retention outlasts a round on a
+    /// slow machine.
     package static let everything = DrillPlan(
         name: "everything",
         summary: "run all kinds of calls through kills, splits, merges, new keys and a restore",
@@ -177,7 +183,7 @@ package struct DrillPlan: Sendable {
         settings: [
             "cores=8", "worker-threshold=0", "timer-factor=2", "retention=2h",
             "memtable-bytes=64KiB", "cache-bytes=128KiB", "segment-bytes=9MiB", "compare-every=5s",
-        ], control: "scanRestartsTablet")
+        ], control: "scanRestartsTablet", isEncrypted: true, ownLoad: EverythingDrill.self)
 
     static let clientKill = DrillPlan(
         name: "client-kill",
@@ -242,13 +248,21 @@ package struct DrillPlan: Sendable {
         summary: "upgrade from the previous release, go back, upgrade again, and finish",
         injections: [.upgrade], gapBoundSeconds: 2, tablets: 3, control: "newestLogicAtOnce")
 
-    /// ``RestoreDrill`` runs this drill, because the load cannot continue on a new cluster.
-    package static let restore = DrillPlan(
+    /// The usual load cannot continue on a new cluster.
+    static let restore = DrillPlan(
         name: "restore",
         summary: "delete all keys, destroy all nodes, and restore the second before",
-        injections: [.badDelete], tablets: 3, control: "backupSkipsPage")
+        injections: [.badDelete], tablets: 3, control: "backupSkipsPage", ownLoad: RestoreDrill.self
+    )
 
     package static func named(_ name: String) -> DrillPlan? { all.first { $0.name == name } }
+
+    /// Whether the drill has a load of its own instead of rounds.
+    package var hasOwnLoad: Bool { ownLoad != nil }
+
+    /// Whether the drill never uses a running cluster. Neither an upgrade nor encryption can be
+    /// undone.
+    package var needsOwnCluster: Bool { hasOwnLoad || isEncrypted || injections == [.upgrade] }
 
     /// Whether the nodes must accept fault orders (`--enable-fault-injection`).
     package var needsOrders: Bool {

@@ -11,7 +11,7 @@ extension DrillFault {
         var seen = FaultObservation()
         let old = cluster.endpoints
         try await end(cluster.layout.nodes)
-        session.members.change(to: try cluster.shiftingAddresses())
+        session.change(to: try cluster.shiftingAddresses())
         let moves = Dictionary(zip(old, cluster.endpoints), uniquingKeysWith: { one, _ in one })
         for proxy in session.proxies { proxy.follow(moves) }
         seen.backAt = DrillClock.now

@@ -1,5 +1,4 @@
 import TenonAuthority
-import TenonChecker
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -28,7 +27,13 @@ extension DrillFault {
         let (old, begin) = (try admin.load(), DrillClock.now)
         try await withOffice { office, _ in try await office.rotate() }
         try cluster.authority.issueFolder(for: old.holder, in: admin.path)
-        try await withOffice { office, _ in try await finishRotation(office) }
+        // The rotation can end as soon as the clients of the load have read their new files.
+        try await withOffice { office, _ in
+            try await Polling.retrying(
+                within: Self.reloadTimeMax, every: .milliseconds(500),
+                after: { $0 is SecurityError }
+            ) { try await office.finish(isUrgent: false) }
+        }
         var seen = FaultObservation(endedAt: DrillClock.now)
         seen.found = "a new CA and new certificates after \(DrillClock.now.since(begin).seconds) s"
         // This client trusts the new CA, so only the nodes can refuse the connection.
@@ -38,18 +43,6 @@ extension DrillFault {
             "\($0) still accepts the old CA"
         }
         return seen
-    }
-
-    /// Ends the rotation as soon as the clients of the load have read their new files.
-    private func finishRotation(_ office: CertificateOffice) async throws {
-        let deadline = ContinuousClock.now + DrillFault.reloadTimeMax
-        while true {
-            do {
-                return try await office.finish(isUrgent: false)
-            } catch is SecurityError where ContinuousClock.now < deadline {
-                try await Task.sleep(for: .milliseconds(500))
-            }
-        }
     }
 
     /// Revokes the certificate of a running node, which is like the loss of the node. Then gives

@@ -1,7 +1,7 @@
-import TenonChecker
 import TenonClient
 import TenonCore
 import TenonDrills
+import TenonFolders
 import TenonLocalCluster
 import TenonOperations
 import TenonSecurity
@@ -64,9 +64,7 @@ extension DrillFault {
         let isKept = try await session.keyspace.get(canary)?.text == canary
         // The search takes seconds, in which the load needs the threads of the executor.
         let (search, folder) = (CanarySearch(canary), cluster.directory)
-        let files: [String] = try await withCheckedThrowingContinuation { done in
-            BackgroundThread.run { done.resume(with: Result { try search.files(in: folder) }) }
-        }
+        let files = try await BackgroundThread.value { try search.files(in: folder) }
         return (isKept ? [] : ["the canary is lost"]) + files.map { "\($0) shows the canary" }
     }
 }

@@ -1,8 +1,7 @@
-import Foundation
-import Glibc
 import TenonChecker
 import TenonClient
 import TenonCore
+import TenonFolders
 import TenonLocalCluster
 import TenonRecovery
 import TenonText
@@ -88,28 +87,47 @@ extension DrillFault {
         try await Task.sleep(for: DrillFault.unheardTime)
         try await end(nodes)
         let lostAt = DrillClock.now
-        for node in nodes { try move(before.dataPath(of: node), to: kept(node, of: before)) }
+        for node in nodes {
+            try LocalFile.move(before.dataPath(of: node), to: kept(node, of: before))
+        }
         // Until the recovery command, the cluster must not accept writes.
         try await Task.sleep(for: plan.duration)
         seen.problems += await readWithoutMajority()
         let commandAt = DrillClock.now
-        let recovery = try await before.recover(losing: names)
-        session.members.change(to: recovery.cluster)
+        let (recovered, recovery) = try await before.recover(lost: names) { reports in
+            try await recoveryPlan(from: reports, lost: names)
+        }
+        session.change(to: recovered)
+        let lossStarts = Dictionary(recovery.tablets.map { ($0.tablet, $0.lossStart) }) { one, _ in
+            one
+        }
         let recoveredAt = DrillClock.now
         seen.majorityLoss = MajorityLoss(
             lostAt: lostAt, recoveredAt: recoveredAt,
-            lossStarts: recovery.lossStarts, lossEnd: recovery.lossEnd)
+            lossStarts: lossStarts, lossEnd: recovery.lossEnd)
         seen.commandAt = commandAt
-        let lossStart = session.tablets.compactMap { recovery.lossStarts[$0] }.min()
+        let lossStart = session.tablets.compactMap { lossStarts[$0] }.min()
         seen.found =
             "\(names.joined(separator: ", ")) destroyed; the command took "
             + "\(recoveredAt.since(commandAt).seconds) s; of the loaded tablets may be lost: "
             + "\((lossStart ?? .zero).windowStart) to \(recovery.lossEnd.text)"
         seen.problems += try await comeBack(nodes, of: before)
         seen.endedAt = recoveredAt
-        for node in nodes { try await addNode(inPlaceOf: node) }
+        for node in nodes { session.change(to: try await cluster.addNode(inPlaceOf: node).cluster) }
         try await awaitFullRedundancy(without: names)
         return seen
+    }
+
+    /// Returns a plan that needs no confirmation. Its period of possible losses ends now.
+    private func recoveryPlan(from reports: [SurvivorReport], lost names: [String]) async throws
+        -> RecoveryPlan
+    {
+        var generator = SystemRandomNumberGenerator()
+        let plan = try RecoveryPlan.make(
+            from: reports, lost: names, lostAt: .now, using: &generator)
+        guard let node = await plan.lostNodeThatAnswers() else { return plan }
+        throw ClusterError.badSetting(
+            "\(node.name) is lost, but a process answers at its address \(node.address)")
     }
 
     /// Reads without a majority. The survivors must answer a stale read and state its age, but must
@@ -144,10 +162,6 @@ extension DrillFault {
         cluster.folder(of: node) + "/destroyed"
     }
 
-    private func move(_ folder: String, to other: String) throws {
-        try FileManager.default.moveItem(atPath: folder, toPath: other)
-    }
-
     /// Starts the lost nodes again with their old files. Together, they are a majority of the old
     /// epoch, so each of them must end.
     ///
@@ -157,7 +171,7 @@ extension DrillFault {
     ) async throws -> [String] {
         var problems: [String] = []
         for node in nodes {
-            try move(kept(node, of: before), to: before.dataPath(of: node))
+            try LocalFile.move(kept(node, of: before), to: before.dataPath(of: node))
             try before.launch(node)
         }
         for node in nodes {
@@ -190,28 +204,18 @@ extension DrillFault {
         }
     }
 
-    private func addNode(inPlaceOf lost: LocalCluster.Node) async throws {
-        session.members.change(to: try await cluster.addNode(inPlaceOf: lost).cluster)
-    }
-
     /// Waits until the lost nodes are no longer members, and every tablet has a voter on each node.
     private func awaitFullRedundancy(without lost: [String]) async throws {
-        let deadline = ContinuousClock.now + .seconds(DrillFault.repairSecondsMax)
-        while ContinuousClock.now < deadline {
-            let directory = try? await session.probe.client.describe(timeout: .seconds(1))
-            let isWhole =
-                directory.map { directory in
-                    directory.nodes.allSatisfy { !lost.contains($0.name) }
-                        && directory.tablets.allSatisfy {
-                            $0.voters.count == cluster.layout.nodes.count && $0.target.isEmpty
-                        }
-                } ?? false
-            if isWhole { return }
-            // The directory sends no events, so the drill polls.
-            try await Task.sleep(for: .milliseconds(100))
+        try await Polling.require(
+            withinSeconds: DrillFault.repairSecondsMax, every: .milliseconds(100),
+            else: "the copies of \(lost.joined(separator: ", ")) are not made again"
+        ) {
+            guard let directory = try? await session.probe.client.describe(timeout: .seconds(1))
+            else { return false }
+            return directory.nodes.allSatisfy { !lost.contains($0.name) }
+                && directory.tablets.allSatisfy {
+                    $0.voters.count == cluster.layout.nodes.count && $0.target.isEmpty
+                }
         }
-        throw ClusterError.notServing(
-            seconds: DrillFault.repairSecondsMax,
-            reason: "the copies of \(lost.joined(separator: ", ")) are not made again")
     }
 }

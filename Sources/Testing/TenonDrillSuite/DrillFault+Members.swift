@@ -1,5 +1,4 @@
 import Foundation
-import TenonChecker
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -10,20 +9,11 @@ extension DrillFault {
     /// The longest time until the refusal of a node, in seconds.
     static let refusalSecondsMax = 10
 
-    func changeMembers(_ node: LocalCluster.Node) async throws -> FaultObservation {
-        switch plan.injection {
-        case .renew: return try await renew()
-        case .destroy: return try await destroy(node)
-        case .drainStop: return try await drainAndStop(node)
-        default: return try await callBackDrain(of: node)
-        }
-    }
-
     // MARK: Replacing
 
     /// Replaces every node. Two new nodes join first, so the cluster has up to two additional
     /// nodes.
-    private func renew() async throws -> FaultObservation {
+    func renew() async throws -> FaultObservation {
         let begin = DrillClock.now
         let olds = cluster.layout.nodes
         var news: [LocalCluster.Node] = []
@@ -50,21 +40,21 @@ extension DrillFault {
     private var operatorClient: TenonClient { session.probe.client }
 
     private func replace(_ old: LocalCluster.Node, by new: LocalCluster.Node) async throws {
-        session.members.change(
+        session.change(
             to: try await cluster.removeNode(old, replacement: new, using: operatorClient))
     }
 
     /// Adds a node in the same place, so that the replacement lowers no keyspace's survival.
     private func add(inPlaceOf old: LocalCluster.Node) async throws -> LocalCluster.Node {
         let (cluster, node) = try await cluster.addNode(inPlaceOf: old, using: operatorClient)
-        session.members.change(to: cluster)
+        session.change(to: cluster)
         return node
     }
 
     /// Kills a node, takes its files away, and replaces it by a new node. Before that, an empty
     /// node starts under the old name. This node has forgotten its votes, so the cluster must
     /// refuse it (Rule I1).
-    private func destroy(_ node: LocalCluster.Node) async throws -> FaultObservation {
+    func destroy(_ node: LocalCluster.Node) async throws -> FaultObservation {
         var seen = FaultObservation()
         try await end([node])
         try takeAwayDisk(of: node)
@@ -75,7 +65,9 @@ extension DrillFault {
         try await replace(node, by: replacement)
         let seconds = DrillClock.now.since(begin).seconds
         try await awaitWhole()
-        let bytes = try FolderSize.bytes(of: cluster.dataPath(of: replacement) + "/cell-0/tablets")
+        let bytes = try NodeFiles(data: cluster.dataPath(of: replacement)).tables.reduce(0) {
+            $0 + $1.bytes
+        }
         seen.endedAt = DrillClock.now
         seen.found =
             "all copies again after \(seconds) s, \(bytes >> 10) KiB of tables on "
@@ -86,17 +78,12 @@ extension DrillFault {
     /// Starts a node without files, and returns whether the cluster refuses the node. Afterwards,
     /// kills the node and takes its files away.
     private func refuses(emptied node: LocalCluster.Node) async throws -> Bool {
-        let watch = RefusalWatch(cluster, of: [cluster.logPath(of: node)])
+        let watch = NodeLog(ofAllIn: cluster)
         try start([node])
-        let deadline = ContinuousClock.now + .seconds(DrillFault.refusalSecondsMax)
-        var isRefused = false
-        while !isRefused, ContinuousClock.now < deadline {
+        let isRefused = try await Polling.holds(within: .seconds(DrillFault.refusalSecondsMax)) {
             // If the node once joined an existing cluster, the directory refuses it, and the
             // process ends.
-            isRefused =
-                watch.hasSeen("wiped: join as a new node") || cluster.process(of: node) == nil
-            // The polling interval.
-            try await Task.sleep(for: .milliseconds(50))
+            watch.hasSaid("wiped: join as a new node") || cluster.process(of: node) == nil
         }
         try await end([node])
         try takeAwayDisk(of: node)
@@ -112,8 +99,7 @@ extension DrillFault {
     /// The loss of a real machine has no such effect.
     private func takeAwayDisk(of node: LocalCluster.Node) throws {
         try LocalFile.makeFolder(lostDisks)
-        try FileManager.default.moveItem(
-            atPath: cluster.dataPath(of: node), toPath: lostDisks + "/" + UUID().uuidString)
+        try LocalFile.move(cluster.dataPath(of: node), to: lostDisks + "/" + UUID().uuidString)
     }
 
     /// Deletes the files of destroyed nodes. Call this after the load has ended.
@@ -121,7 +107,8 @@ extension DrillFault {
 
     // MARK: Draining
 
-    private func drainAndStop(_ node: LocalCluster.Node) async throws -> FaultObservation {
+    /// Drains, stops, starts and undrains a node, as for planned maintenance.
+    func drainAndStop(_ node: LocalCluster.Node) async throws -> FaultObservation {
         let number = session.number(of: node)
         let begin = DrillClock.now
         try await session.probe.client.direct(.drain(node: node.name))
@@ -140,7 +127,8 @@ extension DrillFault {
         return seen
     }
 
-    private func callBackDrain(of node: LocalCluster.Node) async throws -> FaultObservation {
+    /// Drains a node, and cancels the drain at once.
+    func callBackDrain(of node: LocalCluster.Node) async throws -> FaultObservation {
         let client = session.probe.client
         try await client.direct(.drain(node: node.name))
         try await client.direct(.undrain(node: node.name))
@@ -158,33 +146,6 @@ extension [NodeStatus?] {
     func show(leader node: NodeID) -> Bool {
         contains { status in
             status?.node == node && status?.tablets.contains { $0.role == "leader" } == true
-        }
-    }
-}
-
-/// The lines that nodes and other processes have written to their logs since the creation of this
-/// value.
-struct RefusalWatch: Sendable {
-    private let logs: [NodeLog]
-
-    /// - Parameter more: the log files of processes that are not nodes of the cluster.
-    init(_ cluster: LocalCluster, of more: [String] = []) {
-        let paths = cluster.layout.nodes.map(cluster.logPath) + more
-        logs = paths.map(NodeLog.init(path:))
-    }
-
-    func hasSeen(_ text: String) -> Bool { logs.contains { $0.hasSaid(text) } }
-}
-
-/// The size of a folder.
-enum FolderSize {
-    /// Returns the total size of all files in the folder and its subfolders, in bytes.
-    static func bytes(of folder: String) throws -> Int {
-        let names = FileManager.default.enumerator(atPath: folder)?.compactMap { $0 as? String }
-        return try (names ?? []).reduce(0) { sum, name in
-            let attributes = try FileManager.default.attributesOfItem(atPath: folder + "/" + name)
-            guard attributes[.type] as? FileAttributeType == .typeRegular else { return sum }
-            return sum + (attributes[.size] as? Int ?? 0)
         }
     }
 }

@@ -1,4 +1,3 @@
-import TenonChecker
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -25,9 +24,11 @@ extension DrillFault {
         do {
             switch plan.injection {
             case .fill: seen.found = try await fill(nodes)
-            case .stall100: try await disk(.stall(milliseconds: 100), nodes)
-            case .stall2s: try await disk(.stall(milliseconds: 2_000), nodes)
-            case .hang: try await disk(.hang, nodes)
+            case .stall100:
+                try await lasting(.disk(DiskDisorder(.stall(milliseconds: 100))), on: nodes)
+            case .stall2s:
+                try await lasting(.disk(DiskDisorder(.stall(milliseconds: 2_000))), on: nodes)
+            case .hang: try await lasting(.disk(DiskDisorder(.hang)), on: nodes)
             case .cut, .flap: try await partition(nodes)
             case .deaf: try await lasting(cuts(into: nodes[0]))
             case .mute: try await lasting([Cut(from: nodes[0], to: nil)])
@@ -183,17 +184,15 @@ extension DrillFault {
 
     // MARK: Disk and clock
 
-    private func disk(_ kind: DiskDisorder.Kind, _ nodes: [LocalCluster.Node]) async throws {
-        let order = FaultOrder(.disk(DiskDisorder(kind)), milliseconds: orderMilliseconds)
-        for node in nodes { try await session.order(order, to: node) }
-        try await Task.sleep(for: plan.duration)
-    }
-
     private func clock(
         _ shift: Int64, drift: Int32 = 0, _ nodes: [LocalCluster.Node]
     ) async throws {
         let fault = ClockDisorder(shiftMilliseconds: shift, driftPartsPerMillion: drift)
-        let order = FaultOrder(.clock(fault), milliseconds: orderMilliseconds)
+        try await lasting(.clock(fault), on: nodes)
+    }
+
+    private func lasting(_ fault: FaultOrder.Fault, on nodes: [LocalCluster.Node]) async throws {
+        let order = FaultOrder(fault, milliseconds: orderMilliseconds)
         for node in nodes { try await session.order(order, to: node) }
         try await Task.sleep(for: plan.duration)
     }
@@ -204,20 +203,16 @@ extension DrillFault {
     private func fill(_ nodes: [LocalCluster.Node]) async throws -> String {
         let begin = DrillClock.now
         let order = FaultOrder(.disk(DiskDisorder(.fill)), milliseconds: orderMilliseconds)
-        let marks = nodes.map { NodeLog(of: $0, in: cluster) }
+        let log = NodeLog(paths: nodes.map(cluster.logPath))
         for node in nodes { try await session.order(order, to: node) }
         let numbers = Set(nodes.map(session.number))
-        let deadline = begin + .seconds(DrillFault.graceSeconds / 2)
-        var isFull = false
-        while !isFull, DrillClock.now < deadline {
-            try await Task.sleep(for: .milliseconds(50))
+        let isFull = try await Polling.holds(within: .seconds(DrillFault.graceSeconds / 2)) {
             // The first full log is enough. As soon as a quorum has no space, all writes stop.
-            isFull = marks.contains { $0.hasSaid("log is nearly full") }
-            if plan.target == .leader, !isFull {
-                let leaders = ClusterProbe.leaders(in: await session.probe.statuses())
-                isFull = !leaders.isEmpty && numbers.isDisjoint(with: leaders.values)
-            }
-            if plan.target == .all, !isFull { isFull = await isLargeWriteRefused() }
+            if log.hasSaid("log is nearly full") { return true }
+            if plan.target == .all { return await isLargeWriteRefused() }
+            guard plan.target == .leader else { return false }
+            let leaders = ClusterProbe.leaders(in: await session.probe.statuses())
+            return !leaders.isEmpty && numbers.isDisjoint(with: leaders.values)
         }
         let after = DrillClock.now.since(begin).seconds
         try await Task.sleep(for: plan.duration)
@@ -242,27 +237,28 @@ extension DrillFault {
     }
 }
 
-/// The lines that a node has written to its log since the creation of this value.
+/// The lines that processes have written to their logs since the creation of this value.
 struct NodeLog: Sendable {
-    private let path: String
-    private let begin: Int
+    private let files: [(path: String, begin: Int)]
 
-    init(of node: LocalCluster.Node, in cluster: LocalCluster) {
-        self.init(path: cluster.logPath(of: node))
+    /// - Parameter more: the log files of processes that are not nodes of the cluster.
+    init(ofAllIn cluster: LocalCluster, and more: [String] = []) {
+        self.init(paths: cluster.layout.nodes.map(cluster.logPath) + more)
     }
 
-    /// Starts at the current end of the file. A missing file counts as empty.
-    init(path: String) {
-        self.path = path
-        begin = ((try? LocalFile.read(path)) ?? "").utf8.count
+    /// Starts at the current end of each file. A missing file counts as empty.
+    init(paths: [String]) {
+        files = paths.map { ($0, ((try? LocalFile.read($0)) ?? "").utf8.count) }
     }
 
     /// Whether a new line contains `text`. The line that announces a planted fault does not count,
     /// because it can contain `text` as part of the fault's name.
     func hasSaid(_ text: String) -> Bool {
-        let all = ((try? LocalFile.read(path)) ?? "").utf8.dropFirst(begin)
-        return String(decoding: all, as: UTF8.self).split(separator: "\n").contains {
-            !$0.contains(NegativeControl.announcement) && $0.contains(text)
+        files.contains { path, begin in
+            let new = ((try? LocalFile.read(path)) ?? "").utf8.dropFirst(begin)
+            return String(decoding: new, as: UTF8.self).split(separator: "\n").contains {
+                !$0.contains(NegativeControl.announcement) && $0.contains(text)
+            }
         }
     }
 }
@@ -283,36 +279,25 @@ extension DrillSession {
 
     /// Injects a fault into a node.
     func order(_ order: FaultOrder, to node: LocalCluster.Node) async throws {
-        try await insisting { client throws(TenonError) in
-            try await client.injectFault(order, on: number(of: node), timeout: .seconds(1))
+        try await insisting {
+            try await probe.client.injectFault(order, on: number(of: node), timeout: .seconds(1))
         }
     }
 
     /// Ends all injected faults on the running nodes.
     func clearFaults() async throws {
         for node in cluster.layout.nodes where cluster.process(of: node) != nil {
-            try await insisting { client throws(TenonError) in
-                try await client.clearFaults(on: number(of: node), timeout: .seconds(1))
+            try await insisting {
+                try await probe.client.clearFaults(on: number(of: node), timeout: .seconds(1))
             }
         }
     }
 
     /// Repeats a call that fails as `unavailable`, because a connection can be broken. Throws other
     /// errors at once.
-    private func insisting(
-        _ body: (TenonClient) async throws(TenonError) -> Void
-    ) async throws(TenonError) {
-        let deadline = ContinuousClock.now + DrillSession.orderPatience
-        while true {
-            do throws(TenonError) {
-                return try await body(probe.client)
-            } catch {
-                guard error.kind == .unavailable, ContinuousClock.now < deadline else {
-                    throw error
-                }
-                // The pause between two attempts. A cancelled task skips the pause.
-                _ = try? await Task.sleep(for: .milliseconds(20))
-            }
-        }
+    private func insisting(_ call: () async throws -> Void) async throws {
+        try await Polling.retrying(
+            within: DrillSession.orderPatience, every: .milliseconds(20),
+            after: { ($0 as? TenonError)?.kind == .unavailable }, call)
     }
 }

@@ -1,4 +1,3 @@
-import Foundation
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -28,7 +27,10 @@ extension DrillFault {
         }
         if version < .newest {
             try await client.direct(.raiseLogic(to: version.next))
-            try await awaitLogic(version.next)
+            try await Polling.require(
+                withinSeconds: Self.refusalSecondsMax,
+                else: "version \(version.next) is not in force"
+            ) { try await client.describe().logic.inForce >= version.next }
             seen.problems += try await complaints(aboutDowngradeOf: nodes[0], to: old, from: new)
         }
         seen.problems += try await complaints(ofVerifyBy: old, "after the upgrade")
@@ -74,23 +76,11 @@ extension DrillFault {
         }
     }
 
-    private func awaitLogic(_ version: LogicVersion) async throws {
-        let deadline = ContinuousClock.now + .seconds(DrillFault.refusalSecondsMax)
-        while try await client.describe().logic.inForce < version {
-            guard ContinuousClock.now < deadline else {
-                throw ClusterError.notServing(
-                    seconds: DrillFault.refusalSecondsMax,
-                    reason: "version \(version) is not in force")
-            }
-            try await Task.sleep(for: .milliseconds(20))
-        }
-    }
-
     /// Starts the old program after the logic version has risen. The program must refuse its folder.
     private func complaints(
         aboutDowngradeOf node: LocalCluster.Node, to old: String, from new: String
     ) async throws -> [String] {
-        let watch = RefusalWatch(cluster)
+        let watch = NodeLog(ofAllIn: cluster)
         var hasEnded = false
         try await drainAndStop(node) {
             try launch(node, with: old)
@@ -98,20 +88,16 @@ extension DrillFault {
             try await end([node])
             try launch(node, with: new)
         }
-        let hasRefused = hasEnded && watch.hasSeen("a finished upgrade cannot be undone")
+        let hasRefused = hasEnded && watch.hasSaid("a finished upgrade cannot be undone")
         return hasRefused ? [] : ["the old program has not refused the new folder"]
     }
 
     /// Compares all replicas with `tenon verify` of a program, which is also a test of its client.
     private func complaints(ofVerifyBy program: String, _ when: String) async throws -> [String] {
-        let process = Process()
-        process.executableURL = URL(filePath: program)
-        process.arguments = ["verify"] + cluster.clientArguments
-        process.standardOutput = FileHandle.nullDevice
-        let status: Int32 = try await withCheckedThrowingContinuation { done in
-            process.terminationHandler = { done.resume(returning: $0.terminationStatus) }
-            do { try process.run() } catch { done.resume(throwing: error) }
+        let arguments = ["verify"] + cluster.clientArguments
+        let output = try await BackgroundThread.value {
+            try ProcessLauncher.output(of: program, arguments: arguments, hidesErrors: false)
         }
-        return status == 0 ? [] : ["`tenon verify` of the old program has failed \(when)"]
+        return output != nil ? [] : ["`tenon verify` of the old program has failed \(when)"]
     }
 }

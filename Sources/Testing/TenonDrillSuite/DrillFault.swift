@@ -1,5 +1,4 @@
 import Glibc
-import TenonChecker
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -79,8 +78,10 @@ struct DrillFault: Sendable {
             for node in nodes { try await drain(node) }
         case .flipLog, .flipTable:
             seen = try await flip(in: nodes)
-        case .renew, .destroy, .drainStop, .drainCancel:
-            seen = try await changeMembers(nodes[0])
+        case .renew: seen = try await renew()
+        case .destroy: seen = try await destroy(nodes[0])
+        case .drainStop: seen = try await drainAndStop(nodes[0])
+        case .drainCancel: seen = try await callBackDrain(of: nodes[0])
         case .clone, .rolledBack, .stranger, .doctored, .stolen:
             seen = try await intrude(as: nodes[0])
         case .rotate:
@@ -158,10 +159,7 @@ struct DrillFault: Sendable {
     /// wait.
     func awaitWhole() async throws {
         try await cluster.awaitServing()
-        var floor: [TabletID: UInt64] = [:]
-        for tablet in await session.probe.statuses().compactMap({ $0 }).flatMap(\.tablets) {
-            floor[tablet.tablet] = max(floor[tablet.tablet] ?? 0, tablet.commit)
-        }
+        let floor = await session.probe.statuses().compactMap(\.self).commits
         try await until("all replicas have caught up") { statuses in
             statuses.allSatisfy { status in
                 guard let status else { return false }
@@ -181,12 +179,9 @@ struct DrillFault: Sendable {
 
     /// Whether the statuses of the nodes fulfil the condition within a minute.
     private func comes(_ isReached: ([NodeStatus?]) -> Bool) async throws -> Bool {
-        let deadline = ContinuousClock.now + .seconds(DrillFault.wholeSecondsMax)
-        while ContinuousClock.now < deadline {
-            if isReached(await session.probe.statuses()) { return true }
-            try await Task.sleep(for: .milliseconds(20))
+        try await Polling.holds(within: .seconds(Self.wholeSecondsMax), every: .milliseconds(20)) {
+            isReached(await session.probe.statuses())
         }
-        return false
     }
 }
 

@@ -29,8 +29,7 @@ struct DrillHomes: Sendable {
     /// Creates a keyspace in which each city is the home of its own prefix. Returns when all voters
     /// exist, and all leaders are at home.
     static func make(
-        for run: String, survive: FailureLevel, acknowledgement: AcknowledgementRule?,
-        in cluster: ClusterLayout, _ client: TenonClient
+        for run: String, of plan: DrillPlan, in cluster: ClusterLayout, _ client: TenonClient
     ) async throws -> DrillHomes {
         let name = "drill-\(run)"
         let homes = cluster.cities.map {
@@ -40,22 +39,19 @@ struct DrillHomes: Sendable {
             .createKeyspace(
                 name: name,
                 KeyspaceSettings(
-                    replicas: acknowledgement == nil ? nil : cluster.nodes.count,
-                    survive: survive, homes: homes, acknowledgement: acknowledgement)))
+                    replicas: plan.acknowledgement == nil ? nil : cluster.nodes.count,
+                    survive: plan.survive, homes: homes, acknowledgement: plan.acknowledgement)))
         let begin = ContinuousClock.now
-        let deadline = begin + .seconds(waitSecondsMax)
-        while ContinuousClock.now < deadline {
+        let made = try await Polling.value(within: .seconds(waitSecondsMax)) { () -> Self? in
             let directory = try await client.describe()
-            if let made = DrillHomes(name, homes, in: directory), made.areLedFromHome(directory),
-                await made.haveAllReplicas(directory, client)
-            {
+            guard let made = DrillHomes(name, homes, in: directory) else { return nil }
+            if made.areLedFromHome(directory), await made.haveAllReplicas(directory, client) {
                 return made
             }
-            if ContinuousClock.now > begin + ordersAfter {
-                await DrillHomes(name, homes, in: directory)?.sendHome(directory, client)
-            }
-            try await Task.sleep(for: .milliseconds(50))
+            if ContinuousClock.now > begin + ordersAfter { await made.sendHome(directory, client) }
+            return nil
         }
+        if let made { return made }
         throw ClusterError.notServing(
             seconds: waitSecondsMax, reason: "the tablets of \(name) are not led from their homes")
     }
@@ -98,17 +94,11 @@ struct DrillHomes: Sendable {
     private func sendHome(_ directory: Directory, _ client: TenonClient) async {
         for tablet in directory.tablets {
             guard let city = cities[tablet.id],
-                city != DrillHomes.city(of: tablet.leader, directory),
-                let home = tablet.voters.first(where: {
-                    DrillHomes.city(of: $0.node, directory) == city
-                })
+                city != directory.node(tablet.leader)?.cityName,
+                let home = tablet.voters.first(where: { directory.node($0.node)?.cityName == city })
             else { continue }
             try? await client.transferLeadership(of: tablet.id, to: home.node)
         }
-    }
-
-    private static func city(of node: NodeID, _ directory: Directory) -> String? {
-        directory.node(node).flatMap { (try? Locality(parsing: $0.locality))?.name(at: "city") }
     }
 
     /// Whether every voter in the directory exists on its node. Otherwise, the drill would test
@@ -127,7 +117,7 @@ struct DrillHomes: Sendable {
         tablets.allSatisfy { id in
             guard let tablet = directory.tablets.first(where: { $0.id == id }),
                 tablet.target.isEmpty, !tablet.voters.isEmpty,
-                let city = DrillHomes.city(of: tablet.leader, directory)
+                let city = directory.node(tablet.leader)?.cityName
             else { return false }
             return city == cities[id]
         }

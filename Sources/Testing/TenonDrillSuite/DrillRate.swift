@@ -1,5 +1,3 @@
-import Foundation
-import TenonChecker
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -45,7 +43,7 @@ struct DrillRate: Sendable {
     }
 
     /// Measures the maximum, and then finds the rates for `drill`.
-    static func measure(_ session: DrillSession, for drill: DrillPlan) async -> DrillRate {
+    static func measure(_ session: DrillSession, for drill: DrillPlan) async throws -> DrillRate {
         let maximum = max(100, await maximum(session))
         // These faults need a full log or large tables within seconds.
         let needsData = drill.injections.contains { [.fill, .flipLog, .flipTable].contains($0) }
@@ -53,8 +51,8 @@ struct DrillRate: Sendable {
             maximumPerSecond: maximum, perSecond: maximum / (needsData ? 2 : 4),
             perSecondAtFault: maximum / 2, writesInFlight: 0)
         while true {
-            rate.writesInFlight = await writesInFlight(
-                session, perSecond: rate.perSecondAtFault)
+            rate.writesInFlight = try await writesInFlight(
+                session.load, perSecond: rate.perSecondAtFault)
             let next = rate.perSecondAtFault * 5 / 4
             guard rate.writesInFlight < Double(writesInFlightMin),
                 next <= maximum * percentMax / 100
@@ -79,44 +77,30 @@ struct DrillRate: Sendable {
     private static func call(_ load: DrillLoad, caller: Int, until end: Instant) async {
         var mix = OperationMix(
             keyCount: load.configuration.keysPerRound, counterCount: 1, seed: UInt64(caller))
-        let worker = caller % load.clients.count
-        while DrillClock.now < end {
-            let due = DrillClock.now
+        let client = load.clients[caller % load.clients.count]
+        // The keys of round 0 belong to no fault.
+        while case let due = DrillClock.now, due < end {
             switch mix.next() {
-            case .put(let number):
-                await load.put(load.warmUpKey(number), worker: worker, due: due)
-            case .get(let number):
-                await load.get(load.warmUpKey(number), worker: worker, due: due)
-            case .increment:
-                await load.put(load.warmUpKey(0), worker: worker, due: due)
+            case .put(let number), .increment(let number):
+                await client.put(load.keys.key(number, round: 0), load.uniqueValue(), due: due)
+            case .get(let number): await client.get(load.keys.key(number, round: 0), due: due)
             }
         }
     }
 
     /// Returns the average number of writes in flight while the open loop runs at this rate.
-    private static func writesInFlight(
-        _ session: DrillSession, perSecond: Int
-    ) async -> Double {
+    private static func writesInFlight(_ load: DrillLoad, perSecond: Int) async throws -> Double {
         let pace = DrillLoad.Pace(perSecond: perSecond, perSecondAtFault: perSecond)
-        async let loading: Void = session.load.run(round: 0, pace: pace)
-        let end = DrillClock.now + TimeSpan(triedFor)
-        var sum = 0
-        var looks = 0
-        while DrillClock.now < end {
-            _ = try? await Task.sleep(for: .microseconds(700))
-            sum += session.load.recorder.writesInFlight
-            looks += 1
+        var (sum, looks) = (0, 0)
+        try await load.run(round: 0, pace: pace) {
+            let end = DrillClock.now + TimeSpan(triedFor)
+            while DrillClock.now < end {
+                try await Task.sleep(for: .microseconds(700))
+                sum += load.recorder.writesInFlight
+                looks += 1
+            }
         }
-        session.load.stop()
-        await loading
         return Double(sum) / Double(max(1, looks))
-    }
-}
-
-extension DrillLoad {
-    /// Returns a key that belongs to no round.
-    fileprivate func warmUpKey(_ number: Int) -> Bytes {
-        keys.key(number, round: 0)
     }
 }
 

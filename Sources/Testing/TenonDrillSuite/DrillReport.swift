@@ -2,61 +2,30 @@ import Foundation
 import TenonReports
 import TenonText
 
-/// The result of a drill, as the JSON of `--report`.
+/// The figures of a drill with rounds. Later versions only add fields to their JSON.
 ///
-/// Later versions only add fields. The names of durations contain their units, and the values have
-/// at most three decimal places.
-package struct DrillReport: Encodable, Sendable {
-    /// All fields except those for the page.
-    private enum CodingKeys: String, CodingKey {
-        case drill, layout, negativeControl, injection, commit, seed, configuration, rounds
-        case gapSeconds, groups, lost, lostOutsideWindow, stale, counters, scenarios,
-            linearizability
-        case historySha256, notes, failures, passed, verdict, discardedRounds, commands
-    }
-
-    var drill: String
-    /// The number of nodes and tablets, and a reminder that all nodes share one machine.
-    var layout: String
-    /// The rule that the nodes broke on purpose; nil if the run is not a negative control. A
-    /// negative control must fail.
-    package var negativeControl: String?
-    /// The injections of the rounds, joined by `+`.
-    var injection: String
-    /// See ``BuildCommit/current``.
-    var commit: String
-    var seed: UInt64
-    var configuration: Configuration
-    /// The last attempt at each round.
-    var rounds: [Round]
-    /// The attempts that were repeated, because the machine paused.
-    var discardedRounds: [Round]
-    /// The gaps of the rounds against the drill's main target.
-    var gapSeconds: Spread
-    /// The gaps of the rounds, for each injection and target.
-    var groups: [Group]
-    var lost: Int
-    /// The lost writes outside the time window that the operator was told; nil if no write may be
-    /// lost.
-    var lostOutsideWindow: Int?
-    var stale: Int
-    var counters: Counters
+/// The names of durations contain their units, and the values have at most three decimal places.
+struct DrillReport: Sendable {
+    let plan: DrillPlan
+    let injections: [Injection]
+    let configuration: Configuration
+    /// All attempts in order, including the discarded attempts. Each attempt has its own keys.
+    var attempts: [Round]
+    var counters = Counters()
     /// The results of the bank workloads that ran beside the load; nil if there were none.
     var scenarios: [BusinessVerdict]?
-    /// The results of the user's load and check; nil if there were none.
-    var commands: [ShellJob.Outcome]?
-    var linearizability: String
-    var historySha256: String
-    var notes: [String]
-    /// The reasons for which the drill did not pass; empty if the drill passed.
-    package var failures: [String]
-    package var passed: Bool
-    /// Tells a failed drill from an inconclusive drill.
-    package var verdict: DrillVerdict
-    /// The round that the page draws; nil if no round has ended.
-    var drawn: DrawnRound?
+    /// The results of the user's load and check.
+    var commands: [ShellJob.Outcome] = []
+    var linearizability = "holds"
+    var historySha256 = ""
+    /// The violations that belong to no round.
+    var problems: [String] = []
+    /// The round with the longest gap, for the page. A disturbed round counts with a gap of 0.
+    var drawn: (line: TimeLine, nodes: [String], gapSeconds: Double)?
     /// The cluster before the first round.
     var cluster: ClusterFacts?
+    /// Whether the data is on a file system in memory.
+    var isVolatile = false
 
     struct Configuration: Encodable, Sendable {
         var nodes: Int
@@ -102,7 +71,7 @@ package struct DrillReport: Encodable, Sendable {
         var refused: Int
         var unknown: Int
         var lost: Int
-        /// See ``DrillReport/lostOutsideWindow``.
+        /// The lost writes outside the time window that the operator was told; nil without one.
         var lostOutsideWindow: Int?
         var stale: Int
         var inFlightAtFault: Int
@@ -202,40 +171,81 @@ package struct DrillReport: Encodable, Sendable {
 
     /// The results of compare-and-set increments by a client that loses answers.
     struct Counters: Encodable, Hashable, Sendable {
-        var acknowledged: Int
+        var acknowledged = 0
         /// Increments with an unknown outcome that were applied, as later reads showed.
-        var foundApplied: Int
+        var foundApplied = 0
         /// The sum of all counters at the end. Unless writes may be lost, this must be the sum of
         /// the two fields above.
-        var sum: Int
-        var answersDropped: Int
+        var sum = 0
+        var answersDropped = 0
     }
 
     /// Rounds a number to three decimal places.
     static func rounded(_ seconds: Double) -> Double { (seconds * 1_000).rounded() / 1_000 }
 }
 
-extension DrillReport {
-    /// Returns the groups of `rounds`, in the order of their first rounds.
-    static func groups(of rounds: [Round]) -> [Group] {
+extension DrillReport.Configuration {
+    /// Describes the cluster and the load of a session.
+    init(_ session: DrillSession, _ rate: DrillRate, _ plan: DrillPlan) {
+        let (layout, load) = (session.cluster.layout, session.load.configuration)
+        self.init(
+            nodes: layout.nodes.count, tablets: session.tablets.count, workers: load.workers,
+            keysPerRound: load.keysPerRound, valueBytes: load.valueBytes,
+            maximumOperationsPerSecond: rate.maximumPerSecond, operationsPerSecond: rate.perSecond,
+            operationsPerSecondAtFault: rate.perSecondAtFault,
+            writesInFlight: DrillReport.rounded(rate.writesInFlight),
+            dropsOneAnswerIn: DrillSession.dropsOneAnswerIn, gapBoundSeconds: plan.gapBoundSeconds,
+            serveOptions: layout.serveOptions)
+    }
+}
+
+extension DrillReport: Encodable {
+    private enum CodingKeys: CodingKey {
+        case layout, configuration, rounds, discardedRounds, gapSeconds, groups, lost, stale
+        case lostOutsideWindow, counters, scenarios, commands, linearizability, historySha256, notes
+    }
+
+    func encode(to encoder: any Encoder) throws {
+        var fields = encoder.container(keyedBy: CodingKeys.self)
+        let layout = "\(configuration.nodes) nodes, \(configuration.tablets) tablets"
+        let gaps = rounds.filter { $0.target == plan.target }.map(\.gapSeconds)
+        try fields.encode(layout + ", all on one machine and one kernel", forKey: .layout)
+        try fields.encode(configuration, forKey: .configuration)
+        try fields.encode(rounds, forKey: .rounds)
+        try fields.encode(discardedRounds, forKey: .discardedRounds)
+        try fields.encode(Spread(gaps), forKey: .gapSeconds)
+        try fields.encode(groups, forKey: .groups)
+        try fields.encode(lost, forKey: .lost)
+        if plan.mayLose { try fields.encode(lostOutsideWindow, forKey: .lostOutsideWindow) }
+        try fields.encode(stale, forKey: .stale)
+        try fields.encode(counters, forKey: .counters)
+        try fields.encodeIfPresent(scenarios, forKey: .scenarios)
+        if !commands.isEmpty { try fields.encode(commands, forKey: .commands) }
+        try fields.encode(linearizability, forKey: .linearizability)
+        try fields.encode(historySha256, forKey: .historySha256)
+        try fields.encode(notes, forKey: .notes)
+    }
+
+    /// The gaps for each injection and target, in the order of their first rounds.
+    private var groups: [Group] {
+        var rest = rounds[...]
         var groups: [Group] = []
-        for round in rounds
-        where !groups.contains(where: {
-            $0.injection == round.injection && $0.target == round.target
-        }) {
-            let alike = rounds.filter {
-                $0.injection == round.injection && $0.target == round.target
+        while let first = rest.first {
+            func isAlike(_ round: Round) -> Bool {
+                round.injection == first.injection && round.target == first.target
             }
+            let gaps = rest.filter(isAlike).map(\.gapSeconds)
             groups.append(
                 Group(
-                    injection: round.injection, target: round.target, rounds: alike.count,
-                    gapSeconds: Spread(alike.map(\.gapSeconds))))
+                    injection: first.injection, target: first.target, rounds: gaps.count,
+                    gapSeconds: Spread(gaps)))
+            rest.removeAll(where: isAlike)
         }
         return groups
     }
 
     /// The rounds as a table for the terminal, and the verdict below the table.
-    package var table: String {
+    var table: String {
         let header = [
             "round", "injection", "target", "node", "gap s", "write RTO s", "acknowledged",
             "refused", "unknown", "lost", "stale", "in flight", "p99 ms", "leaders", "led after s",
@@ -260,15 +270,15 @@ extension DrillReport {
                 + "\(text(group.gapSeconds.median)) s, longest \(text(group.gapSeconds.max)) s "
                 + "(\(group.rounds) rounds)"
         }
-        let verdict =
-            passed
+        let conclusion =
+            verdict == .passed
             ? "PASSED: lost \(lost)" + (lost > 0 ? ", all inside the stated window" : "")
                 + ", stale \(stale)"
             : "\(verdict.rawValue.uppercased()): " + failures.joined(separator: "; ")
         let repeated = discardedRounds.map {
             "round \($0.round) was repeated after attempt \($0.attempt): \($0.disturbance)"
         }
-        let head = gaps + details + repeated + (commands ?? []).map(\.line)
+        let head = gaps + details + repeated + commands.map(\.line)
         return head + [
             "load: \(configuration.operationsPerSecond) operations/s of at most "
                 + "\(configuration.maximumOperationsPerSecond), at a fault "
@@ -278,7 +288,7 @@ extension DrillReport {
                 + "\(counters.foundApplied) found applied "
                 + "(\(counters.answersDropped) answers dropped)",
             "linearizability: \(linearizability)",
-        ] + (scenarios ?? []).map(\.line) + notes + [verdict]
+        ] + (scenarios ?? []).map(\.line) + notes + [conclusion]
     }
 
     /// Results of the rounds that the table does not contain.

@@ -1,4 +1,3 @@
-import TenonChecker
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -7,8 +6,8 @@ import TenonWire
 /// A cluster under load: the clients, the proxies that lose answers, and the load.
 struct DrillSession: Sendable {
     /// The current cluster. Some drills add or remove nodes.
-    var cluster: LocalCluster { members.cluster }
-    let members: DrillMembers
+    var cluster: LocalCluster { members.withLock { $0 } }
+    let members: Locked<LocalCluster>
     let load: DrillLoad
     let probe: ClusterProbe
     let proxies: [ClientProxy]
@@ -27,59 +26,37 @@ struct DrillSession: Sendable {
         return cities
     }
 
-    var keyspace: Keyspace { load.clients[0].keyspace(homes.keyspace) }
+    var keyspace: Keyspace { load.clients[0].keyspace }
 
-    /// Loads the cluster until ``stopLoad()``, and returns after the last answer.
-    func run(round: Int, pace: DrillLoad.Pace) async {
-        async let working: Void? = business?.run(round: round)
-        await load.run(round: round, pace: pace)
-        _ = await working
-    }
-
-    func stopLoad() {
-        load.stop()
-        business?.stop()
-    }
+    /// Replaces the cluster after a change of its nodes.
+    func change(to cluster: LocalCluster) { members.withLock { $0 = cluster } }
 
     /// The counters' client loses one answer in this many, together with the connection.
     static let dropsOneAnswerIn = 400
 
-    /// Runs `body` with a session. Closes all clients and proxies afterwards.
-    ///
-    /// - Parameters:
-    ///   - survive: the loss that the drill's own keyspace must survive; nil to load the keyspace
-    ///     `default`.
-    ///   - acknowledgement: the sites in which a write must be durable before its acknowledgement.
-    ///   - scenarios: bank workloads that run beside the drill's load.
-    ///   - cleansUp: whether the cluster continues after the drill, so that the drill deletes its
-    ///     keys.
-    ///   - warn: receives problems that do not fail the drill.
+    /// Runs `body` with a session. Closes all clients and proxies afterwards. On a cluster that
+    /// outlives the drill, also deletes the keys of the load.
     static func with<Result>(
-        _ cluster: LocalCluster, seed: UInt64, valueBytes: Int, survive: FailureLevel? = nil,
-        acknowledgement: AcknowledgementRule? = nil, scenarios: [BusinessScenario] = [],
-        cleansUp: Bool = false, warn: (String) -> Void,
+        _ cluster: LocalCluster, for runner: DrillRunner,
         _ body: (DrillSession) async throws -> Result
     ) async throws -> Result {
+        let (plan, seed, scenarios) = (runner.plan, runner.seed, runner.workloads)
         let proxies = try ClientProxy.starting(
             to: cluster, dropsOneIn: dropsOneAnswerIn, seed: seed)
         defer { for proxy in proxies { proxy.stop() } }
         var configuration = DrillLoad.Configuration(seed: seed)
-        configuration.valueBytes = valueBytes
+        configuration.valueBytes = plan.valueBytes
         let clients = try makeClients(configuration.workers, of: cluster)
         let lossy = try makeClients(1, of: cluster, through: proxies.map(\.address))
         let own = try makeClients(scenarios.isEmpty ? 0 : 1, of: cluster)
         let all = clients + lossy + own
         do {
             let run = String(seed, radix: 36)
-            let cities = survive == nil ? [] : cluster.layout.cities
-            let homes: DrillHomes
-            if let survive {
-                homes = try await .make(
-                    for: run, survive: survive, acknowledgement: acknowledgement,
-                    in: cluster.layout, clients[0])
-            } else {
-                homes = try await .ofDefault(clients[0])
-            }
+            let cities = plan.topology == nil ? [] : cluster.layout.cities
+            let homes: DrillHomes =
+                plan.topology == nil
+                ? try await .ofDefault(clients[0])
+                : try await .make(for: run, of: plan, in: cluster.layout, clients[0])
             configuration.keyspace = homes.keyspace
             let load = DrillLoad(
                 configuration: configuration, keys: DrillKeys(run: run, starts: homes.starts),
@@ -91,17 +68,17 @@ struct DrillSession: Sendable {
                     starts: homes.starts, seed: seed)
             }
             try await business?.prepare()
-            let members = DrillMembers(cluster)
-            let probe = ClusterProbe(client: clients[0]) { members.cluster.numbers }
+            let members = Locked(cluster)
+            let probe = ClusterProbe(client: clients[0]) { members.withLock { $0.numbers } }
             let result = try await body(
                 DrillSession(
                     members: members, load: load, probe: probe, proxies: proxies, homes: homes,
                     business: business))
-            if cleansUp {
+            if runner.runningCluster != nil {
                 do {
                     try await homes.removeLoad(of: run, clients[0])
                 } catch {
-                    warn("the keys of the drill are still in the cluster: \(error)")
+                    runner.warn("the keys of the drill are still in the cluster: \(error)")
                 }
             }
             for client in all { await client.shutdown() }
@@ -115,25 +92,9 @@ struct DrillSession: Sendable {
     private static func makeClients(
         _ count: Int, of cluster: LocalCluster, through proxies: [String]? = nil
     ) throws -> [TenonClient] {
-        var parsed: [Endpoint] = []
-        for endpoint in proxies ?? cluster.endpoints { parsed.append(try Endpoint(endpoint)) }
-        var clients: [TenonClient] = []
-        for _ in 0..<count {
-            clients.append(
-                try TenonClient(endpoints: parsed, configuration: cluster.clientConfiguration))
+        let endpoints = try (proxies ?? cluster.endpoints).map { try Endpoint($0) }
+        return try (0..<count).map { _ in
+            try TenonClient(endpoints: endpoints, configuration: cluster.clientConfiguration)
         }
-        return clients
     }
-}
-
-/// The cluster of a drill. Some drills add or remove nodes.
-final class DrillMembers: Sendable {
-    private let current: Locked<LocalCluster>
-
-    init(_ cluster: LocalCluster) { current = Locked(cluster) }
-
-    var cluster: LocalCluster { current.withLock { $0 } }
-
-    /// Replaces the cluster after a change of its nodes.
-    func change(to cluster: LocalCluster) { current.withLock { $0 = cluster } }
 }

@@ -35,18 +35,12 @@ struct FaultMeasures: Hashable, Sendable {
         let counted = writes.filter {
             $0.sentAt >= fault + FaultMeasures.settling && $0.sentAt + FaultMeasures.patience < end
         }
-        if !counted.isEmpty {
-            let served = counted.count { write in
-                guard write.result == .ok, let answered = write.answeredAt else { return false }
-                return pauses.latency(from: write.sentAt, to: answered) <= FaultMeasures.patience
-            }
-            writeAvailability = DrillReport.rounded(Double(served) / Double(counted.count))
-        }
+        if !counted.isEmpty { writeAvailability = Self.availability(of: counted, without: pauses) }
         let before = FaultMeasures.puts(writes, sentIn: start..<max(start, fault), without: .none)
         let during = FaultMeasures.puts(writes, sentIn: fault..<max(fault, end), without: pauses)
-        putP99Before = FaultMeasures.latency(before, percent: 99)
-        putP99During = FaultMeasures.latency(during, percent: 99)
-        putP50During = FaultMeasures.latency(during, percent: 50)
+        putP99Before = before.percentile(99)
+        putP99During = during.percentile(99)
+        putP50During = during.percentile(50)
         for write in writes where write.result == .ok {
             guard let version = write.version, let answered = write.answeredAt else { continue }
             let sinceFault =
@@ -64,6 +58,16 @@ struct FaultMeasures: Hashable, Sendable {
         }
     }
 
+    /// Returns the share of the operations that succeeded within ``patience``.
+    static func availability(of operations: [HistoryOperation], without pauses: MachinePauses)
+        -> Double
+    {
+        let served = operations.count {
+            $0.result == .ok && pauses.latency(from: $0.sentAt, to: $0.endsAt) <= patience
+        }
+        return DrillReport.rounded(Double(served) / Double(max(1, operations.count)))
+    }
+
     /// Returns the latencies of the successful puts in ascending order.
     static func puts(
         _ writes: [HistoryOperation], sentIn range: Range<Instant>, without pauses: MachinePauses
@@ -73,11 +77,5 @@ struct FaultMeasures: Hashable, Sendable {
             else { return nil }
             return write.answeredAt.map { pauses.latency(from: write.sentAt, to: $0) }
         }.sorted()
-    }
-
-    /// Returns a percentile of sorted latencies.
-    static func latency(_ sorted: [TimeSpan], percent: Int) -> TimeSpan {
-        guard let last = sorted.indices.last else { return .zero }
-        return sorted[min(last, sorted.count * percent / 100)]
     }
 }

@@ -2,7 +2,6 @@ import TenonWire
 import TenonAuthority
 import Foundation
 import Glibc
-import TenonChecker
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -109,18 +108,11 @@ extension DrillFault {
     private func knock(
         as node: LocalCluster.Node, _ folder: String, refusedAs reasons: [String]
     ) async throws -> FaultObservation {
-        var seen = FaultObservation()
-        let watch = RefusalWatch(cluster, of: [folder + "/log"])
-        let begin = DrillClock.now
+        let watch = NodeLog(ofAllIn: cluster, and: [folder + "/log"])
         let intruder = try Intruder(
             in: folder,
             arguments(of: node, folder, at: try freeAddress(), cluster: cluster.layout.clusterList))
-        let refused = try await refusal(watch, reasons)
-        seen.found =
-            refused.map { "refused (\($0)) after \(DrillClock.now.since(begin).seconds) s" }
-        if refused == nil { seen.problems.append("the intruder was not refused") }
-        // In this time, the intruder could still harm the real node.
-        try await Task.sleep(for: DrillFault.bystandingTime)
+        var seen = try await refusal(in: watch, for: reasons, else: "the intruder was not refused")
         if cluster.process(of: node) == nil {
             seen.problems.append("\(node.name) itself has ended: \(cluster.lastWords(of: node))")
         }
@@ -141,20 +133,15 @@ extension DrillFault {
         try await awaitWhole()
         try await Task.sleep(for: plan.duration)
         try await cluster.stop(node)
-        try FileManager.default.moveItem(atPath: data, toPath: own)
-        try FileManager.default.moveItem(atPath: folder + "/old", toPath: data)
-        let watch = RefusalWatch(cluster)
-        let begin = DrillClock.now
+        try LocalFile.move(data, to: own)
+        try LocalFile.move(folder + "/old", to: data)
+        let watch = NodeLog(ofAllIn: cluster)
         try start([node])
-        let refused = try await refusal(watch, ["rolled back", "cloned"])
-        var seen = FaultObservation()
-        seen.found =
-            refused.map { "refused (\($0)) after \(DrillClock.now.since(begin).seconds) s" }
-        if refused == nil { seen.problems.append("the older files were not refused") }
-        try await Task.sleep(for: DrillFault.bystandingTime)
+        let seen = try await refusal(
+            in: watch, for: ["rolled back", "cloned"], else: "the older files were not refused")
         try await end([node])
         try LocalFile.remove(data)
-        try FileManager.default.moveItem(atPath: own, toPath: data)
+        try LocalFile.move(own, to: data)
         try start([node])
         return seen
     }
@@ -185,15 +172,17 @@ extension DrillFault {
 
     // MARK: Helpers
 
-    /// Returns the first of `reasons` that appears in a log; nil if none appears in time.
-    private func refusal(_ watch: RefusalWatch, _ reasons: [String]) async throws -> String? {
-        let deadline = ContinuousClock.now + .seconds(DrillFault.refusalSecondsMax)
-        while ContinuousClock.now < deadline {
-            if let reason = reasons.first(where: watch.hasSeen) { return reason }
-            // The polling interval.
-            try await Task.sleep(for: .milliseconds(20))
+    /// Waits until a log names one of `reasons`, and then for the time in which harm can follow.
+    private func refusal(in log: NodeLog, for reasons: [String], else problem: String) async throws
+        -> FaultObservation
+    {
+        let (begin, limit) = (DrillClock.now, Duration.seconds(DrillFault.refusalSecondsMax))
+        let reason = try await Polling.value(within: limit, every: .milliseconds(20)) {
+            reasons.first(where: log.hasSaid)
         }
-        return nil
+        let found = reason.map { "refused (\($0)) after \(DrillClock.now.since(begin).seconds) s" }
+        try await Task.sleep(for: DrillFault.bystandingTime)
+        return FaultObservation(found: found, problems: reason == nil ? [problem] : [])
     }
 
     private func arguments(
@@ -208,8 +197,7 @@ extension DrillFault {
     }
 
     private func freeAddress() throws(ClusterError) -> String {
-        let host = LoopbackHost(ofAddress: cluster.layout.nodes.first?.address ?? "")
-        return host.address(port: try LoopbackPorts.free(1, on: host)[0])
+        cluster.layout.host.address(port: try LoopbackPorts.free(1, on: cluster.layout.host)[0])
     }
 
     private func copy(_ folder: String, to copy: String) throws {

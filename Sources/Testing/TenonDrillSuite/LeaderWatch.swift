@@ -1,4 +1,3 @@
-import Synchronization
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -14,20 +13,19 @@ final class LeaderWatch: Sendable {
     }
 
     private let claims = Locked<[TabletID: [Claim]]>([:])
-    private let isStopped = Atomic(false)
     /// The pause between two requests to the same node.
     private static let pause = Duration.milliseconds(20)
     /// The pause between two looks at the list of nodes.
     private static let pauseForNewNodes = Duration.milliseconds(100)
 
-    /// Watches all nodes until ``stop()``, including nodes that join meanwhile. Each node has its
+    /// Watches all nodes until `isStopped`, including nodes that join meanwhile. Each node has its
     /// own task, so a node that does not answer delays no other node.
-    func run(_ session: DrillSession) async {
+    func run(_ session: DrillSession, until isStopped: StopFlag) async {
         await withDiscardingTaskGroup { group in
             var watched: Set<NodeID> = []
-            while !isStopped.load(ordering: .relaxed) {
+            while !isStopped.isSet {
                 for node in session.cluster.numbers where watched.insert(node).inserted {
-                    group.addTask { await self.ask(node, session.probe) }
+                    group.addTask { await self.ask(node, session.probe, until: isStopped) }
                 }
                 // The polling interval.
                 _ = try? await Task.sleep(for: LeaderWatch.pauseForNewNodes)
@@ -35,10 +33,8 @@ final class LeaderWatch: Sendable {
         }
     }
 
-    func stop() { isStopped.store(true, ordering: .relaxed) }
-
-    private func ask(_ node: NodeID, _ probe: ClusterProbe) async {
-        while !isStopped.load(ordering: .relaxed) {
+    private func ask(_ node: NodeID, _ probe: ClusterProbe, until isStopped: StopFlag) async {
+        while !isStopped.isSet {
             if let status = await probe.status(of: node) {
                 note(status, at: DrillClock.now)
             }

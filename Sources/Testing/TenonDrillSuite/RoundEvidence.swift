@@ -61,7 +61,7 @@ struct RoundEvidence {
         let before = FaultMeasures.puts(
             recording.operations, sentIn: start..<fault.lowerBound, without: pauses)
         var round = unpaused
-        round.putP99MillisBefore = FaultMeasures.latency(before, percent: 99).milliseconds
+        round.putP99MillisBefore = before.percentile(99).milliseconds
         return !RoundJudgement.slowPuts(round).isEmpty
     }
 

@@ -6,14 +6,14 @@
 // whether an acknowledged write was lost.
 //
 // This module has the drills of `tenon drill run`, which use real processes. TenonDrills is the
-// library below them. `Cluster/` recovers and searches the data folders of a local cluster.
+// library below them.
 //
 //     load      DrillLoad ─────▶ client ───────────────┐
 //               DrillCounters ─▶ client ─▶ ClientProxy ─┼─▶ nodes ◀─ DrillFault
 //               BusinessSuite ─▶ client ───────────────┘
 //
 //     results   HistoryRecorder: all operations ───────┐
-//               LeaderWatch: all leaders ──────────────┼─▶ DrillRunner ─▶ DrillReport
+//               LeaderWatch: all leaders ──────────────┼─▶ RoundRunner ─▶ DrillReport
 //               PauseProbe: pauses of the machine ─────┤
 //               BusinessVerdict: checked sums ─────────┘
 //
@@ -23,8 +23,8 @@
 //
 // ## Outputs
 //
-// - `DrillReport`: the JSON of `tenon drill run --report`.
-// - `DrillSummary`, `DrillFiling`: the page and the picture of any drill, and their digests.
+// - `DrillResult`: the JSON, the text and the summary of any drill.
+// - `DrillFiling`: its files with the page and the picture, and their digests.
 // - The history of all operations, for `tenon-sim check`.
 //
 // ## Invariants
@@ -46,7 +46,8 @@
 // ## Where to read first
 //
 // - `DrillCatalogue.swift`: all scenarios, with their faults and bounds.
-// - `DrillRunner.swift`: a round from the start of the load to the measured values.
+// - `DrillRunner.swift`: the cluster and the result of any built-in drill.
+// - `RoundRunner.swift`: a round from the start of the load to the measured values.
 // - `DrillFault.swift`: the injection of a fault, and the recovery of the cluster.
 // - `Load/DrillLoad.swift`: the open loop.
 // - `RoundJudgement.swift`: the bounds that a round must keep.

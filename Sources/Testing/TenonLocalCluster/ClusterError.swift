@@ -1,3 +1,5 @@
+package import TenonClient
+
 /// An error of a local cluster. The message names the cause, and a remedy if there is one.
 package enum ClusterError: Error, Equatable {
     /// The folder has no `cluster.json`.
@@ -61,5 +63,16 @@ extension ClusterError: CustomStringConvertible {
         case .badSetting(let message): message
         case .system(let call, let path, let message): "\(call) \(path): \(message)"
         }
+    }
+}
+
+extension Polling {
+    /// Waits until `condition` holds. Throws ``ClusterError/notServing(seconds:reason:)`` otherwise.
+    package static func require(
+        withinSeconds seconds: Int, every pause: Duration = .milliseconds(50),
+        else reason: String, _ condition: () async throws -> Bool
+    ) async throws {
+        if try await holds(within: .seconds(seconds), every: pause, condition) { return }
+        throw ClusterError.notServing(seconds: seconds, reason: reason)
     }
 }

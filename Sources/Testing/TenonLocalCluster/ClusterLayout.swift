@@ -89,6 +89,9 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
         movedList ?? (founders ?? nodes).map { "\($0.name)=\($0.address)" }.joined(separator: ",")
     }
 
+    /// The loopback address on which all nodes listen.
+    package var host: LoopbackHost { LoopbackHost(ofAddress: nodes.first?.address ?? "") }
+
     /// The addresses of all nodes, for the option `--endpoints` of clients.
     var endpoints: [String] { nodes.map(\.address) }
 

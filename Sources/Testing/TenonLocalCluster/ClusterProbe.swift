@@ -9,17 +9,13 @@ package struct ClusterProbe: Sendable {
     let nodes: @Sendable () -> [NodeID]
     /// The localities with which the nodes were started. The directory records them shortly after
     /// it begins to serve.
-    var localities: [NodeID: String] = [:]
+    private var localities: [NodeID: String] = [:]
     /// Whether the nodes use TLS, and therefore create the keyspace `audit`.
     private var expectsAuditLog = false
 
-    package init(
-        client: TenonClient, nodes: @escaping @Sendable () -> [NodeID],
-        localities: [NodeID: String] = [:]
-    ) {
+    package init(client: TenonClient, nodes: @escaping @Sendable () -> [NodeID]) {
         self.client = client
         self.nodes = nodes
-        self.localities = localities
     }
 
     /// The longest wait for an answer. A healthy node on this machine answers much sooner.
@@ -29,13 +25,11 @@ package struct ClusterProbe: Sendable {
     package static func with<Result>(
         _ cluster: LocalCluster, _ body: (ClusterProbe) async throws -> Result
     ) async throws -> Result {
-        let numbers = cluster.numbers
-        let places = cluster.layout.nodes.map { ($0.locality, cluster.layout.number(of: $0)) }
-        var localities: [NodeID: String] = [:]
-        for case (let locality?, let node?) in places { localities[node] = locality }
-        let known = localities
-        return try await cluster.withClient { client in
-            var probe = ClusterProbe(client: client, nodes: { numbers }, localities: known)
+        try await cluster.withClient { client in
+            var probe = ClusterProbe(client: client) { cluster.numbers }
+            for (node, number) in zip(cluster.layout.nodes, cluster.numbers) {
+                probe.localities[number] = node.locality
+            }
             probe.timeout *= cluster.layout.timerFactor
             probe.expectsAuditLog = !cluster.layout.isInsecure
             return try await body(probe)
@@ -92,11 +86,7 @@ package struct ClusterProbe: Sendable {
 
     /// Returns the status of a node; nil if the node does not answer.
     package func status(of node: NodeID) async -> NodeStatus? {
-        do throws(TenonError) {
-            return try await client.status(of: node, timeout: timeout)
-        } catch {
-            return nil
-        }
+        try? await client.status(of: node, timeout: timeout)
     }
 
     /// Returns the node that leads the most tablets; nil if no node leads. Among equals, the node
@@ -111,13 +101,11 @@ package struct ClusterProbe: Sendable {
 
     /// Waits until a node leads a tablet, and returns the node that leads the most tablets.
     package func awaitLeader(seconds: Int = 60) async throws -> NodeID {
-        let deadline = ContinuousClock.now + .seconds(seconds)
-        while ContinuousClock.now < deadline {
-            if let leader = ClusterProbe.leader(in: await statuses()) { return leader }
-            // Nodes send no notifications about leaders, so this loop polls.
-            try await Task.sleep(for: .milliseconds(20))
+        let leader = try await Polling.value(within: .seconds(seconds), every: .milliseconds(20)) {
+            ClusterProbe.leader(in: await statuses())
         }
-        throw ClusterError.noLeader
+        guard let leader else { throw ClusterError.noLeader }
+        return leader
     }
 
     /// Returns the leader of each data tablet.

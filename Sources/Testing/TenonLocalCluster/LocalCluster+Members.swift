@@ -30,7 +30,7 @@ extension LocalCluster {
         guard layout.nodes.count < ClusterLayout.nodesMax else {
             throw ClusterError.badSetting("there are \(ClusterLayout.nodesMax) nodes already")
         }
-        let host = LoopbackHost(ofAddress: layout.nodes.first?.address ?? "")
+        let host = layout.host
         let port = try portAfterTheOthers(on: host)
         var node = Node(
             name: name, address: host.address(port: port), locality: lost?.locality,
@@ -40,11 +40,11 @@ extension LocalCluster {
         var cluster = self
         cluster.layout.founders = layout.founders ?? layout.nodes
         cluster.layout.nodes.append(node)
-        try cluster.layout.write(to: LocalCluster.layoutPath(in: directory))
+        try cluster.save()
         try cluster.launch(node)
         node.number = try await cluster.numberOfJoined(node, using: client).rawValue
         cluster.layout.nodes[cluster.layout.nodes.count - 1] = node
-        try cluster.layout.write(to: LocalCluster.layoutPath(in: directory))
+        try cluster.save()
         try await cluster.awaitAnswer(of: node, using: client)
         return (cluster, node)
     }
@@ -52,8 +52,7 @@ extension LocalCluster {
     /// Returns the port after the highest port of the cluster. If that port is in use, returns any
     /// free port.
     private func portAfterTheOthers(on host: LoopbackHost) throws(ClusterError) -> Int {
-        let ports = layout.nodes.compactMap { $0.address.split(separator: ":").last }
-            .compactMap { Int($0) }
+        let ports = layout.nodes.compactMap { try? $0.port }
         if let last = ports.max(), try layout.claim(last + 1, on: host) { return last + 1 }
         return try LoopbackPorts.free(1, on: host)[0]
     }
@@ -72,7 +71,7 @@ extension LocalCluster {
                 return try await cluster.numberOfJoined(witness, using: client)
             }
             cluster.layout.nodes[place].number = number.rawValue
-            try cluster.layout.write(to: LocalCluster.layoutPath(in: directory))
+            try cluster.save()
         }
         return cluster
     }
@@ -133,7 +132,7 @@ extension LocalCluster {
         var cluster = self
         cluster.layout.founders = layout.founders ?? layout.nodes
         cluster.layout.nodes.removeAll { $0 == node }
-        try cluster.layout.write(to: LocalCluster.layoutPath(in: directory))
+        try cluster.save()
         return cluster
     }
 
@@ -185,15 +184,8 @@ extension LocalCluster {
     private func awaiting(
         _ what: String, _ seconds: Int, _ isReached: () async throws -> Bool
     ) async throws {
-        let seconds = seconds * layout.timerFactor
-        let deadline = ContinuousClock.now + .seconds(seconds)
-        while try await !isReached() {
-            guard ContinuousClock.now < deadline else {
-                throw ClusterError.notServing(
-                    seconds: seconds, reason: "waited in vain until \(what)")
-            }
-            // The directory sends no notifications, so this loop polls.
-            try await Task.sleep(for: .milliseconds(50))
-        }
+        try await Polling.require(
+            withinSeconds: seconds * layout.timerFactor, else: "waited in vain until \(what)",
+            isReached)
     }
 }

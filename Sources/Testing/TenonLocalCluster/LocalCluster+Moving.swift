@@ -7,7 +7,7 @@ extension LocalCluster {
     ///
     /// - Returns: The cluster with the new addresses, as saved in `cluster.json`.
     package func shiftingAddresses() throws(ClusterError) -> LocalCluster {
-        let host = LoopbackHost(ofAddress: layout.nodes.first?.address ?? "")
+        let host = layout.host
         let spare = try LoopbackPorts.free(layout.nodes.count * 2 + 1, on: host).map(host.address)
             .filter { free in !layout.nodes.contains { $0.address == free || $0.http == free } }
         var moved = self
@@ -22,7 +22,7 @@ extension LocalCluster {
         }
         moved.layout.founders = founders
         moved.layout.movedList = nodes.map { "\($0.name)=\($0.address)" }.joined(separator: ",")
-        try moved.layout.write(to: LocalCluster.layoutPath(in: directory))
+        try moved.save()
         return moved
     }
 }

@@ -1,5 +1,6 @@
 internal import Glibc
 internal import TenonAuthority
+import TenonClient
 import TenonCore
 import TenonWire
 
@@ -58,7 +59,7 @@ extension LocalCluster {
             try await cluster.awaitServing(launched: members)
             let started = try await cluster.joiningWitnesses()
             // An option that the nodes refuse is never saved, so the next start can succeed.
-            try started.layout.write(to: layoutPath(in: started.directory))
+            try started.save()
             return started
         } catch {
             cluster.kill()
@@ -178,16 +179,12 @@ extension LocalCluster {
 
     /// Waits until a started node accepts connections.
     private func awaitListening(_ node: Node) async throws {
-        let (host, port) = (LoopbackHost(ofAddress: node.address).rawValue, try node.port)
-        let deadline = ContinuousClock.now + .seconds(LocalCluster.startSecondsMax)
-        while await !AddressProbe.answers(at: host, port: port) {
+        try await Polling.require(
+            withinSeconds: LocalCluster.startSecondsMax, every: .milliseconds(20),
+            else: "\(node.name) accepts no connections"
+        ) {
             try requireRunning(node)
-            guard ContinuousClock.now < deadline else {
-                throw ClusterError.notServing(
-                    seconds: LocalCluster.startSecondsMax,
-                    reason: "\(node.name) accepts no connections")
-            }
-            try await Task.sleep(for: .milliseconds(20))
+            return await AddressProbe.answers(at: layout.host.rawValue, port: try node.port)
         }
     }
 
@@ -199,18 +196,15 @@ extension LocalCluster {
         guard let number = layout.number(of: node) else { return }
         try await withClient(endpoints: [node.address]) { client in
             let probe = ClusterProbe(client: client) { [number] }
-            while ContinuousClock.now < deadline {
+            _ = try await Polling.holds(within: deadline - .now, every: .milliseconds(20)) {
                 try requireRunning(node)
-                let running = layout.nodes.filter {
+                let others = layout.nodes.filter {
                     $0 != node && process(of: $0)?.state == .running
                 }
-                .compactMap { layout.number(of: $0) }
-                if running.isEmpty { return }
-                let peers = await probe.status(of: number)?.peers.filter {
-                    running.contains($0.node)
-                }
-                if peers?.allSatisfy(\.isConnected) == true { return }
-                try await Task.sleep(for: .milliseconds(20))
+                let running = others.compactMap(layout.number)
+                if running.isEmpty { return true }
+                let peers = await probe.status(of: number)?.peers
+                return peers?.allSatisfy { $0.isConnected || !running.contains($0.node) } == true
             }
         }
     }
@@ -250,7 +244,7 @@ extension ClusterLayout.Node {
     /// other nodes have formed the cluster.
     var isToJoin: Bool { witness == true && number == nil }
 
-    fileprivate var port: Int {
+    var port: Int {
         get throws(ClusterError) {
             guard let port = address.split(separator: ":").last.flatMap({ Int($0) }) else {
                 throw .badSetting("\(name)=\(address) has no port")
@@ -331,10 +325,9 @@ extension ClusterLayout {
         }
         try check("--nodes", made: nodes.count, asked: request.nodes)
         try check("--tablets", made: tablets, asked: request.tablets)
-        let firstPort = nodes.first?.address.split(separator: ":").last.flatMap { Int($0) }
+        let firstPort = try? nodes.first?.port
         try check("--base-port", made: firstPort, asked: request.basePort)
-        let host = nodes.first.map { LoopbackHost(ofAddress: $0.address).rawValue }
-        try check("--host", made: host, asked: request.host?.rawValue)
+        try check("--host", made: host.rawValue, asked: request.host?.rawValue)
         if let topology = request.topology, !stands(on: topology) {
             throw .madeOtherwise(
                 directory: directory, setting: "--topology",

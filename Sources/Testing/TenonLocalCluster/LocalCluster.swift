@@ -98,5 +98,10 @@ public struct LocalCluster: Hashable, Sendable {
     package func logPath(of node: Node) -> String { folder(of: node) + "/log" }
     func pidPath(of node: Node) -> String { folder(of: node) + "/pid" }
 
+    /// Writes the layout to `cluster.json`.
+    package func save() throws(ClusterError) {
+        try layout.write(to: Self.layoutPath(in: directory))
+    }
+
     package static func layoutPath(in directory: String) -> String { directory + "/cluster.json" }
 }

@@ -4,19 +4,13 @@ internal import Foundation
 /// File operations of a local cluster. Each error names the operation and the path.
 package enum LocalFile {
     package static func read(_ path: String) throws(ClusterError) -> String {
-        do {
-            return try String(contentsOfFile: path, encoding: .utf8)
-        } catch {
-            throw .system(call: "read", path: path, message: reason(of: error))
-        }
+        try perform("read", on: path) { try String(contentsOfFile: path, encoding: .utf8) }
     }
 
     /// Replaces the file atomically: a reader sees either the old text or the new text.
     package static func write(_ text: String, to path: String) throws(ClusterError) {
-        do {
+        try perform("write", on: path) {
             try Data(text.utf8).write(to: URL(fileURLWithPath: path), options: .atomic)
-        } catch {
-            throw .system(call: "write", path: path, message: reason(of: error))
         }
     }
 
@@ -25,11 +19,8 @@ package enum LocalFile {
 
     /// Creates a folder and its missing parent folders.
     package static func makeFolder(_ path: String) throws(ClusterError) {
-        do {
-            try FileManager.default.createDirectory(
-                atPath: path, withIntermediateDirectories: true)
-        } catch {
-            throw .system(call: "make folder", path: path, message: reason(of: error))
+        try perform("make folder", on: path) {
+            try FileManager.default.createDirectory(atPath: path, withIntermediateDirectories: true)
         }
     }
 
@@ -40,10 +31,21 @@ package enum LocalFile {
     /// Removes a file, or a folder with its content. Does nothing if the path does not exist.
     package static func remove(_ path: String) throws(ClusterError) {
         guard exists(path) else { return }
-        do {
-            try FileManager.default.removeItem(atPath: path)
-        } catch {
-            throw .system(call: "remove", path: path, message: reason(of: error))
+        try perform("remove", on: path) { try FileManager.default.removeItem(atPath: path) }
+    }
+
+    /// Moves a file or a folder.
+    package static func move(_ path: String, to other: String) throws {
+        try FileManager.default.moveItem(atPath: path, toPath: other)
+    }
+
+    /// Returns the regular files in a folder and its subfolders, with their sizes.
+    package static func files(under folder: String) throws -> [(path: String, bytes: Int)] {
+        let names = FileManager.default.enumerator(atPath: folder)?.compactMap { $0 as? String }
+        return try (names ?? []).compactMap { name in
+            let attributes = try FileManager.default.attributesOfItem(atPath: folder + "/" + name)
+            guard attributes[.type] as? FileAttributeType == .typeRegular else { return nil }
+            return (folder + "/" + name, attributes[.size] as? Int ?? 0)
         }
     }
 
@@ -60,9 +62,15 @@ package enum LocalFile {
         URL(fileURLWithPath: path).standardizedFileURL.path
     }
 
-    private static func reason(of error: any Error) -> String {
-        let cocoa = error as NSError
-        let underlying = cocoa.userInfo[NSUnderlyingErrorKey] as? NSError
-        return (underlying ?? cocoa).localizedDescription
+    private static func perform<Value>(_ call: String, on path: String, _ body: () throws -> Value)
+        throws(ClusterError) -> Value
+    {
+        do {
+            return try body()
+        } catch {
+            let cocoa = error as NSError
+            let cause = cocoa.userInfo[NSUnderlyingErrorKey] as? NSError ?? cocoa
+            throw .system(call: call, path: path, message: cause.localizedDescription)
+        }
     }
 }

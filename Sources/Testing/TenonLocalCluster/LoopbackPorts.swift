@@ -99,7 +99,8 @@ package enum LoopbackPorts {
         close(descriptor)
     }
 
-    private static func makeSocket(_ host: LoopbackHost) throws(ClusterError) -> Int32 {
+    /// Returns a new TCP socket.
+    static func makeSocket(_ host: LoopbackHost) throws(ClusterError) -> Int32 {
         let descriptor = socket(host.family, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
         guard descriptor >= 0 else { throw systemError("socket", host) }
         return descriptor
@@ -116,7 +117,7 @@ package enum LoopbackPorts {
     }
 
     /// Binds a socket to the loopback address. Returns false if the port is in use.
-    private static func bind(
+    static func bind(
         _ descriptor: Int32, to port: Int, on host: LoopbackHost
     ) throws(ClusterError) -> Bool {
         if unsafe withAddress(host, port, { unsafe Glibc.bind(descriptor, $0, $1) }) == 0 {
@@ -128,7 +129,7 @@ package enum LoopbackPorts {
     }
 
     /// Lets a bound socket listen. Returns false if another socket listens on the same port.
-    private static func listen(
+    static func listen(
         _ descriptor: Int32, on host: LoopbackHost
     ) throws(ClusterError) -> Bool {
         if Glibc.listen(descriptor, SOMAXCONN) == 0 { return true }
@@ -137,7 +138,7 @@ package enum LoopbackPorts {
     }
 
     /// Runs a system call with the socket address of `port`, and returns the result of the call.
-    private static func withAddress(
+    static func withAddress(
         _ host: LoopbackHost, _ port: Int, _ call: (UnsafePointer<sockaddr>?, socklen_t) -> Int32
     ) -> Int32 {
         unsafe host.socketAddress(port: port).withUnsafeBytes { bytes in
@@ -146,7 +147,8 @@ package enum LoopbackPorts {
         }
     }
 
-    private static func systemError(_ call: String, _ host: LoopbackHost) -> ClusterError {
+    /// Returns the error of the last system call.
+    static func systemError(_ call: String, _ host: LoopbackHost) -> ClusterError {
         .system(call: call, path: host.rawValue, message: unsafe String(cString: strerror(errno)))
     }
 }

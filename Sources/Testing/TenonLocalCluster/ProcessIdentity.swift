@@ -10,12 +10,9 @@ package struct ProcessIdentity: Hashable, Sendable {
     package let pid: Int32
     /// The start time in clock ticks since the boot of the machine: field 22 of `/proc/PID/stat`.
     let startTicks: UInt64
+}
 
-    init(pid: Int32, startTicks: UInt64) {
-        self.pid = pid
-        self.startTicks = startTicks
-    }
-
+extension ProcessIdentity {
     /// Finds the running process with this ID; nil if there is none.
     init?(runningAs pid: Int32) {
         guard let stat = ProcessStat.read(of: pid) else { return nil }

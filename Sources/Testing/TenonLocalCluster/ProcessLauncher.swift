@@ -2,7 +2,7 @@ internal import CTenon
 internal import Foundation
 internal import Glibc
 
-/// Starts processes that keep running after their terminal has closed.
+/// Starts the processes of local clusters and drills.
 package enum ProcessLauncher {
     /// Returns the path of this process's own program, which the nodes also run.
     package static func ownExecutable() throws(ClusterError) -> String {
@@ -43,6 +43,21 @@ package enum ProcessLauncher {
             throw .system(call: "read", path: "/proc/\(pid)/stat", message: "no such process")
         }
         return identity
+    }
+
+    /// Runs a program to its end, and returns its standard output; nil if the program has failed.
+    /// Blocks the thread.
+    package static func output(of executable: String, arguments: [String], hidesErrors: Bool)
+        throws -> String?
+    {
+        let (process, pipe) = (Process(), Pipe())
+        (process.executableURL, process.arguments) = (URL(filePath: executable), arguments)
+        process.standardOutput = pipe
+        if hidesErrors { process.standardError = FileHandle.nullDevice }
+        try process.run()
+        let output = pipe.fileHandleForReading.readDataToEndOfFile()
+        process.waitUntilExit()
+        return process.terminationStatus == 0 ? String(decoding: output, as: UTF8.self) : nil
     }
 
     private static func spawn(_ executable: String, arguments: [String], log: String) -> Int32 {

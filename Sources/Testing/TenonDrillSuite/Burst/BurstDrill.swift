@@ -8,37 +8,36 @@ import TenonWire
 /// The drill `burst`: ten times the sustainable load, and then a tenant above its quota.
 ///
 ///     measure the best rate ─▶ burst ─▶ quota, kept and exceeded in turn ─▶ read all receipts
-package struct BurstDrill {
+struct BurstDrill: OwnLoadDrill {
     /// The accounts that a transaction of the burst pays.
     private static let accounts = 32
     private static let neighbour = "neighbour"
     private static let neighbourRate = 200
 
-    private let setup: DrillSetup
+    private let runner: DrillRunner
     private var report: BurstReport
 
-    /// - Parameter seconds: the length of the burst, from which the other phases get theirs.
-    package init(_ setup: DrillSetup, seconds: Int?) {
-        self.setup = setup
-        report = BurstReport(seed: setup.seed, seconds: seconds ?? Injection.burst.seconds)
+    init(runner: DrillRunner) {
+        self.runner = runner
+        report = BurstReport(seconds: runner.seconds)
     }
 
     /// The length of each measurement before and after the burst.
     private var step: TimeSpan { .seconds(min(5, max(1, report.seconds / 12))) }
 
-    /// Runs the drill on a new cluster.
-    package mutating func run() async throws -> BurstReport {
-        let options = setup.request.serveOptions
-        let budget = options.dropLast().lastIndex(of: "--memory-bytes").map { options[$0 + 1] }
-        report.memoryBudgetBytes = budget.flatMap { UInt64($0) ?? ByteSize.bytes(of: $0) } ?? 0
-        try await LocalCluster.withOwned(directory: setup.folder, request: setup.request) {
-            cluster in
+    mutating func run() async throws -> DrillResult {
+        let runner = runner
+        return try await runner.withNewCluster { cluster in
             try await cluster.withClient { try await run(on: cluster, $0) }
         }
-        return report
     }
 
-    private mutating func run(on cluster: LocalCluster, _ client: TenonClient) async throws {
+    private mutating func run(on cluster: LocalCluster, _ client: TenonClient) async throws
+        -> DrillResult
+    {
+        let options = cluster.layout.serveOptions
+        let budget = options.dropLast().lastIndex(of: "--memory-bytes").map { options[$0 + 1] }
+        report.memoryBudgetBytes = budget.flatMap { UInt64($0) ?? ByteSize.bytes(of: $0) } ?? 0
         guard let certificates = cluster.certificates else {
             throw ClusterError.badSetting("the drill burst needs TLS: leave out --insecure")
         }
@@ -47,10 +46,10 @@ package struct BurstDrill {
         let (directory, second) = try await awaitSteadyLeaders(client)
         let tenant = try BurstLoad(
             on: .default, in: directory, credentials, accounts: Self.accounts, connections: 2,
-            seed: report.seed)
+            seed: runner.seed)
         let neighbour = try BurstLoad(
-            on: second, in: directory, credentials, accounts: 1, connections: 1, seed: ~report.seed)
-        let (start, probe) = (DrillClock.now, try PauseProbe(in: setup.folder))
+            on: second, in: directory, credentials, accounts: 1, connections: 1, seed: ~runner.seed)
+        let (start, probe) = (DrillClock.now, try PauseProbe(in: runner.folder))
         defer { probe.stop() }
         let before = try await terms(of: directory, client)
         try await burst(tenant)
@@ -60,7 +59,7 @@ package struct BurstDrill {
         }
         let pauses = probe.pauses(since: start)
         report.longestPauseMs = pauses.longest.wholeMilliseconds
-        setup.progress("reading all receipts")
+        runner.progress("reading all receipts")
         for (load, name) in [(tenant, "default"), (neighbour, Self.neighbour)] {
             let result = try await load.readBack(from: client.keyspace(name))
             report.acknowledged += result.acknowledged
@@ -68,25 +67,26 @@ package struct BurstDrill {
             report.refusedButWritten += result.stray
         }
         report.memoryPeakBytes = try cluster.layout.nodes.map(cluster.peakMemory).max() ?? 0
-        report.judge(mayElect: pauses.all.contains(where: \.canCauseElection))
+        return report.result(mayElect: pauses.all.contains(where: \.canCauseElection))
     }
 
     private mutating func burst(_ load: BurstLoad) async throws {
         for clients in [32, 128, 384] {
             let tally = try await load.run(.clients(clients), for: step)
             let rate = tally.acknowledged * 1_000 / step.wholeMilliseconds
-            setup.progress("\(clients) clients that wait for their answers: \(rate) transactions/s")
+            runner.progress(
+                "\(clients) clients that wait for their answers: \(rate) transactions/s")
             report.sustainableRate = max(report.sustainableRate, rate)
         }
         // A twentieth more, because the last requests get their answers after the end.
         report.offeredRate = max(1, BurstReport.factor * report.sustainableRate * 21 / 20)
-        setup.progress("sending \(report.offeredRate) transactions/s for \(report.seconds) s")
+        runner.progress("sending \(report.offeredRate) transactions/s for \(report.seconds) s")
         let tally = try await load.run(
             .perSecond(report.offeredRate), for: .seconds(report.seconds))
         report.reachedRate = tally.answered / report.seconds
         report.goodputRate = tally.acknowledged / report.seconds
-        report.servedP99Ms = Self.p99(tally.servedDelays)
-        report.refusalP99Ms = Self.p99(tally.refusalDelays)
+        report.servedP99Ms = tally.servedDelays.p99Milliseconds ?? 0
+        report.refusalP99Ms = tally.refusalDelays.p99Milliseconds ?? 0
         report.failedRequests = tally.failed
     }
 
@@ -95,7 +95,7 @@ package struct BurstDrill {
         _ tenant: BurstLoad, beside neighbour: BurstLoad, _ client: TenonClient
     ) async throws {
         let (quota, step, rounds) = (max(10, report.sustainableRate / 10), step, 3)
-        setup.progress(
+        runner.progress(
             "a tenant sends its quota of \(quota)/s, and \(BurstReport.factor) times as much")
         try await limitRate(to: quota, client)
         _ = try await tenant.run(.perSecond(quota), for: step)
@@ -111,8 +111,8 @@ package struct BurstDrill {
         try await limitRate(to: 0, client)
         report.quotaRate = quota
         report.tenantRate = served * 1_000 / (rounds * step.wholeMilliseconds)
-        report.neighbourP99Ms = Self.p99(kept)
-        report.neighbourP99OverQuotaMs = Self.p99(exceeded)
+        report.neighbourP99Ms = kept.p99Milliseconds ?? 0
+        report.neighbourP99OverQuotaMs = exceeded.p99Milliseconds ?? 0
     }
 
     private func limitRate(to rate: Int, _ client: TenonClient) async throws {
@@ -124,21 +124,19 @@ package struct BurstDrill {
     /// Waits until the directory has placed all leaders. Also returns the neighbour's keyspace.
     private func awaitSteadyLeaders(_ client: TenonClient) async throws -> (Directory, KeyspaceID) {
         var (leaders, since) = ([NodeID](), DrillClock.now)
-        let end = since + .seconds(60)
-        while case let directory = try await client.describe(), DrillClock.now < end {
+        let steady = try await Polling.value(within: .seconds(60), every: .milliseconds(200)) {
+            () -> (Directory, KeyspaceID)? in
+            let directory = try await client.describe()
             let current = directory.tablets.map(\.leader)
             if current != leaders || current.contains(NodeID(0)) {
                 (leaders, since) = (current, DrillClock.now)
             }
-            if DrillClock.now > since + .seconds(4),
-                let id = directory.keyspace(named: Self.neighbour)?.id,
-                directory.tablet(of: id, holding: Bytes()) != nil
-            {
-                return (directory, id)
-            }
-            // Nodes do not announce changes of the directory to clients.
-            try await Task.sleep(for: .milliseconds(200))
+            guard DrillClock.now > since + .seconds(4),
+                let id = directory.keyspace(named: Self.neighbour)?.id
+            else { return nil }
+            return directory.tablet(of: id, holding: Bytes()) == nil ? nil : (directory, id)
         }
+        if let steady { return steady }
         throw ClusterError.notServing(seconds: 60, reason: "the leaders change without any load")
     }
 
@@ -152,12 +150,6 @@ package struct BurstDrill {
             terms.merge(status.tablets.map { ($0.tablet, $0.term) }, uniquingKeysWith: max)
         }
         return terms
-    }
-
-    /// Returns the 99th percentile in milliseconds; 0 without delays.
-    private static func p99(_ delays: [TimeSpan]) -> Double {
-        guard !delays.isEmpty else { return 0 }
-        return Double(delays.sorted()[delays.count * 99 / 100].nanoseconds / 10_000) / 100
     }
 }
 

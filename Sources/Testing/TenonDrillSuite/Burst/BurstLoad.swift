@@ -1,3 +1,4 @@
+import TenonChecker
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -30,7 +31,10 @@ final class BurstLoad: @unchecked Sendable {
         var failed = 0
     }
 
-    private enum Fate: UInt8 { case open, acknowledged, refused, unknown }
+    private enum Fate: Equatable {
+        case open, refused, unknown
+        case acknowledged(Version)
+    }
 
     /// A connection with its session.
     private struct Sender {
@@ -79,9 +83,7 @@ final class BurstLoad: @unchecked Sendable {
 
     /// Sends requests for `span` from a thread of its own, and waits for their answers.
     func run(_ pace: Pace, for span: TimeSpan) async throws -> Tally {
-        try await withCheckedThrowingContinuation { done in
-            BackgroundThread.run { done.resume(with: Result { try self.drive(pace, for: span) }) }
-        }
+        try await BackgroundThread.value { try self.drive(pace, for: span) }
     }
 
     private func drive(_ pace: Pace, for span: TimeSpan) throws -> Tally {
@@ -153,8 +155,8 @@ final class BurstLoad: @unchecked Sendable {
         openCount -= 1
         if now < end { tally.answered += 1 }
         switch answer {
-        case .outcome(.transaction(_, true, _), _):
-            fates[number] = .acknowledged
+        case .outcome(.transaction(let version, true, _), _):
+            fates[number] = .acknowledged(version)
             tally.servedDelays.append(now.since(dueTimes[number]))
             if now < end { tally.acknowledged += 1 }
         case .refusal(let refusal) where !refusal.isOutcomeUnknown:
@@ -177,11 +179,15 @@ final class BurstLoad: @unchecked Sendable {
                 var reader = ByteReader(item.key[prefix.count..<item.key.count])
                 let number = Int(clamping: try reader.uint64())
                 let fate = number < fates.count ? fates[number] : .refused
-                if fate == .acknowledged { found += 1 }
+                if case .acknowledged(let version) = fate,
+                    !DrillMeasures.isLost(version, found: item.value)
+                {
+                    found += 1
+                }
                 if fate == .refused { stray += 1 }
             }
         }
-        let acknowledged = fates.count { $0 == .acknowledged }
+        let acknowledged = fates.count { ![.open, .refused, .unknown].contains($0) }
         return (acknowledged, acknowledged - found, stray)
     }
 }

@@ -1,17 +1,12 @@
 import TenonText
 
-/// The result of the drill `burst`, as the JSON of `--report`. Rates are transactions per second.
-package struct BurstReport: Encodable, Sendable {
+/// The figures of the drill `burst`, for the JSON of `--report`. Rates are transactions per second.
+struct BurstReport: Encodable, Sendable {
     /// The load of the burst, as a multiple of the sustainable rate.
     static let factor = 10
     /// The bound for the p99 of served requests during the burst, with the standard `--queue-wait`.
     private static let servedBoundMilliseconds = 2_000.0
 
-    var drill = DrillPlan.burst.name
-    var injection = Injection.burst
-    package var negativeControl: String?
-    var commit = BuildCommit.current
-    var seed: UInt64
     var seconds: Int
 
     /// The best rate of clients that wait for their answers.
@@ -42,17 +37,13 @@ package struct BurstReport: Encodable, Sendable {
     var memoryBudgetBytes: UInt64 = 0
     var longestPauseMs = 0
 
-    package var failures: [String] = []
-    package var passed = false
-    package var verdict = DrillVerdict.failed
-
-    /// Sets the verdict. Goodput and the latency of the neighbour do not count.
+    /// Judges the figures. Goodput and the latency of the neighbour do not count.
     ///
     /// - Parameter mayElect: whether a pause of the machine was long enough to cause an election.
-    mutating func judge(mayElect: Bool) {
+    func result(mayElect: Bool) -> DrillResult {
         let excess = servedP99Ms - Self.servedBoundMilliseconds
-        let checks: [(isBroken: Bool, isExcused: Bool, text: String)] = [
-            (lost > 0, false, "\(lost) acknowledged writes lost"),
+        let checks: [DrillResult.Check] = [
+            DrillResult.loss(of: lost),
             (refusedButWritten > 0, false, "\(refusedButWritten) refused writes have run"),
             (goodputRate == 0, false, "no write of the burst was acknowledged"),
             (memoryPeakBytes > memoryBudgetBytes, false, "a node has exceeded its memory budget"),
@@ -65,18 +56,23 @@ package struct BurstReport: Encodable, Sendable {
                 "too little load reached the nodes"
             ),
         ]
-        let broken = checks.filter(\.isBroken)
-        failures = broken.map(\.text)
-        passed = broken.isEmpty
-        verdict = passed ? .passed : broken.allSatisfy(\.isExcused) ? .inconclusive : .failed
+        var result = DrillResult(
+            self, acknowledged: acknowledged, lost: lost, checks: checks, lines: lines)
+        result.summary.facts = [
+            .init("Sustainable load", "\(sustainableRate) transactions/s"),
+            .init("Burst", "\(reachedRate)/s for \(seconds) s, \(goodputRate)/s served"),
+            .init("Latency, p99", "served \(servedP99Ms) ms, refused \(refusalP99Ms) ms"),
+            .init("Quota", "\(quotaRate)/s; the tenant got \(tenantRate)/s"),
+            .init("Elections", "\(elections)"),
+            .init("Peak of memory", ByteSize.rounded(memoryPeakBytes)),
+        ]
+        return result
     }
 
-    /// The report for the terminal.
-    package var text: String {
+    private var lines: String {
         let times = Double(10 * reachedRate / max(1, sustainableRate)) / 10
         let goodput = 100 * goodputRate / max(1, sustainableRate)
         let rise = Int(100 * neighbourP99OverQuotaMs / max(0.001, neighbourP99Ms)) - 100
-        let end = passed ? "lost 0 of \(acknowledged)" : failures.joined(separator: "; ")
         return """
             sustainable  \(sustainableRate) transactions/s
             burst        \(seconds) s, offered \(offeredRate)/s, reached the nodes \
@@ -89,7 +85,6 @@ package struct BurstReport: Encodable, Sendable {
             elections    \(elections); longest pause of the machine \(longestPauseMs) ms
             memory       \(ByteSize.rounded(memoryPeakBytes)) of \
             \(ByteSize.rounded(memoryBudgetBytes))
-            \(verdict.rawValue.uppercased()): \(end)
             """
     }
 }

@@ -6,12 +6,12 @@ import TenonCore
 ///
 /// The sum of a home's balances never changes. This holds at every version, even if the outcome of
 /// some transfers is unknown.
-final class AccountTransfers: BusinessLoad {
+struct AccountTransfers: BusinessLoad {
     let scenario: BusinessScenario
     let tally = BusinessTally()
-    private let store: any BusinessStore
+    let store: any BusinessStore
     /// The key prefix of the accounts in each home.
-    private let homes: [String]
+    let homes: [String]
 
     private static let accounts = 100
     private static let openingBalance = 1_000
@@ -21,20 +21,10 @@ final class AccountTransfers: BusinessLoad {
     /// The accounts in each page of the scenario `end-of-day`. All pages have the same version.
     private static let pageLimit = 16
 
-    init(_ store: any BusinessStore, _ homes: [String], scenario: BusinessScenario) {
-        self.store = store
-        self.homes = homes
-        self.scenario = scenario
-    }
-
     func prepare() async throws(TenonError) {
+        let balance = Bytes(String(Self.openingBalance))
         for home in homes {
-            let puts = (0..<AccountTransfers.accounts).map { number in
-                Operation.put(
-                    key: account(number, in: home),
-                    value: Bytes(String(AccountTransfers.openingBalance)), condition: .none)
-            }
-            _ = try await store.commit(if: [], then: puts)
+            try await store.fill((0..<Self.accounts).map { (account($0, in: home), balance) })
         }
     }
 

@@ -1,4 +1,3 @@
-import Synchronization
 import TenonClient
 import TenonCore
 
@@ -57,24 +56,19 @@ protocol BusinessLoad: Sendable {
 
 /// Counts the operations of a scenario, and collects the problems that its checks find.
 final class BusinessTally: Sendable {
-    struct Sums: Sendable {
-        /// Operations without an error.
-        var done = 0
-        /// Operations that failed without any effect.
-        var refused = 0
-        /// Operations with an unknown outcome.
-        var unknown = 0
-        /// Checked sums and values.
-        var checked = 0
-        var problems: [String] = []
-    }
-
     /// The largest number of recorded problems. Further problems would tell nothing new.
     private static let problemsMax = 20
 
-    private let sums = Locked(Sums())
+    private let sums = Locked(BusinessVerdict())
 
-    var current: Sums { sums.withLock { $0 } }
+    /// Returns the result of all operations so far.
+    func verdict(of scenario: BusinessScenario) -> BusinessVerdict {
+        var verdict = sums.withLock { $0 }
+        // A scenario without operations or checks proves nothing.
+        if verdict.done == 0 || verdict.checked == 0 { verdict.problems.append("nothing was done") }
+        (verdict.scenario, verdict.passed) = (scenario.rawValue, verdict.problems.isEmpty)
+        return verdict
+    }
 
     func noteDone() { sums.withLock { $0.done += 1 } }
 
@@ -100,7 +94,6 @@ final class BusinessSuite: Sendable {
     private let seed: UInt64
     /// The factor by which the pauses of the clients are longer.
     private let slowdown: Int
-    private let isStopped = Atomic(true)
 
     /// The timeout of each call. It is shorter than the timeout of the drill's own load, so that
     /// the scenarios do not prolong a round.
@@ -121,13 +114,13 @@ final class BusinessSuite: Sendable {
             // keys or at the prefix of a city, so a common `00` keeps the keys of a home together.
             let places = prefixes.map { "\($0)00-drill-\(run)-\(scenario.rawValue)-" }
             switch scenario {
-            case .transfer: return AccountTransfers(store, places, scenario: .transfer)
+            case .transfer, .endOfDay:
+                return AccountTransfers(scenario: scenario, store: store, homes: places)
             case .clearing:
                 return Clearing(store, starts.map { DrillKeys.prefix(of: run, in: $0) })
             case .journal: return JournalAppends(store, places)
-            case .queries: return RecordQueries(store, places)
-            case .burst: return FlashSale(store, places)
-            case .endOfDay: return AccountTransfers(store, places, scenario: .endOfDay)
+            case .queries: return RecordQueries(store: store, homes: places)
+            case .burst: return FlashSale(store: store, homes: places)
             }
         }
     }
@@ -137,26 +130,21 @@ final class BusinessSuite: Sendable {
         for load in loads { try await load.prepare() }
     }
 
-    /// Runs all clients until ``stop()``. Returns when the last operation has ended.
-    func run(round: Int) async {
-        isStopped.store(false, ordering: .relaxed)
+    /// Runs all clients until `isStopped`. Returns when the last operation has ended.
+    func run(round: Int, until isStopped: StopFlag) async {
         await withDiscardingTaskGroup { group in
             for load in loads {
                 for client in 0..<load.scenario.clients {
-                    group.addTask {
-                        await self.work(
-                            load, seed: self.seed &+ UInt64(round * 1_000 + client))
-                    }
+                    let seed = seed &+ UInt64(round * 1_000 + client)
+                    group.addTask { await self.work(load, seed: seed, until: isStopped) }
                 }
             }
         }
     }
 
-    func stop() { isStopped.store(true, ordering: .relaxed) }
-
-    private func work(_ load: any BusinessLoad, seed: UInt64) async {
+    private func work(_ load: any BusinessLoad, seed: UInt64, until isStopped: StopFlag) async {
         var random = SeededGenerator(seed: seed)
-        while !isStopped.load(ordering: .relaxed) {
+        while !isStopped.isSet {
             do throws(TenonError) {
                 try await load.step(&random)
                 load.tally.noteDone()
@@ -173,7 +161,7 @@ final class BusinessSuite: Sendable {
         var verdicts: [BusinessVerdict] = []
         for load in loads {
             try await load.settle()
-            verdicts.append(BusinessVerdict(load.scenario, load.tally.current))
+            verdicts.append(load.tally.verdict(of: load.scenario))
         }
         return verdicts
     }
@@ -181,29 +169,18 @@ final class BusinessSuite: Sendable {
 
 /// The result of a scenario, for the JSON report.
 struct BusinessVerdict: Encodable, Hashable, Sendable {
-    var scenario: String
-    var done: Int
-    var refused: Int
-    var unknown: Int
+    var scenario = ""
+    /// Operations without an error.
+    var done = 0
+    /// Operations that failed without any effect.
+    var refused = 0
+    /// Operations with an unknown outcome.
+    var unknown = 0
     /// Checked sums and values.
-    var checked: Int
-    var problems: [String]
-    var passed: Bool
+    var checked = 0
+    var problems: [String] = []
+    var passed = false
 
-    init(_ scenario: BusinessScenario, _ sums: BusinessTally.Sums) {
-        self.scenario = scenario.rawValue
-        done = sums.done
-        refused = sums.refused
-        unknown = sums.unknown
-        checked = sums.checked
-        problems = sums.problems
-        // A scenario without operations or checks proves nothing.
-        if sums.done == 0 || sums.checked == 0 { problems.append("nothing was done") }
-        passed = problems.isEmpty
-    }
-}
-
-extension BusinessVerdict {
     /// The verdict as a line of text.
     var line: String {
         "scenario \(scenario): \(passed ? "passed" : "FAILED"), \(done) done, \(refused) refused, "

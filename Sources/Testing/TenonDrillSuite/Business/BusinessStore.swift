@@ -34,6 +34,11 @@ extension BusinessStore {
         try await values(of: [key], at: version)[0]
     }
 
+    /// Writes initial values in one transaction.
+    func fill(_ items: [(key: Bytes, value: Bytes)]) async throws(TenonError) {
+        _ = try await commit(if: [], then: items.map { .put(key: $0, value: $1, condition: .none) })
+    }
+
     /// Returns all items whose keys begin with `prefix`, and the version at which all of them were
     /// read.
     func all(

@@ -6,11 +6,11 @@ import TenonCore
 ///
 /// The number of orders always equals the number of units that are missing from the stock. No
 /// acknowledged order gets lost.
-final class FlashSale: BusinessLoad {
+struct FlashSale: BusinessLoad {
     let scenario = BusinessScenario.burst
     let tally = BusinessTally()
-    private let store: any BusinessStore
-    private let homes: [String]
+    let store: any BusinessStore
+    let homes: [String]
     private let sales = Locked(Sales())
 
     private struct Sales: Sendable {
@@ -22,21 +22,9 @@ final class FlashSale: BusinessLoad {
     /// More units than a drill can sell.
     private static let openingStock = 1_000_000
 
-    init(_ store: any BusinessStore, _ homes: [String]) {
-        self.store = store
-        self.homes = homes
-    }
-
     func prepare() async throws(TenonError) {
-        for home in homes {
-            _ = try await store.commit(
-                if: [],
-                then: [
-                    .put(
-                        key: FlashSale.stock(of: home),
-                        value: Bytes(String(FlashSale.openingStock)), condition: .none)
-                ])
-        }
+        let stock = Bytes(String(Self.openingStock))
+        for home in homes { try await store.fill([(Self.stock(of: home), stock)]) }
     }
 
     func step(_ random: inout SeededGenerator) async throws(TenonError) {

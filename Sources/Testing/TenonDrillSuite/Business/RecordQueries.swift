@@ -3,29 +3,20 @@ import TenonCore
 
 /// Reads records that never change, many at a time or as a range. Each record must have its
 /// original value, whichever node answers and whichever faults have happened.
-final class RecordQueries: BusinessLoad {
+struct RecordQueries: BusinessLoad {
     let scenario = BusinessScenario.queries
     let tally = BusinessTally()
-    private let store: any BusinessStore
-    private let homes: [String]
+    let store: any BusinessStore
+    let homes: [String]
 
     private static let records: UInt64 = 2_000
     private static let keysOfRead = 50
     private static let pageLimit = 100
 
-    init(_ store: any BusinessStore, _ homes: [String]) {
-        self.store = store
-        self.homes = homes
-    }
-
     func prepare() async throws(TenonError) {
         for home in homes {
-            let puts = (0..<RecordQueries.records).map { number in
-                Operation.put(
-                    key: RecordQueries.key(number, of: home),
-                    value: RecordQueries.record(number, of: home), condition: .none)
-            }
-            _ = try await store.commit(if: [], then: puts)
+            try await store.fill(
+                (0..<Self.records).map { (Self.key($0, of: home), Self.record($0, of: home)) })
         }
     }
 
@@ -33,13 +24,7 @@ final class RecordQueries: BusinessLoad {
         let home = homes[Int(random.below(UInt64(homes.count)))]
         let first = random.below(RecordQueries.records - UInt64(RecordQueries.pageLimit))
         if random.below(2) == 0 {
-            var numbers: [UInt64] = []
-            for _ in 0..<RecordQueries.keysOfRead {
-                numbers.append(random.below(RecordQueries.records))
-            }
-            let values = try await store.values(
-                of: numbers.map { RecordQueries.key($0, of: home) }, at: nil)
-            for (number, value) in zip(numbers, values) { check(number, of: home, value) }
+            try await read((0..<Self.keysOfRead).map { _ in random.below(Self.records) }, of: home)
         } else {
             let range = ScanRange(
                 from: RecordQueries.key(first, of: home), to: Bytes(home).prefixSuccessor)
@@ -55,12 +40,12 @@ final class RecordQueries: BusinessLoad {
     }
 
     func settle() async throws(TenonError) {
-        for home in homes {
-            let numbers = Array(0..<RecordQueries.records)
-            let values = try await store.values(
-                of: numbers.map { RecordQueries.key($0, of: home) }, at: nil)
-            for (number, value) in zip(numbers, values) { check(number, of: home, value) }
-        }
+        for home in homes { try await read(Array(0..<Self.records), of: home) }
+    }
+
+    private func read(_ numbers: [UInt64], of home: String) async throws(TenonError) {
+        let values = try await store.values(of: numbers.map { Self.key($0, of: home) }, at: nil)
+        for (number, value) in zip(numbers, values) { check(number, of: home, value) }
     }
 
     private func check(_ number: UInt64, of home: String, _ value: StoredValue?) {

@@ -1,4 +1,5 @@
 import Foundation
+import TenonClient
 import TenonCore
 import TenonLocalCluster
 

@@ -16,15 +16,9 @@ struct ClusterHealth: Sendable {
     /// The largest number of problems in a message.
     private static let problemsMax = 5
 
-    /// The highest commit index of each tablet.
-    var commits: [TabletID: UInt64] {
-        Dictionary(
-            statuses.flatMap(\.tablets).map { ($0.tablet, $0.commit) }, uniquingKeysWith: max)
-    }
-
     /// Returns the reasons why the cluster is not whole.
     ///
-    /// - Parameter floor: earlier ``commits``, which all voters must have applied.
+    /// - Parameter floor: earlier commit indexes, which all voters must have applied.
     func problems(floor: [TabletID: UInt64]) -> [String] {
         let dropped = Set(directory.keyspaces.filter(\.isDropped).map(\.id))
         let tablets = directory.tablets.filter { !dropped.contains($0.keyspace) }
@@ -84,25 +78,31 @@ struct ClusterHealth: Sendable {
     static func awaitWhole(_ client: TenonClient, within limit: Duration) async throws -> Self {
         var floor: [TabletID: UInt64]?
         var problems: [String] = []
-        var whole: Self?
-        _ = try await Polling.holds(within: limit, every: pause) {
+        let whole = try await Polling.value(within: limit, every: pause) { () -> Self? in
             do {
                 let directory = try await client.describeAtLeader()
                 let health = Self(
                     directory: directory, statuses: try await statuses(of: directory.nodes, client))
                 if floor == nil, health.statuses.count == directory.nodes.count {
-                    floor = health.commits
+                    floor = health.statuses.commits
                 }
                 problems = health.problems(floor: floor ?? [:])
-                if problems.isEmpty { whole = health }
+                return problems.isEmpty ? health : nil
             } catch let error as TenonError where error.kind != .denied {
                 problems = [error.message]
+                return nil
             }
-            return whole != nil
         }
         if let whole { return whole }
         throw Degraded(
             description: "the cluster is degraded "
                 + "(\(problems.prefix(problemsMax).joined(separator: "; "))): see `tenon status`")
+    }
+}
+
+extension [NodeStatus] {
+    /// The highest commit index of each tablet.
+    var commits: [TabletID: UInt64] {
+        Dictionary(flatMap(\.tablets).map { ($0.tablet, $0.commit) }, uniquingKeysWith: Swift.max)
     }
 }

@@ -156,13 +156,13 @@ package struct DeployedDrill: Sendable {
 
     /// Runs the drill. An error means that the drill has no verdict.
     package func run(on client: TenonClient, comparing compare: @escaping Comparison) async throws
-        -> DeployedReport
+        -> DrillResult
     {
         let plan = try await plan(on: client)
         plan.steps.forEach(progress)
         plan.warnings.forEach(say)
         var run = try DeployedRun(self, plan, client, compare)
-        return try await run.perform()
+        return try await run.perform().result
     }
 
     /// Ends an unfinished drill: runs ``heal`` if given, reverses the drill's orders, waits for a

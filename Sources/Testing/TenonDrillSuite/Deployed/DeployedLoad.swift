@@ -1,10 +1,9 @@
-import TenonChecker
 import TenonClient
 import TenonCore
 import TenonDrills
 import TenonText
 
-/// The drill's own load and the bank's scenarios on the temporary keyspace, with their checks.
+/// The drill's own load and the bank's scenarios on the temporary keyspace.
 struct DeployedLoad: Sendable {
     /// The lowest rate for each tablet. Below it, the pauses of the load look like outages.
     static let tabletRateMin = 15
@@ -12,8 +11,8 @@ struct DeployedLoad: Sendable {
     static let boundSeconds = RoundJudgement.writeRtoSecondsMax
 
     private let load: DrillLoad
-    private let business: BusinessSuite
-    private let keyspace: Keyspace
+    let business: BusinessSuite
+    let keyspace: Keyspace
     private let rate: Int
 
     init(_ drill: DeployedDrill, in shape: TemporaryKeyspace, _ client: TenonClient) {
@@ -32,6 +31,9 @@ struct DeployedLoad: Sendable {
             starts: keys.starts, seed: drill.seed, perSecondMax: drill.rate)
     }
 
+    var recorder: HistoryRecorder { load.recorder }
+    var counters: DrillCounters { load.counters }
+
     /// The time of load before the fault and after the recovery, in which writes can show that
     /// they flow.
     var calmTime: Duration {
@@ -45,28 +47,10 @@ struct DeployedLoad: Sendable {
         Result, Range<Instant>
     ) {
         try await business.prepare()
-        let (start, hasEnded) = (DrillClock.now, Locked(false))
-        Task {
-            async let working: Void = business.run(round: 1)
-            await load.run(round: 1, pace: .init(perSecond: rate, perSecondAtFault: rate))
-            await working
-            hasEnded.withLock { $0 = true }
-        }
-        // A load that starts late misses a single order to stop.
-        @Sendable func stop() async {
-            while !hasEnded.withLock({ $0 }) {
-                load.stop()
-                business.stop()
-                try? await Task.sleep(for: .milliseconds(20))
-            }
-        }
-        do {
-            let result = (try await body(), start..<DrillClock.now)
-            await Task { await stop() }.value
-            return result
-        } catch {
-            await Task { await stop() }.value
-            throw error
+        let start = DrillClock.now
+        let pace = DrillLoad.Pace(perSecond: rate, perSecondAtFault: rate)
+        return try await load.run(round: 1, pace: pace, beside: business) {
+            (try await body(), start..<DrillClock.now)
         }
     }
 
@@ -78,27 +62,4 @@ struct DeployedLoad: Sendable {
                 Bytes(start.array + "probe".utf8), "", timeout: .seconds(Self.boundSeconds))
         }
     }
-
-    /// Returns the operations of the ended load.
-    func takeRecording() -> Recording { load.recorder.take() }
-
-    /// Reads all keys back, and returns the acknowledged writes that are missing.
-    func lostWrites(in operations: [HistoryOperation]) async throws -> [HistoryOperation] {
-        let contents = try await keyspace.contents(of: Set(operations.compactMap(\.key)).sorted())
-        return DrillMeasures.lostWrites(in: operations) { contents[$0] ?? nil }
-    }
-
-    /// Returns the counters whose values contradict their increments.
-    func checkCounters() async throws -> [String] {
-        try await load.counters.settle(with: keyspace)
-        return load.counters.accounts.flatMap { account in
-            let expected = account.acknowledged + account.foundApplied
-            let actual = account.known?.count ?? 0
-            return account.contradictions
-                + (actual == expected ? [] : ["\(account.key) holds \(actual), not \(expected)"])
-        }
-    }
-
-    /// Checks the data of the scenarios.
-    func checkScenarios() async throws -> [BusinessVerdict] { try await business.verdicts() }
 }

@@ -1,19 +1,18 @@
 import Foundation
 import TenonChecker
 import TenonCore
-package import TenonDrills
+import TenonDrills
 import TenonOperations
 import TenonReports
 import TenonText
 import TenonWire
 
 /// The result of a ``DeployedDrill``, as the JSON of `--report`. Later versions only add fields.
-package struct DeployedReport: Encodable, Sendable {
+struct DeployedReport: Encodable, Sendable {
     private enum CodingKeys: String, CodingKey {
         case drill, id, seed, operationsPerSecond, lose, lostNodes, modes, faultSeconds, gapSeconds
         case writeRtoSeconds, acknowledged, refused, unknown, lost, stale, linearizability
-        case scenarios, commands, historySha256, notes, failures, passed, verdict
-        case switchOver, lifted, liftSeconds
+        case scenarios, commands, historySha256, notes, switchOver, lifted, liftSeconds
     }
 
     private let drill = DeployedDrill.name
@@ -43,16 +42,12 @@ package struct DeployedReport: Encodable, Sendable {
     private var linearizability = ""
     private var scenarios: [BusinessVerdict] = []
     private var commands: [ShellJob.Outcome] = []
-    private var passed = true
     /// The parts of the page that the fields above do not contain.
     private var page: DrillSummary
     var historySha256 = ""
     var notes: [String] = []
-    /// The reasons for which the drill did not pass.
-    package private(set) var failures: [String] = []
-    package private(set) var verdict = DrillVerdict.passed {
-        didSet { passed = verdict == .passed }
-    }
+    private var failures: [String] = []
+    private(set) var verdict = DrillVerdict.passed
 
     init(
         _ drill: DeployedDrill, id: String, of loss: DrilledLoss, _ cluster: ClusterFacts,
@@ -174,10 +169,10 @@ package struct DeployedReport: Encodable, Sendable {
         }
     }
 
-    /// The content of the page and of the cluster's record.
-    package var summary: DrillSummary {
+    /// The result, whose summary is also the cluster's record.
+    var result: DrillResult {
         var page = page
-        page.drill = loss.recordName(hasPassed: passed, beside: kept)
+        page.drill = loss.recordName(hasPassed: verdict == .passed, beside: kept)
         (page.verdict, page.failures, page.notes) = (verdict, failures, notes)
         (page.rtoSeconds, page.gapSeconds) = (writeRtoSeconds, gapSeconds)
         page.gapBoundSeconds = DeployedLoad.boundSeconds + (liftSeconds ?? 0)
@@ -190,7 +185,7 @@ package struct DeployedReport: Encodable, Sendable {
             .init("Observed modes", modes.joined(separator: ", then ")), .init("Run", id),
         ]
         if let liftText { page.facts.append(.init("Lift", liftText)) }
-        return page
+        return DrillResult(figures: [self], summary: page, text: text)
     }
 
     private var liftText: String? {
@@ -199,8 +194,7 @@ package struct DeployedReport: Encodable, Sendable {
             + (liftSeconds.map { ", \($0) s after the start of the fault" } ?? ", before the fault")
     }
 
-    /// The result for the terminal.
-    package var text: String {
+    private var text: String {
         let figures = [
             "lost nodes: \(lostNodes.isEmpty ? "none" : lostNodes.joined(separator: ", "))",
             "modes: \(modes.joined(separator: ", "))",
@@ -208,7 +202,9 @@ package struct DeployedReport: Encodable, Sendable {
             "writes: \(acknowledged) acknowledged, \(refused) refused, \(unknown) unknown",
             "linearizability: \(linearizability)",
         ]
-        let reason = passed ? "lost \(lost ?? 0), stale \(stale)" : failures.joined(separator: "; ")
+        let reason =
+            verdict == .passed
+            ? "lost \(lost ?? 0), stale \(stale)" : failures.joined(separator: "; ")
         let lift = liftText.map { ["lifted: \($0)"] } ?? []
         let parts = [figures, lift, scenarios.map(\.line), commands.map(\.line), notes]
         return (parts.joined() + ["\(verdict.rawValue.uppercased()): \(reason)"])

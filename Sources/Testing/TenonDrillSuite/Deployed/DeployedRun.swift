@@ -89,7 +89,7 @@ struct DeployedRun {
             job in
             try await load.run { try await strike(claim, steps, beside: job) }
         }
-        let recording = load.takeRecording()
+        let recording = load.recorder.take()
         try history.append(recording.operations)
         report.historySha256 = history.digest()
         report.add(outage, outcomes)
@@ -139,9 +139,11 @@ struct DeployedRun {
     private func checkData(
         _ operations: [HistoryOperation], _ outage: Outage, _ report: inout DeployedReport
     ) async throws {
-        report.add(lost: try await load.lostWrites(in: operations), at: outage.period.lowerBound)
-        report.check("Each increment counts once", try await load.checkCounters())
-        report.add(try await load.checkScenarios())
+        report.add(
+            lost: try await load.keyspace.lostWrites(in: operations), at: outage.period.lowerBound)
+        report.check(
+            "Each increment counts once", try await load.counters.settle(with: load.keyspace))
+        report.add(try await load.business.verdicts())
         guard damage == nil else { return }
         var problems: [String] = []
         let directory = try await client.describeAtLeader()

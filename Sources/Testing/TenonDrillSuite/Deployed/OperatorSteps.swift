@@ -145,7 +145,7 @@ struct OperatorSteps: Sendable {
         _ failure: String, within limit: Duration, pending: (Directory) async throws -> String?
     ) async throws {
         var reason: String?
-        _ = try await Polling.holds(within: limit, every: ClusterHealth.pause) {
+        try await Polling.holds(within: limit, every: ClusterHealth.pause) {
             do {
                 reason = try await pending(client.describeAtLeader())
             } catch let error as TenonError where error.kind != .denied {

@@ -127,7 +127,7 @@ struct Outage: Sendable {
     private mutating func observe(within limit: Duration, until isDone: (LossWatch) -> Bool)
         async throws
     {
-        _ = try await Polling.holds(within: limit, every: ClusterHealth.pause) {
+        try await Polling.holds(within: limit, every: ClusterHealth.pause) {
             let now = DrillClock.now
             let statuses = try await ClusterHealth.statuses(of: before.directory.nodes, client)
             watch.saw(statuses, at: now)

@@ -78,7 +78,7 @@ struct TemporaryKeyspace: Sendable {
         guard isMissed(by: loss.ids, in: directory) else { return }
         for tablet in tablets(in: directory)
         where await move(tablet, from: { _ in true }, to: loss.nodes, in: directory, client) {
-            _ = try await Polling.holds(within: Self.patience, every: ClusterHealth.pause) {
+            try await Polling.holds(within: Self.patience, every: ClusterHealth.pause) {
                 !isMissed(by: loss.ids, in: try await client.describeAtLeader())
             }
             return
@@ -89,7 +89,7 @@ struct TemporaryKeyspace: Sendable {
     /// In two cities, equal policies can have their majorities in different cities.
     func placeMajority(outside loss: PlannedLoss, _ client: TenonClient) async throws {
         let lost = loss.ids
-        _ = try await Polling.holds(within: Self.patience, every: ClusterHealth.pause) {
+        try await Polling.holds(within: Self.patience, every: ClusterHealth.pause) {
             let directory = try await client.describeAtLeader()
             let exposed = tablets(in: directory).first { tablet in
                 2 * tablet.voters.count { lost.contains($0.node) } >= tablet.voters.count

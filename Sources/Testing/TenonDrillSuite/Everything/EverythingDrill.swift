@@ -8,29 +8,31 @@ import TenonLocalCluster
 ///
 ///     MixedLoad ──▶ MixedCalls ──▶ cluster ◀── MixedFaults
 ///                       └──▶ MixedJournal ──▶ MixedModel ──▶ EverythingReport
-package struct EverythingDrill {
-    private let setup: DrillSetup
-
-    package init(_ setup: DrillSetup) { self.setup = setup }
+struct EverythingDrill: OwnLoadDrill {
+    let runner: DrillRunner
 
     /// Runs rounds with consecutive seeds, until a round fails.
-    package func run(rounds: Int) async throws -> EverythingReport {
-        var results: [EverythingReport.Round] = []
-        for number in 0..<rounds where results.allSatisfy(\.failures.isEmpty) {
-            results.append(try await runRound(seed: setup.seed &+ UInt64(number)))
+    func run() async throws -> DrillResult {
+        var rounds: [EverythingReport.Round] = []
+        for number in runner.rounds.indices where rounds.allSatisfy(\.failures.isEmpty) {
+            rounds.append(try await runRound(seed: runner.seed &+ UInt64(number)))
         }
-        return EverythingReport(seed: setup.seed, rounds: results)
+        let report = EverythingReport(rounds: rounds)
+        let result = report.result
+        // The negative control must fail by a wrong answer.
+        if runner.isNegativeControl, report.wrongAnswers == 0,
+            let failure = result.summary.failures.first
+        {
+            throw DrillError("the control has ended without a wrong answer: \(failure)")
+        }
+        return result
     }
 
     private func runRound(seed: UInt64) async throws -> EverythingReport.Round {
-        setup.progress("seed \(seed): starting an encrypted cluster")
-        let (directory, journal) = ("\(setup.folder)/seed-\(seed)", MixedJournal())
-        let ending: String? = try await LocalCluster.withOwned(
-            directory: directory, request: setup.request
-        ) { cluster in
-            guard cluster.layout.nodes.count >= 3 else {
-                throw ClusterError.badSetting("everything needs --nodes 3 or more")
-            }
+        runner.progress("seed \(seed): starting an encrypted cluster")
+        let (directory, journal) = ("\(runner.folder)/seed-\(seed)", MixedJournal())
+        let ending: String? = try await runner.withNewCluster(at: "/seed-\(seed)", nodesMin: 3) {
+            cluster in
             do {
                 try await play(on: cluster, journal, seed: seed)
                 return journal.wrongError
@@ -55,7 +57,7 @@ package struct EverythingDrill {
             try await withTenonClient(endpoints: endpoints, configuration: configuration) {
                 let calls = MixedCalls(keyspace: program.keyspace("default"), journal: journal)
                 let stage = MixedStage(cluster, client: $0, calls: calls)
-                try await MixedRound(stage: stage, seed: seed, progress: setup.progress).run()
+                try await MixedRound(stage: stage, seed: seed, progress: runner.progress).run()
             }
         }
     }

@@ -1,7 +1,7 @@
 import TenonCore
 
-/// The result of the drill `everything`, as the JSON of `--report`.
-package struct EverythingReport: Encodable, Sendable {
+/// The figures of the drill `everything`, for the JSON of `--report`.
+struct EverythingReport: Encodable, Sendable {
     /// The result of one seed.
     struct Round: Encodable, Sendable {
         /// The number of wrong answers that a report quotes.
@@ -37,41 +37,40 @@ package struct EverythingReport: Encodable, Sendable {
         }
     }
 
-    var drill = DrillPlan.everything.name
-    var injection = Injection.everything
-    package var negativeControl: String?
-    var commit = BuildCommit.current
-    var seed: UInt64
     var rounds: [Round]
     var acknowledged: Int
     /// The number of answers that the model rejects.
-    package var wrongAnswers: Int
+    var wrongAnswers: Int
     var lost: Int
     var stale: Int
-    package var failures: [String]
-    var passed: Bool
-    /// Never inconclusive, because this drill has no bound for a time.
-    package var verdict: DrillVerdict
 
-    init(seed: UInt64, rounds: [Round]) {
-        (self.seed, self.rounds) = (seed, rounds)
+    init(rounds: [Round]) {
+        self.rounds = rounds
         acknowledged = rounds.map(\.acknowledged).reduce(0, +)
         wrongAnswers = rounds.map(\.wrongAnswers).reduce(0, +)
         lost = rounds.map(\.lost).reduce(0, +)
         stale = rounds.map(\.stale).reduce(0, +)
-        failures = rounds.flatMap { round in round.failures.map { "seed \(round.seed): \($0)" } }
-        passed = failures.isEmpty
-        verdict = passed ? .passed : .failed
     }
 
-    /// The report for the terminal.
-    package var text: String {
+    /// The judged figures. They are never inconclusive, because this drill has no bound for a time.
+    var result: DrillResult {
+        let failures = rounds.flatMap { round in round.failures.map { "seed \(round.seed): \($0)" }
+        }
         let lines = rounds.map { round in
             let counts = MixedActivity.allCases.map { "\($0) \(round.counts[$0.rawValue] ?? 0)" }
             return "seed \(round.seed): " + counts.joined(separator: ", ")
         }
-        let result = "wrong answers \(wrongAnswers), lost \(lost) of \(acknowledged)"
-        return (lines + failures + ["\(verdict.rawValue.uppercased()): \(result)"])
-            .joined(separator: "\n")
+        var result = DrillResult(
+            self, acknowledged: acknowledged, lost: lost,
+            checks: failures.map { (true, false, $0) },
+            lines: (lines + failures).joined(separator: "\n"),
+            conclusion: "wrong answers \(wrongAnswers), lost \(lost) of \(acknowledged)")
+        result.summary.stale = stale
+        result.summary.checks = rounds.map {
+            .init(
+                name: "Seed \($0.seed)", passed: $0.failures.isEmpty,
+                detail: "\($0.acknowledged) writes, \($0.wrongAnswers) wrong answers")
+        }
+        return result
     }
 }

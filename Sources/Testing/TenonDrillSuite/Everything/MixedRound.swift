@@ -29,15 +29,8 @@ struct MixedRound {
         _ = try await stage.obtain("the recovery key") {
             try await stage.client.direct(.key(.custody(.setRecipient(key.recipient))))
         }
-        let cluster = stage.cluster
-        let agent = try ProcessLauncher.launch(
-            try cluster.executable(),
-            arguments: ["backup", "run", "--to", backupFolder, "--every", "2s", "--timeout", "60s"]
-                + cluster.clientArguments, log: cluster.directory + "/" + MixedRound.agentLog)
-        defer { agent.killAndReap() }
-        try await withInterruptCleanUp {
-            agent.killAndReap()
-        } body: {
+        let options = ["--every", "2s", "--timeout", "60s"]
+        try await stage.cluster.withBackupAgent(in: stage.cluster.directory, options) { agent in
             let (middle, end) = try await runLoad(under: &faults, beside: agent)
             try await read(calls.keyspace, named: "the keyspace", of: end)
             try await awaitBackup(of: end, by: agent)
@@ -104,7 +97,7 @@ struct MixedRound {
         // The watches end with the first marks, so an unknown outcome must not be repeated.
         let marks = MixedKeys.endMarks.map { calls.newPut($0) }
         guard let end = try await calls.write(marks, timeout: .seconds(300)) else {
-            throw BrokenStage(description: "a write without a condition has failed")
+            throw DrillError("a write without a condition has failed")
         }
         stage.journal.record { $0.end = end }
         for watch in [MixedActivity.watch, .resumedWatch] {
@@ -118,7 +111,7 @@ struct MixedRound {
     private func awaitBackup(of version: Version, by agent: ProcessIdentity) async throws {
         try await stage.wait(for: "the backup") {
             guard agent.state != .ended else {
-                throw BrokenStage(description: "the agent has ended: see \(MixedRound.agentLog)")
+                throw DrillError("the agent has ended: see \(MixedRound.agentLog)")
             }
             return try await stage.client.describe().backups.first?.completeThrough ?? .zero
                 >= version

@@ -2,11 +2,6 @@ import TenonClient
 import TenonCore
 import TenonLocalCluster
 
-/// The reason why a round of the drill `everything` has not come to its end.
-struct BrokenStage: Error, CustomStringConvertible {
-    let description: String
-}
-
 /// The cluster of a round of the drill `everything`, and the waits for its progress.
 ///
 /// The drill waits for conditions, never for a time, so a slow machine only makes a round longer.
@@ -31,23 +26,22 @@ final class MixedStage {
     /// Repeats `attempt` until it returns a value, also after errors that a fault can cause.
     func obtain<Value>(_ goal: String, _ attempt: () async throws -> Value?) async throws -> Value {
         let seconds = MixedStage.hangSeconds * cluster.layout.timerFactor
-        let deadline = ContinuousClock.now + .seconds(seconds)
-        while ContinuousClock.now < deadline {
-            if let error = journal.wrongError { throw BrokenStage(description: error) }
-            for node in cluster.layout.nodes where node != killed {
-                guard cluster.process(of: node) == nil else { continue }
-                throw BrokenStage(description: "\(node.name) has ended: see its log")
+        let value = try await Polling.value(within: .seconds(seconds), every: .milliseconds(200)) {
+            () -> Value? in
+            if let error = journal.wrongError { throw DrillError(error) }
+            for node in cluster.layout.nodes
+            where node != killed && cluster.process(of: node) == nil {
+                throw DrillError("\(node.name) has ended: see its log")
             }
             do {
-                if let value = try await attempt() { return value }
+                return try await attempt()
             } catch {
                 journal.note(error, of: goal)
+                return nil
             }
-            // The polling interval.
-            try await Task.sleep(for: .milliseconds(200))
         }
-        throw BrokenStage(
-            description: "waited \(seconds) s for \(goal); the last error: \(journal.lastError)")
+        if let value { return value }
+        throw DrillError("waited \(seconds) s for \(goal); the last error: \(journal.lastError)")
     }
 
     /// Repeats `isReached` until it returns true.

@@ -6,33 +6,27 @@ import TenonWire
 
 /// The drill `hot-range`: all requests go to a small range of one tablet. The cluster must spread
 /// them over its nodes, and must then stay as it is.
-package struct HotRangeDrill {
-    private let setup: DrillSetup
+struct HotRangeDrill: OwnLoadDrill {
+    let runner: DrillRunner
 
-    package init(_ setup: DrillSetup) { self.setup = setup }
-
-    /// Runs the drill on a new cluster.
-    ///
-    /// - Parameter seconds: the duration of the load; nil for the default.
-    package func run(seconds: Int?) async throws -> HotRangeReport {
-        let seconds = seconds ?? Injection.hotRange.seconds
+    func run() async throws -> DrillResult {
+        let seconds = runner.seconds
         guard seconds >= HotRangeReport.evenWithinSeconds else {
             throw ClusterError.badSetting(
                 "hot-range needs --seconds \(HotRangeReport.evenWithinSeconds) or more")
         }
-        return try await LocalCluster.withOwned(directory: setup.folder, request: setup.request) {
-            cluster in
+        return try await runner.withNewCluster { cluster in
             try await cluster.withClient { try await run(with: $0, seconds: seconds) }
         }
     }
 
-    private func run(with client: TenonClient, seconds: Int) async throws -> HotRangeReport {
+    private func run(with client: TenonClient, seconds: Int) async throws -> DrillResult {
         try await client.direct(.alterKeyspace(name: "default", .init(splitsByLoad: true)))
-        let load = HotRangeLoad(keyspace: client.keyspace("default"), seed: setup.seed)
+        let load = HotRangeLoad(keyspace: client.keyspace("default"), seed: runner.seed)
         // The first connections are not part of the longest put.
         try await load.keyspace.put("cold", "")
         _ = try await HotRangeDrill.observe(client)
-        let probe = try PauseProbe(in: setup.folder)
+        let probe = try PauseProbe(in: runner.folder)
         defer { probe.stop() }
         let (start, probeStart) = (ContinuousClock.now, DrillClock.now)
         async let tally = load.run(until: start + .seconds(seconds))
@@ -42,11 +36,11 @@ package struct HotRangeDrill {
             let second = try await HotRangeDrill.observe(client)
             observed.append(second)
             guard number % 5 == 0 else { continue }
-            setup.progress(
+            runner.progress(
                 "\(number) s: tablets \(second.leaders.count), requests/s \(second.rates)")
         }
-        return HotRangeReport(
-            seed: setup.seed, observed, try await tally, pauses: probe.pauses(since: probeStart))
+        return HotRangeReport.result(
+            observed, try await tally, pauses: probe.pauses(since: probeStart))
     }
 
     /// Returns the requests that each node counts itself, whatever the planner believes.

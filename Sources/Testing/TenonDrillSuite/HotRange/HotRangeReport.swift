@@ -1,8 +1,8 @@
 import TenonCore
 import TenonText
 
-/// The result of the drill `hot-range`, as the JSON of `--report`.
-package struct HotRangeReport: Encodable, Sendable {
+/// The figures of the drill `hot-range`, for the JSON of `--report`.
+struct HotRangeReport: Encodable, Sendable {
     /// The cluster at the end of a second of the load.
     struct Second: Encodable, Sendable {
         /// The requests per second of each node.
@@ -20,11 +20,6 @@ package struct HotRangeReport: Encodable, Sendable {
     /// The shortest election timeout, which no put may reach (Rule C1).
     private static let putSecondsMax = 0.5
 
-    var drill = DrillPlan.hotRange.name
-    var injection = Injection.hotRange
-    package var negativeControl: String?
-    var commit = BuildCommit.current
-    var seed: UInt64
     var seconds: [Second]
     /// The second from which the load stayed even; nil if the load was uneven at the end.
     var evenAfterSeconds: Int?
@@ -37,29 +32,26 @@ package struct HotRangeReport: Encodable, Sendable {
     var errors: Int
     var lost: Int
     var stale: Int
-    package var failures: [String] = []
-    package var passed = false
-    package var verdict = DrillVerdict.failed
 
     /// Judges a run.
-    init(seed: UInt64, _ seconds: [Second], _ tally: HotRangeLoad.Tally, pauses: MachinePauses) {
-        self.seed = seed
-        self.seconds = seconds
-        (acknowledged, errors, lost, stale) = (
-            tally.acknowledged, tally.errors, tally.lost, tally.stale
-        )
+    static func result(_ seconds: [Second], _ tally: HotRangeLoad.Tally, pauses: MachinePauses)
+        -> DrillResult
+    {
         let means = seconds.indices.map {
             Self.means(of: seconds[...$0].suffix(Self.windowSeconds))
         }
         let evenCount = means.reversed().prefix(while: Self.isEven).count
-        evenAfterSeconds = evenCount > 0 ? seconds.count - evenCount + 1 : nil
-        finalRates = means.last ?? []
-        returns = Self.returns(in: seconds.dropFirst(Self.evenWithinSeconds - 1))
-        longestPutSeconds = (tally.longestPuts.map(\.length).max() ?? .zero).seconds
-        judge(tally, pauses: pauses)
+        return HotRangeReport(
+            seconds: seconds, evenAfterSeconds: evenCount > 0 ? seconds.count - evenCount + 1 : nil,
+            finalRates: means.last ?? [],
+            returns: returns(in: seconds.dropFirst(evenWithinSeconds - 1)),
+            longestPutSeconds: (tally.longestPuts.map(\.length).max() ?? .zero).seconds,
+            acknowledged: tally.acknowledged, errors: tally.errors, lost: tally.lost,
+            stale: tally.stale
+        ).judged(tally, pauses: pauses)
     }
 
-    private mutating func judge(_ tally: HotRangeLoad.Tally, pauses: MachinePauses) {
+    private func judged(_ tally: HotRangeLoad.Tally, pauses: MachinePauses) -> DrillResult {
         let hadElection = pauses.all.contains(where: \.canCauseElection)
         let arePutsExcused = tally.longestPuts.allSatisfy {
             pauses.latency(from: $0.lowerBound, to: $0.upperBound).seconds < Self.putSecondsMax
@@ -67,8 +59,8 @@ package struct HotRangeReport: Encodable, Sendable {
         let isLate = evenAfterSeconds.map { $0 > Self.evenWithinSeconds } ?? true
         // An election can disturb the balance, but does not explain that no tablet was split.
         let wasSplit = seconds.contains { $0.leaders.count > seconds[0].leaders.count }
-        let checks: [(fails: Bool, isExcused: Bool, text: String)] = [
-            (lost > 0, false, "\(lost) acknowledged writes lost"),
+        let checks: [DrillResult.Check] = [
+            DrillResult.loss(of: lost),
             (stale > 0, false, "\(stale) stale reads"),
             (acknowledged == 0, false, "no write was acknowledged"),
             (errors > 0, hadElection, "\(errors) requests failed"),
@@ -82,9 +74,20 @@ package struct HotRangeReport: Encodable, Sendable {
                 "a put took \(longestPutSeconds) s"
             ),
         ]
-        let failed = checks.filter(\.fails)
-        (failures, passed) = (failed.map(\.text), failed.isEmpty)
-        verdict = passed ? .passed : failed.allSatisfy(\.isExcused) ? .inconclusive : .failed
+        let evenness = evenAfterSeconds.map { "after \($0) s" }
+        let lines = """
+            requests/s of the nodes: \(finalRates) (\(evenness.map { "even \($0)" } ?? "not even"))
+            tablets: \(seconds.last?.leaders.count ?? 0), longest put: \(longestPutSeconds) s
+            """
+        var result = DrillResult(
+            self, acknowledged: acknowledged, lost: lost, checks: checks, lines: lines)
+        result.summary.stale = stale
+        result.summary.facts = [
+            .init("Even load", evenness ?? "not reached"),
+            .init("Load of the nodes", finalRates.map { "\($0)/s" }.joined(separator: ", ")),
+            .init("Longest put", DrillSummary.text(seconds: longestPutSeconds)),
+        ]
+        return result
     }
 
     private static func means(of window: ArraySlice<Second>) -> [Int] {
@@ -104,16 +107,5 @@ package struct HotRangeReport: Encodable, Sendable {
             paths[tablet, default: []].append(node)
         }
         return paths.values.reduce(0) { $0 + $1.count - Set($1).count }
-    }
-
-    /// The report for the terminal.
-    package var text: String {
-        let evenness = evenAfterSeconds.map { "even after \($0) s" } ?? "not even"
-        let result = passed ? "lost 0 of \(acknowledged)" : failures.joined(separator: "; ")
-        return """
-            requests/s of the nodes: \(finalRates) (\(evenness))
-            tablets: \(seconds.last?.leaders.count ?? 0), longest put: \(longestPutSeconds) s
-            \(verdict.rawValue.uppercased()): \(result)
-            """
     }
 }

@@ -1,5 +1,4 @@
 import Synchronization
-import TenonChecker
 import TenonClient
 import TenonCore
 
@@ -19,11 +18,7 @@ final class DrillCounters: Sendable {
     /// Whether increments of a busy counter may wait. While the load runs, this flag is only used
     /// under the lock of `lanes`.
     private let takesMore = Atomic(true)
-    private let keyspace: Keyspace
-    private let recorder: HistoryRecorder
-    /// The worker number of the counters' operations in the history.
-    private let worker: Int
-    private let timeout: Duration
+    private let client: RecordedClient
 
     /// The largest number of attempts for an increment. An attempt fails if an older increment with
     /// an unknown outcome was applied before.
@@ -31,15 +26,9 @@ final class DrillCounters: Sendable {
     /// The largest number of waiting increments for each counter.
     private static let waitingMax = 1_000
 
-    init(
-        keys: [Bytes], keyspace: Keyspace, recorder: HistoryRecorder, worker: Int,
-        timeout: Duration
-    ) {
+    init(keys: [Bytes], client: RecordedClient) {
         lanes = Locked(keys.map { Lane(account: CounterLane(key: $0)) })
-        self.keyspace = keyspace
-        self.recorder = recorder
-        self.worker = worker
-        self.timeout = timeout
+        self.client = client
     }
 
     /// The current accounts of all counters.
@@ -60,7 +49,7 @@ final class DrillCounters: Sendable {
             if lanes[counter].waiting.count < DrillCounters.waitingMax {
                 lanes[counter].waiting.append(due)
             } else {
-                recorder.noteUnsent()
+                client.recorder.noteUnsent()
             }
             return false
         }
@@ -91,85 +80,45 @@ final class DrillCounters: Sendable {
     }
 
     /// Reads every counter once more, to find out which increments with an unknown outcome were
-    /// applied.
+    /// applied. Returns the contradictions between the counters and their increments.
     ///
     /// - Throws: The client's error if a counter cannot be read.
-    func settle(with reader: Keyspace) async throws {
+    func settle(with reader: Keyspace) async throws -> [String] {
         for (place, account) in accounts.enumerated() {
-            let value = try await reader.get(account.key, timeout: timeout)
+            let value = try await reader.get(account.key, timeout: client.timeout)
             lanes.withLock { $0[place].account.observe(value) }
+        }
+        return accounts.flatMap { account in
+            let expected = account.acknowledged + account.foundApplied
+            let actual = account.known?.count ?? 0
+            return account.contradictions
+                + (actual == expected ? [] : ["\(account.key) holds \(actual), not \(expected)"])
         }
     }
 
     /// Sends an increment, and repeats it while older increments are applied before.
     private func raise(_ counter: Int, due: Instant) async {
+        let key = lanes.withLock { $0[counter].account.key }
         for _ in 0..<DrillCounters.attemptsMax {
-            guard await readIfUnknown(counter, due: due) else {
-                recorder.noteUnsent()
-                return
+            if lanes.withLock({ $0[counter].account.known == nil }) {
+                guard case .success(let value)? = await client.get(key, due: due) else {
+                    return client.recorder.noteUnsent()
+                }
+                lanes.withLock { $0[counter].account.observe(value) }
             }
-            if await attempt(counter, due: due) { return }
+            let attempt = lanes.withLock { $0[counter].account.attempt() }
+            switch await client.put(key, attempt.value, if: attempt.condition, due: due) {
+            case nil: return
+            case .success(let version)?:
+                return lanes.withLock { $0[counter].account.succeeded(attempt, version: version) }
+            case .failure(let error)? where error.kind == .conditionFailed:
+                lanes.withLock {
+                    $0[counter].account.conditionFailed(attempt, current: error.current)
+                }
+            case .failure(let error)? where error.outcome == .unknown:
+                return lanes.withLock { $0[counter].account.becameUnknown(attempt) }
+            case .failure?: return lanes.withLock { $0[counter].account.wasRefused(attempt) }
+            }
         }
-    }
-
-    /// Reads the counter if its version is not known. Returns false if the read fails.
-    private func readIfUnknown(_ counter: Int, due: Instant) async -> Bool {
-        let (key, isKnown) = lanes.withLock { lanes in
-            (lanes[counter].account.key, lanes[counter].account.known != nil)
-        }
-        guard !isKnown else { return true }
-        guard recorder.begin(isWrite: false) else { return false }
-        let operation = await keyspace.recordedGet(key, worker: worker, timeout: timeout)
-        recorder.end(operation, due: due)
-        guard operation.result == .ok else { return false }
-        let value = operation.storedValue
-        lanes.withLock { $0[counter].account.observe(value) }
-        return true
-    }
-
-    /// Sends an increment once. Returns false if the condition failed, so that the caller should
-    /// try again.
-    private func attempt(_ counter: Int, due: Instant) async -> Bool {
-        guard recorder.begin(isWrite: true) else { return true }
-        let (key, attempt) = lanes.withLock { lanes in
-            (lanes[counter].account.key, lanes[counter].account.attempt())
-        }
-        var operation = HistoryOperation(
-            worker: worker, sentAt: DrillClock.now, answeredAt: nil,
-            action: .compareAndSet(key: key, value: attempt.value, expect: attempt.condition),
-            result: .unknown)
-        var isSettled = true
-        do throws(TenonError) {
-            let stood = try await keyspace.write(
-                key, attempt.value, if: attempt.condition, timeout: timeout)
-            operation.succeed(version: stood.value, at: stood.at)
-            lanes.withLock { $0[counter].account.succeeded(attempt, version: stood.value) }
-        } catch {
-            operation.fail(error)
-            isSettled = error.kind != .conditionFailed
-            lanes.withLock { $0[counter].account.failed(attempt, error) }
-        }
-        recorder.end(operation, due: due)
-        return isSettled
-    }
-}
-
-extension CounterLane {
-    fileprivate mutating func failed(_ attempt: Attempt, _ error: TenonError) {
-        if error.kind == .conditionFailed {
-            conditionFailed(attempt, current: error.current)
-        } else if error.outcome == .unknown {
-            becameUnknown(attempt)
-        } else {
-            wasRefused(attempt)
-        }
-    }
-}
-
-extension HistoryOperation {
-    /// The value that a read has returned, with its version; nil if the key had no value.
-    fileprivate var storedValue: StoredValue? {
-        guard case .value(let bytes)? = read, let version else { return nil }
-        return StoredValue(bytes: bytes, version: version)
     }
 }

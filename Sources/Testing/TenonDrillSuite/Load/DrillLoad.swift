@@ -1,5 +1,4 @@
 import Synchronization
-import TenonChecker
 import TenonClient
 import TenonCore
 
@@ -23,11 +22,10 @@ final class DrillLoad: Sendable {
 
     let configuration: Configuration
     let keys: DrillKeys
-    let recorder = HistoryRecorder()
+    let recorder: HistoryRecorder
     /// One client for each worker.
-    let clients: [TenonClient]
+    let clients: [RecordedClient]
     let counters: DrillCounters
-    private let isStopped = Atomic(true)
     /// The end of the increased rate, in nanoseconds of ``DrillClock``. See ``press(until:)``.
     private let pressedUntil = Atomic<UInt64>(0)
     /// The number of the newest value. The number makes every value of a run unique.
@@ -40,25 +38,39 @@ final class DrillLoad: Sendable {
     ) {
         self.configuration = configuration
         self.keys = keys
-        self.clients = clients
+        let recorder = HistoryRecorder()
+        let all = (clients + [lossyClient]).enumerated().map { worker, client in
+            RecordedClient(
+                keyspace: client.keyspace(configuration.keyspace), worker: worker,
+                timeout: configuration.timeout, recorder: recorder)
+        }
+        (self.recorder, self.clients) = (recorder, all.dropLast())
         counters = DrillCounters(
-            keys: (0..<configuration.counters).map(keys.counter),
-            keyspace: lossyClient.keyspace(configuration.keyspace), recorder: recorder,
-            worker: configuration.workers, timeout: configuration.timeout)
+            keys: (0..<configuration.counters).map(keys.counter), client: all[clients.count])
     }
 
-    /// Loads the cluster until ``stop()``. Returns when the last operation has ended.
-    ///
+    /// Runs `body` under this load and `business`. Returns when the last operation has ended.
+    func run<Result>(
+        round: Int, pace: Pace, beside business: BusinessSuite? = nil,
+        around body: () async throws -> Result
+    ) async throws -> Result {
+        try await StopFlag.running(
+            { flag in
+                async let working: Void? = business?.run(round: round, until: flag)
+                await self.run(round: round, pace: pace, until: flag)
+                await working
+            }, around: body)
+    }
+
     /// One loop starts the operations of all workers. A timer for each worker would take processor
     /// time from the nodes, which run on the same machine.
-    func run(round: Int, pace: Pace) async {
-        isStopped.store(false, ordering: .relaxed)
+    private func run(round: Int, pace: Pace, until isStopped: StopFlag) async {
         press(until: .zero)
         counters.begin()
         var isPressed = false
         var lanes = lanes(of: round, perSecond: pace.perSecond)
         let operations = RunningTasks()
-        while !isStopped.load(ordering: .relaxed) {
+        while !isStopped.isSet {
             let now = DrillClock.now
             if isPressed != (now.nanoseconds < pressedUntil.load(ordering: .relaxed)) {
                 isPressed.toggle()
@@ -73,13 +85,8 @@ final class DrillLoad: Sendable {
             // This sleep sets the pace of the loop.
             _ = try? await Task.sleep(for: .milliseconds(1))
         }
-        await operations.drain()
-    }
-
-    /// Ends the load. Operations that have started still run to their end.
-    func stop() {
-        isStopped.store(true, ordering: .relaxed)
         counters.stop()
+        await operations.drain()
     }
 
     /// Increases the rate to ``Pace/perSecondAtFault`` until `end`, so that the fault meets enough
@@ -138,86 +145,17 @@ final class DrillLoad: Sendable {
     ) async {
         switch kind {
         case .put(let number):
-            await put(keys.key(number, round: round), worker: worker, due: due)
-        case .get(let number):
-            await get(keys.key(number, round: round), worker: worker, due: due)
+            await clients[worker].put(keys.key(number, round: round), uniqueValue(), due: due)
+        case .get(let number): await clients[worker].get(keys.key(number, round: round), due: due)
         case .increment(let counter): await counters.increment(counter, due: due)
         }
     }
 
-    /// Writes a new value, and records the operation.
-    func put(_ key: Bytes, worker: Int, due: Instant) async {
-        guard recorder.begin(isWrite: true) else { return }
-        let value = uniqueValue()
-        var operation = HistoryOperation(
-            worker: worker, sentAt: DrillClock.now, answeredAt: nil,
-            action: .put(key: key, value: value), result: .unknown)
-        do throws(TenonError) {
-            let stood = try await clients[worker].keyspace(configuration.keyspace).write(
-                key, value, timeout: configuration.timeout)
-            operation.succeed(version: stood.value, at: stood.at)
-        } catch {
-            operation.fail(error)
-        }
-        recorder.end(operation, due: due)
-    }
-
-    /// Reads a key, and records the operation.
-    func get(_ key: Bytes, worker: Int, due: Instant) async {
-        guard recorder.begin(isWrite: false) else { return }
-        let operation = await clients[worker].keyspace(configuration.keyspace).recordedGet(
-            key, worker: worker, timeout: configuration.timeout)
-        recorder.end(operation, due: due)
-    }
-
-    private func uniqueValue() -> Bytes {
+    /// Returns a value that no other put of the run has.
+    func uniqueValue() -> Bytes {
         let number = valueNumber.add(1, ordering: .relaxed).newValue
         let text = "\(keys.run)-\(number)-"
         return Bytes(
             text + String(repeating: "v", count: max(0, configuration.valueBytes - text.count)))
-    }
-}
-
-extension Keyspace {
-    /// Performs a linearizable read. Returns the read as an operation for the history.
-    func recordedGet(_ key: Bytes, worker: Int, timeout: Duration) async -> HistoryOperation {
-        var operation = HistoryOperation(
-            worker: worker, sentAt: DrillClock.now, answeredAt: nil, action: .get(key: key),
-            result: .unknown)
-        do throws(TenonError) {
-            let stood = try await read(key, timeout: timeout)
-            operation.succeed(version: stood.value?.version, at: stood.at)
-            operation.read = stood.value.map { .value($0.bytes) } ?? .absent
-        } catch {
-            operation.fail(error)
-        }
-        return operation
-    }
-}
-
-/// The client's `Point`. In extensions of `HistoryOperation`, the name `Point` means the history's
-/// own type.
-typealias ClientPoint = Point
-
-extension HistoryOperation {
-    /// Records that the operation has succeeded now.
-    mutating func succeed(version: Timestamp?, at point: ClientPoint) {
-        answeredAt = DrillClock.now
-        result = .ok
-        self.version = version
-        at = HistoryOperation.Point(tablet: point.tablet, version: point.version)
-    }
-
-    /// Records that the client has returned an error now. If a write may have happened, its result
-    /// is `unknown`.
-    mutating func fail(_ error: TenonError) {
-        answeredAt = DrillClock.now
-        result = error.outcome == .unknown ? .unknown : .fail
-        if let point = error.at {
-            at = HistoryOperation.Point(tablet: point.tablet, version: point.version)
-        }
-        if error.kind == .conditionFailed {
-            read = error.current.map { .value($0.bytes) } ?? .absent
-        }
     }
 }

@@ -6,47 +6,33 @@ import TenonWire
 
 /// The drill `repair`: two nodes of a tablet with three copies are destroyed, one after the other.
 /// After the first loss, the drill gives the cluster no order (Rule R1).
-package struct RepairDrill {
+struct RepairDrill: OwnLoadDrill {
     /// The silence after which a node counts as dead. Elections end long before.
     private static let delay = TimeSpan.seconds(5)
     /// The load before the first loss, and after the last repair.
     private static let calm = Duration.seconds(4)
     private static let pace = Duration.milliseconds(100)
 
-    private let setup: DrillSetup
-    private let patience: Duration
+    let runner: DrillRunner
 
-    /// - Parameter seconds: the longest wait for each repair; nil for the default.
-    package init(_ setup: DrillSetup, seconds: Int?) {
-        self.setup = setup
-        patience = .seconds(seconds ?? Injection.destroyInTurn.seconds)
-    }
-
-    /// Runs the drill on a new cluster.
-    package func run() async throws -> RepairDrillReport {
-        try await LocalCluster.withOwned(directory: setup.folder, request: setup.request) {
-            cluster in
-            guard cluster.layout.nodes.count >= 5 else {
-                throw ClusterError.badSetting("repair needs --nodes 5 or more")
-            }
-            return try await cluster.withClient { try await run(on: cluster, $0) }
+    func run() async throws -> DrillResult {
+        try await runner.withNewCluster(nodesMin: 5) { cluster in
+            try await cluster.withClient { try await run(on: cluster, $0) }
         }
     }
 
-    private func run(on cluster: LocalCluster, _ client: TenonClient) async throws
-        -> RepairDrillReport
-    {
+    private func run(on cluster: LocalCluster, _ client: TenonClient) async throws -> DrillResult {
         try await prepare(client)
         let load = RepairLoad(
             keyspace: client.keyspace("default"), borders: try await tablets(client).map(\.lower),
-            seed: setup.seed)
+            seed: runner.seed)
         let filled = try await load.fill()
         let stop = StopFlag()
         async let running = load.run { stop.isSet }
         let start = DrillClock.now
         try await Task.sleep(for: Self.calm)
         let before = start..<DrillClock.now
-        var random = SeededGenerator(seed: setup.seed)
+        var random = SeededGenerator(seed: runner.seed)
         let voters = try await tablets(client).randomElement(using: &random)?.voters ?? []
         var losses: [RepairDrillReport.Loss] = []
         for voter in voters.shuffled(using: &random).prefix(2) {
@@ -56,9 +42,9 @@ package struct RepairDrill {
         stop.set()
         let attempts = try await running
         let puts = filled + attempts.compactMap { $0 }
-        setup.progress("reading everything back")
-        return RepairDrillReport(
-            seed: setup.seed, losses, puts, errors: attempts.count { $0 == nil },
+        runner.progress("reading everything back")
+        return RepairDrillReport.result(
+            losses, puts, errors: attempts.count { $0 == nil },
             reads: try await load.readBack(puts), before: before)
     }
 
@@ -87,12 +73,13 @@ package struct RepairDrill {
         let node = try cluster.node(id)
         var loss = RepairDrillReport.Loss(
             node: node.name, copies: copies(in: try await client.describe()))
-        setup.progress("destroying \(node.name) with \(loss.copies) copies")
+        runner.progress("destroying \(node.name) with \(loss.copies) copies")
         let start = DrillClock.now
         try await cluster.kill(node)
         try LocalFile.remove(cluster.dataPath(of: node))
         var began = start
-        let isRepaired = try await Polling.holds(within: patience, every: Self.pace) {
+        let isRepaired = try await Polling.holds(within: .seconds(runner.seconds), every: Self.pace)
+        {
             guard let directory = try? await client.describe() else { return false }
             if !directory.repair.troubles(of: id).contains(.dead) { began = DrillClock.now }
             return copies(in: directory) == 0

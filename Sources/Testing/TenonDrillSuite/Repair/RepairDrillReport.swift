@@ -1,8 +1,8 @@
 import TenonCore
 import TenonText
 
-/// The result of the drill `repair`, as the JSON of `--report`.
-package struct RepairDrillReport: OwnLoadReport, Sendable {
+/// The figures of the drill `repair`, for the JSON of `--report`.
+struct RepairDrillReport: Encodable, Sendable {
     /// A destroyed node.
     struct Loss: Encodable, Sendable {
         var node: String
@@ -15,11 +15,6 @@ package struct RepairDrillReport: OwnLoadReport, Sendable {
         private enum CodingKeys: CodingKey { case node, copies, repairedAfterSeconds }
     }
 
-    var drill = DrillPlan.repair.name
-    var injection = Injection.destroyInTurn
-    package var negativeControl: String?
-    var commit = BuildCommit.current
-    var seed: UInt64
     var losses: [Loss]
     /// The 99th percentile of puts before the first loss, and while copies were made.
     var p99BeforeMs: Double?
@@ -28,33 +23,32 @@ package struct RepairDrillReport: OwnLoadReport, Sendable {
     var acknowledged: Int
     var errors: Int
     var lost: Int
-    package var failures: [String]
-    var passed: Bool
-    package var verdict: DrillVerdict
 
-    /// Judges a run. `reads` tells for each value that was read back whether it was right.
-    init(
-        seed: UInt64, _ losses: [Loss], _ puts: [RepairLoad.Put], errors: Int, reads: [Bool],
+    /// Judges a run. `reads` tells for each put that was read back whether it is lost.
+    static func result(
+        _ losses: [Loss], _ puts: [RepairLoad.Put], errors: Int, reads: [Bool],
         before: Range<Instant>
-    ) {
-        (self.seed, self.losses, self.errors) = (seed, losses, errors)
-        (acknowledged, lost) = (puts.count, reads.count { !$0 })
+    ) -> DrillResult {
         let times = puts.map(\.time)
         let during = times.filter { losses.compactMap(\.copying).contains(where: $0.overlaps) }
-        p99BeforeMs = Self.p99(of: times.filter { before.contains($0.upperBound) })
-        (p99DuringMs, putsDuring) = (Self.p99(of: during), during.count)
-        failures = losses.filter { $0.copying == nil }.map { "\($0.node) was not repaired in time" }
-        if lost > 0 { failures.append("\(lost) acknowledged writes lost") }
-        if errors > 0 { failures.append("\(errors) puts failed") }
-        if reads.count < puts.count { failures.append("some data is not served") }
-        passed = failures.isEmpty
-        verdict = passed ? .passed : .failed
-    }
-
-    private static func p99(of times: [Range<Instant>]) -> Double? {
-        let sorted = times.map(\.length).sorted()
-        guard !sorted.isEmpty else { return nil }
-        return Double(sorted[sorted.count * 99 / 100].nanoseconds / 10_000) / 100
+        let report = RepairDrillReport(
+            losses: losses,
+            p99BeforeMs: times.filter { before.contains($0.upperBound) }.map(\.length)
+                .p99Milliseconds,
+            p99DuringMs: during.map(\.length).p99Milliseconds, putsDuring: during.count,
+            acknowledged: puts.count, errors: errors, lost: reads.count { $0 })
+        let repairs: [DrillResult.Check] = losses.map {
+            ($0.copying == nil, false, "\($0.node) was not repaired in time")
+        }
+        let checks: [DrillResult.Check] = [
+            DrillResult.loss(of: report.lost), (errors > 0, false, "\(errors) puts failed"),
+            (reads.count < puts.count, false, "some data is not served"),
+        ]
+        var result = DrillResult(
+            report, acknowledged: puts.count, lost: report.lost, checks: repairs + checks,
+            lines: report.facts.map { "\($0): \($1)" }.joined(separator: "\n"))
+        result.summary.facts = report.facts.map { .init($0, $1) }
+        return result
     }
 
     private var facts: [(name: String, text: String)] {
@@ -64,19 +58,5 @@ package struct RepairDrillReport: OwnLoadReport, Sendable {
             let end = loss.repairedAfterSeconds.map { "replaced after \($0) s" } ?? "not replaced"
             return ("Loss of \(loss.node)", "\(loss.copies) copies \(end)")
         } + [("Puts, p99", "\(latency) (\(putsDuring) puts)")]
-    }
-
-    /// The report for the terminal.
-    package var text: String {
-        let result = passed ? "lost 0 of \(acknowledged)" : failures.joined(separator: "; ")
-        return (facts + [(verdict.rawValue.uppercased(), result)]).map { "\($0): \($1)" }
-            .joined(separator: "\n")
-    }
-
-    package var summary: DrillSummary {
-        var page = DrillSummary(.repair, verdict, failures, seed: seed, control: negativeControl)
-        (page.acknowledged, page.lost) = (acknowledged, lost)
-        page.facts += facts.map { .init($0, $1) }
-        return page
     }
 }

@@ -1,3 +1,4 @@
+import TenonChecker
 import TenonClient
 import TenonCore
 import TenonDrills
@@ -7,6 +8,7 @@ struct RepairLoad: Sendable {
     /// An acknowledged put.
     struct Put: Sendable {
         let number: Int
+        let version: Version
         let time: Range<Instant>
     }
 
@@ -23,7 +25,7 @@ struct RepairLoad: Sendable {
 
     /// Writes the large values.
     func fill() async throws -> [Put] {
-        try await inParallel { worker in
+        try await Workers.collect(from: Self.workers) { worker in
             var puts: [Put] = []
             for number in stride(from: worker, to: Self.largeValues, by: Self.workers) {
                 puts.append(try await put(number))
@@ -34,7 +36,7 @@ struct RepairLoad: Sendable {
 
     /// Writes small values until `isOver`. A failed put is nil.
     func run(until isOver: @escaping @Sendable () -> Bool) async throws -> [Put?] {
-        try await inParallel { worker in
+        try await Workers.collect(from: Self.workers) { worker in
             var puts: [Put?] = []
             while case let turn = ContinuousClock.now, !isOver() {
                 puts.append(try? await put(Self.largeValues + puts.count * Self.workers + worker))
@@ -44,15 +46,17 @@ struct RepairLoad: Sendable {
         }
     }
 
-    /// Reads all puts back, and returns for each whether its value is right. A worker ends at its
-    /// first failed read, so the result is shorter if a tablet does not serve.
+    /// Reads all puts back, and returns for each whether it is lost. A worker ends at its first
+    /// failed read, so the result is shorter if a tablet does not serve.
     func readBack(_ puts: [Put]) async throws -> [Bool] {
-        try await inParallel { worker in
+        try await Workers.collect(from: Self.workers) { worker in
             var results: [Bool] = []
             for place in stride(from: worker, to: puts.count, by: Self.workers) {
-                let number = puts[place].number
+                let put = puts[place]
                 do {
-                    results.append(try await keyspace.get(key(number))?.bytes == value(number))
+                    let found = try await keyspace.get(key(put.number))
+                    results.append(
+                        DrillMeasures.isLost(put.version, value: value(put.number), found: found))
                 } catch {
                     break
                 }
@@ -63,8 +67,8 @@ struct RepairLoad: Sendable {
 
     private func put(_ number: Int) async throws -> Put {
         let (value, start) = (value(number), DrillClock.now)
-        try await keyspace.put(key(number), value)
-        return Put(number: number, time: start..<DrillClock.now)
+        let version = try await keyspace.put(key(number), value)
+        return Put(number: number, version: version, time: start..<DrillClock.now)
     }
 
     private func key(_ number: Int) -> Bytes {
@@ -73,18 +77,7 @@ struct RepairLoad: Sendable {
     }
 
     private func value(_ number: Int) -> Bytes {
-        var (random, writer) = (SeededGenerator(seed: seed &+ UInt64(number)), ByteWriter())
-        let words = number < Self.largeValues ? Self.largeBytes / 8 : 12
-        for _ in 0..<words { writer.uint64(random.next()) }
-        return Bytes(writer.take())
-    }
-
-    private func inParallel<Item: Sendable>(
-        _ work: @escaping @Sendable (Int) async throws -> [Item]
-    ) async throws -> [Item] {
-        try await withThrowingTaskGroup(of: [Item].self) { group in
-            for worker in 0..<Self.workers { group.addTask { try await work(worker) } }
-            return try await group.reduce(into: []) { $0 += $1 }
-        }
+        var random = SeededGenerator(seed: seed &+ UInt64(number))
+        return random.value(words: number < Self.largeValues ? Self.largeBytes / 8 : 12)
     }
 }

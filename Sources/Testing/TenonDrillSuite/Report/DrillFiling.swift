@@ -10,32 +10,17 @@ import TenonWire
 
 /// Writes the JSON, the page and the picture of a drill, and records the result in the cluster.
 package struct DrillFiling: Sendable {
-    /// The fields of a report, and the field `summary`.
-    private struct Document<Report: Encodable>: Encodable {
-        private enum CodingKeys: CodingKey { case summary }
-
-        let report: Report
-        let summary: DrillSummary
-
-        func encode(to encoder: any Encoder) throws {
-            try report.encode(to: encoder)
-            var fields = encoder.container(keyedBy: CodingKeys.self)
-            try fields.encode(summary, forKey: .summary)
-        }
-    }
-
     /// The JSON in one line, for `--json`.
     package let line: String
     private let json: String
     private let summary: DrillSummary
 
-    package init(_ report: some Encodable, _ summary: DrillSummary) throws {
-        var summary = summary
-        summary.endedAt = Date()
-        let document = Document(report: report, summary: summary)
-        line = try JSONText.encode(document, pretty: false)
-        json = try JSONText.encode(document, pretty: true) + "\n"
-        self.summary = summary
+    package init(_ result: DrillResult) throws {
+        var result = result
+        result.summary.endedAt = Date()
+        line = try JSONText.encode(result, pretty: false)
+        json = try JSONText.encode(result, pretty: true) + "\n"
+        summary = result.summary
     }
 
     /// Returns the path of the page or the picture that belongs to a JSON report.

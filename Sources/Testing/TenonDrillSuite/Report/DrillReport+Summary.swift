@@ -3,9 +3,9 @@ import TenonDrills
 import TenonReports
 
 extension DrillReport {
-    /// Returns the content of the page. Each figure is that of the worst round.
-    package func summary(of plan: DrillPlan) -> DrillSummary {
-        var summary = DrillSummary(plan, verdict, failures, seed: seed, control: negativeControl)
+    /// The result of the drill. Each figure of the page is that of the worst round.
+    var result: DrillResult {
+        var summary = DrillSummary(verdict: verdict, failures: failures)
         let targets = rounds.map(\.target)
         summary.level = targets.contains(.city) ? .city : targets.contains(.dc) ? .dc : .node
         let times = rounds.compactMap(\.writeRtoSeconds)
@@ -26,14 +26,14 @@ extension DrillReport {
             .init("Load", "\(configuration.operationsPerSecond) operations/s"),
             .init("Linearizability", linearizability), .init("History SHA-256", historySha256),
         ]
-        summary.commands = (commands ?? []).map(\.summary)
+        summary.commands = commands.map(\.summary)
         summary.rounds = roundsTable
         summary.notes = notes
         if rounds.count > 1 {
             summary.notes.append(
                 "the drawing and the affected nodes are those of the round with the longest pause")
         }
-        return summary
+        return DrillResult(figures: [self], summary: summary, text: table)
     }
 
     private var roundsTable: ReportTable {
@@ -54,19 +54,4 @@ extension DrillReport {
 extension DrillReport.Round {
     /// The longest gap, including the return of the lost nodes.
     var longestGapSeconds: Double { max(gapSeconds, homeGapSeconds ?? 0) }
-}
-
-extension DrillSummary {
-    /// Creates the part that all built-in drills share.
-    init(
-        _ plan: DrillPlan, _ verdict: DrillVerdict, _ failures: [String], seed: UInt64,
-        control: String?
-    ) {
-        // Options can select a part of the plan, so its description would be a false title.
-        let subject = "\(control == nil ? "Local drill" : "Negative control of") \(plan.name)"
-        self.init(drill: plan.name, subject: subject, verdict: verdict, failures: failures)
-        facts = [Fact("Full plan", plan.summary), Fact("Seed", "\(seed)")]
-        if let control { facts.append(Fact("Planted fault", control)) }
-        notes = ["the cluster was temporary, and all its nodes were processes of one machine"]
-    }
 }

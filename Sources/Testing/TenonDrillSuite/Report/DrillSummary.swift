@@ -1,4 +1,4 @@
-package import Foundation
+import Foundation
 import TenonChecker
 import TenonCore
 import TenonDrills
@@ -7,7 +7,7 @@ import TenonText
 import TenonWire
 
 /// The result of any drill in one form: the content of its page, and `summary` in its JSON.
-package struct DrillSummary: Sendable {
+struct DrillSummary: Sendable {
     /// A command of the user that the drill has run.
     struct Command: Encodable, Sendable {
         var role: String
@@ -31,9 +31,9 @@ package struct DrillSummary: Sendable {
     }
 
     /// The name under which the cluster keeps the last result.
-    var drill: String
+    var drill = ""
     /// The title of the page.
-    var subject: String
+    var subject = ""
     var verdict: DrillVerdict
     var failures: [String]
     /// The largest loss that the drill has rehearsed.
@@ -41,7 +41,7 @@ package struct DrillSummary: Sendable {
     /// Whether the fault has had its effect. Otherwise, there was nothing to recover from.
     var hasFault = true
     /// Nil if the start is unknown.
-    package var startedAt: Date?
+    var startedAt: Date?
     /// ``DrillFiling`` sets this time.
     var endedAt = Date()
     /// The longest time until writes flowed again; nil if it was not measured, or if they did not.
@@ -94,7 +94,7 @@ extension DrillSummary: Encodable {
     }
 
     /// Encodes the fields that the reports of the drills do not all have.
-    package func encode(to encoder: any Encoder) throws {
+    func encode(to encoder: any Encoder) throws {
         var fields = encoder.container(keyedBy: CodingKeys.self)
         try fields.encode(subject, forKey: .subject)
         try fields.encode(level.name, forKey: .level)

@@ -1,6 +1,8 @@
 import Foundation
 import TenonBackup
+import TenonChecker
 import TenonClient
+import TenonCore
 import TenonLocalCluster
 import TenonText
 import TenonWire
@@ -10,14 +12,9 @@ import TenonWire
 ///
 /// The agent is a process, which the drill kills once. The expected digest comes from a scan of the
 /// old cluster at the chosen second, so it does not depend on the backup.
-package struct RestoreDrill {
-    /// The result, as the JSON of `--report`.
-    package struct Report: Encodable, Sendable {
-        var drill = DrillPlan.restore.name
-        var injection = Injection.badDelete
-        package var negativeControl: String?
-        var commit = BuildCommit.current
-        var seed: UInt64
+struct RestoreDrill: OwnLoadDrill {
+    /// The figures for the JSON of `--report`.
+    struct Report: Encodable, Sendable {
         var deletedAt = ""
         var restoredTo = ""
         /// The writes that were acknowledged with a version up to the chosen second.
@@ -32,49 +29,25 @@ package struct RestoreDrill {
         /// The time for the check of the files, the writes and the comparison.
         var restoreSeconds = 0.0
         var secondsPerGiB = 0.0
-        package var failures: [String] = []
-        package var passed = false
-        /// Never inconclusive, because this drill has no bound for a time.
-        package var verdict = DrillVerdict.failed
     }
 
-    private let setup: DrillSetup
-    private let load = JournalLoad()
-    private var report: Report
+    private let runner: DrillRunner
+    private var report = Report()
+    private var journal: [JournalLoad.Entry] = []
 
-    package init(_ setup: DrillSetup) {
-        self.setup = setup
-        report = Report(seed: setup.seed)
-    }
+    init(runner: DrillRunner) { self.runner = runner }
 
-    /// Runs the drill with about `bytes` of data.
-    package mutating func run(bytes: Int) async throws -> Report {
-        let second = try await LocalCluster.withOwned(
-            directory: setup.folder + "/old", request: setup.request
-        ) {
-            cluster in
-            try await cluster.withClient { client in
-                setup.progress("writing \(ByteSize.rounded(UInt64(bytes)))")
-                try await JournalLoad.fill(
-                    client.keyspace("default"), bytes: bytes, seed: report.seed)
-                return try await loseData(of: cluster, client)
-            }
+    mutating func run() async throws -> DrillResult {
+        let runner = runner
+        let second = try await runner.withNewCluster(at: "/old") { cluster in
+            try await cluster.withClient { try await loseData(of: cluster, $0) }
         }
-        try LocalFile.remove(setup.folder + "/old")
-        setup.progress("restoring \(second.text) into a new cluster")
-        try await LocalCluster.withOwned(directory: setup.folder + "/new", request: setup.request) {
-            cluster in
+        try LocalFile.remove(runner.folder + "/old")
+        runner.progress("restoring \(second.text) into a new cluster")
+        try await runner.withNewCluster(at: "/new") { cluster in
             try await cluster.withClient { try await restore(second, $0) }
         }
-        report.failures = [
-            report.lost > 0 ? "\(report.lost) acknowledged writes lost" : nil,
-            report.tooNew > 0 ? "\(report.tooNew) writes are newer than the chosen second" : nil,
-            report.digestBefore != report.digestAfter ? "the digests differ" : nil,
-            report.acknowledged == 0 ? "no write was acknowledged" : nil,
-        ].compactMap(\.self)
-        report.passed = report.failures.isEmpty
-        report.verdict = report.passed ? .passed : .failed
-        return report
+        return report.result
     }
 
     /// Backs up under load, deletes all keys, and kills all nodes. Returns the second before.
@@ -82,12 +55,19 @@ package struct RestoreDrill {
         -> Timestamp
     {
         let keyspace = client.keyspace("default")
-        let writers = Task { [load, seed = report.seed] in await load.run(on: keyspace, seed: seed)
-        }
+        let load = JournalLoad(keyspace: keyspace, seed: runner.seed)
+        runner.progress("writing \(ByteSize.rounded(UInt64(runner.bytes)))")
+        try await load.fill(bytes: runner.bytes)
+        let writers = Task { try await load.run() }
         defer { writers.cancel() }
-        setup.progress("backing up under load, and killing the agent once")
-        try await withAgent(of: cluster) { try await Task.sleep(for: .seconds(2)) }
-        let (second, digest, deleted) = try await withAgent(of: cluster) { [self] in
+        runner.progress("backing up under load, and killing the agent once")
+        let options = ["--every", "1s"]
+        try await cluster.withBackupAgent(in: runner.folder, options) { _ in
+            try await Task.sleep(for: .seconds(2))
+        }
+        let (second, digest, deleted) = try await cluster.withBackupAgent(
+            in: runner.folder, options
+        ) { [self] _ in
             try await awaitBackup(of: Timestamp(.now), client)
             try await Task.sleep(for: .seconds(3))
             let second = Timestamp(
@@ -102,19 +82,9 @@ package struct RestoreDrill {
         }
         (report.restoredTo, report.digestBefore) = (second.text, digest)
         report.deletedAt = deleted.text
+        writers.cancel()
+        journal = try await writers.value
         return second
-    }
-
-    /// Runs `body` beside an agent, and then kills the agent.
-    private func withAgent<Result>(of cluster: LocalCluster, _ body: () async throws -> Result)
-        async throws -> Result
-    {
-        let agent = try ProcessLauncher.launch(
-            try cluster.executable(),
-            arguments: ["backup", "run", "--to", setup.folder + "/backup", "--every", "1s"]
-                + cluster.clientArguments, log: setup.folder + "/agent.log")
-        defer { agent.killAndReap() }
-        return try await withInterruptCleanUp({ agent.killAndReap() }, body: body)
     }
 
     private func awaitBackup(of version: Timestamp, _ client: TenonClient) async throws {
@@ -127,7 +97,7 @@ package struct RestoreDrill {
                 throw ClusterError.notServing(
                     seconds: 60,
                     reason: "the agent says: "
-                        + LocalFile.tail(setup.folder + "/agent.log", lines: 3))
+                        + LocalFile.tail(runner.folder + "/agent.log", lines: 3))
             }
             // Nodes do not announce changes of the directory to clients.
             try await Task.sleep(for: .milliseconds(100))
@@ -138,7 +108,7 @@ package struct RestoreDrill {
         var options = Restore.Options()
         options.version = second
         let begin = DrillClock.now
-        let target = try backupTarget(at: setup.folder + "/backup", environment: [:])
+        let target = try backupTarget(at: runner.folder + "/backup", environment: [:])
         let restored = try await Restore(from: target, to: client, options).run()
         report.restoreSeconds = DrillClock.now.since(begin).seconds
         report.bytes = restored.keyspaces.reduce(0) { $0 + $1.bytes }
@@ -146,12 +116,12 @@ package struct RestoreDrill {
             report.restoreSeconds * Double(1 << 30) / Double(max(1, report.bytes)))
         let keyspace = client.keyspace("default")
         report.digestAfter = try await RestoreDrill.digest(of: keyspace, at: nil)
-        var journal: Set<Bytes> = []
-        for try await item in keyspace.scan(prefix: "journal/") { journal.insert(item.key) }
-        let writes = load.acknowledged
-        report.acknowledged = writes.count { $0.version <= second }
-        report.lost = writes.count { $0.version <= second && !journal.contains($0.key) }
-        report.tooNew = writes.count { $0.version > second && journal.contains($0.key) }
+        var found: [Bytes: StoredValue] = [:]
+        for try await item in keyspace.scan(prefix: "journal/") { found[item.key] = item.value }
+        let promised = journal.filter { $0.version <= second }
+        report.acknowledged = promised.count
+        report.lost = promised.count { DrillMeasures.isLost($0.version, found: found[$0.key]) }
+        report.tooNew = journal.count { $0.version > second && found[$0.key] != nil }
     }
 
     private static func digest(of keyspace: Keyspace, at version: Version?) async throws -> String {
@@ -165,13 +135,47 @@ package struct RestoreDrill {
 }
 
 extension RestoreDrill.Report {
-    /// The report for the terminal.
-    package var text: String {
-        """
-        bad delete at \(deletedAt), restored to \(restoredTo)
-        digest before \(digestBefore), after \(digestAfter)
-        \(ByteSize.rounded(UInt64(bytes))) in \(restoreSeconds) s: \(secondsPerGiB) s per GiB
-        \(passed ? "PASSED: lost 0 of \(acknowledged)" : "FAILED: " + failures.joined(separator: "; "))
-        """
+    /// The judged figures. They are never inconclusive, because this drill has no bound for a time.
+    var result: DrillResult {
+        let size = ByteSize.rounded(UInt64(bytes))
+        var result = DrillResult(
+            self, acknowledged: acknowledged, lost: lost,
+            checks: [
+                DrillResult.loss(of: lost),
+                (tooNew > 0, false, "\(tooNew) writes are newer than the chosen second"),
+                (digestBefore != digestAfter, false, "the digests differ"),
+                (acknowledged == 0, false, "no write was acknowledged"),
+            ],
+            lines: """
+                bad delete at \(deletedAt), restored to \(restoredTo)
+                digest before \(digestBefore), after \(digestAfter)
+                \(size) in \(restoreSeconds) s: \(secondsPerGiB) s per GiB
+                """)
+        result.summary.rtoSeconds = restoreSeconds
+        result.summary.facts = [
+            .init("Bad delete", deletedAt), .init("Restored to", restoredTo), .init("Data", size),
+            .init("Digest before", digestBefore), .init("Digest after", digestAfter),
+        ]
+        result.summary.notes += [
+            "the RTO is the time of the restore, without the start of the new cluster",
+            "RPO and lost writes count only the writes up to the chosen second",
+        ]
+        return result
+    }
+}
+
+extension LocalCluster {
+    /// Runs `body` beside the agent of a backup, and then kills the agent. The agent writes
+    /// `backup` and `agent.log` in `folder`.
+    func withBackupAgent<Result>(
+        in folder: String, _ options: [String], _ body: (ProcessIdentity) async throws -> Result
+    ) async throws -> Result {
+        let agent = try ProcessLauncher.launch(
+            try executable(),
+            arguments: ["backup", "run", "--to", folder + "/backup"] + options + clientArguments,
+            log: folder + "/agent.log")
+        defer { agent.killAndReap() }
+        return try await withInterruptCleanUp(
+            { agent.killAndReap() }, body: { try await body(agent) })
     }
 }

@@ -142,7 +142,7 @@ public struct Drill: Sendable {
     private func injectFault(
         into cluster: LocalCluster, _ traffic: TrafficHistory, _ failures: Failures
     ) async throws -> Instant {
-        let isWorking = try await holds(within: Drill.firstWriteTime) {
+        let isWorking = try await Polling.holds(within: Drill.firstWriteTime, every: Drill.pause) {
             traffic.acknowledgedWrites > 0
         }
         guard isWorking else {
@@ -155,25 +155,15 @@ public struct Drill: Sendable {
         try await fault(cluster)
         let end = DrillClock.now
         // If no write succeeds, the reported gap lasts until the end of the drill.
-        _ = try await holds(within: Drill.recoveryTime) { traffic.hasSuccess(after: end) }
+        try await Polling.holds(within: Drill.recoveryTime, every: Drill.pause) {
+            traffic.hasSuccess(after: end)
+        }
         try await Task.sleep(for: Drill.calmTime)
         return start
     }
-
-    /// Waits until the condition holds. Returns false if the condition does not hold in time.
-    private func holds(
-        within limit: Duration, _ condition: () -> Bool
-    ) async throws -> Bool {
-        let deadline = ContinuousClock.now + limit
-        while !condition() {
-            guard ContinuousClock.now < deadline else { return false }
-            try await Task.sleep(for: .milliseconds(10))
-        }
-        return true
-    }
 }
 
-/// The error of a drill whose load writes nothing, because such a drill proves nothing.
+/// The reason why a drill proves nothing, for example because its load writes nothing.
 package struct DrillError: Error, CustomStringConvertible {
     package let description: String
 

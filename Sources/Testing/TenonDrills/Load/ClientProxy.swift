@@ -45,9 +45,9 @@ package final class ClientProxy: Sendable {
         var random: SeededGenerator
         /// The number of lost answers.
         var dropped = 0
-        /// The descriptors of the listener and of both ends of all open connections. Each leaves
+        /// The listener and both ends of all open connections. Each leaves
         /// the set before it is closed, because any new socket can then get its number.
-        var sockets: Set<Int32>
+        var sockets: Set<LoopbackSocket>
         var isStopped = false
     }
 
@@ -91,7 +91,7 @@ package final class ClientProxy: Sendable {
         state = Locked(
             State(
                 configuration: configuration, random: SeededGenerator(seed: configuration.seed),
-                sockets: [listener.descriptor]))
+                sockets: [listener]))
     }
 
     /// The `HOST:PORT` for clients.
@@ -126,7 +126,7 @@ package final class ClientProxy: Sendable {
     package func stop() {
         state.withLock { state in
             state.isStopped = true
-            for descriptor in state.sockets { LoopbackSocket(descriptor: descriptor).shutDown() }
+            for socket in state.sockets { socket.shutDown() }
         }
     }
 
@@ -175,7 +175,7 @@ package final class ClientProxy: Sendable {
     private func register(_ client: LoopbackSocket, _ node: LoopbackSocket) -> Bool {
         let isOpen = state.withLock { state in
             guard !state.isStopped else { return false }
-            state.sockets.formUnion([client.descriptor, node.descriptor])
+            state.sockets.formUnion([client, node])
             return true
         }
         if !isOpen {
@@ -186,7 +186,7 @@ package final class ClientProxy: Sendable {
     }
 
     private func release(_ sockets: LoopbackSocket...) {
-        state.withLock { $0.sockets.subtract(sockets.map(\.descriptor)) }
+        state.withLock { $0.sockets.subtract(sockets) }
         for socket in sockets { socket.close() }
     }
 

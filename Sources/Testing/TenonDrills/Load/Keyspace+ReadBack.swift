@@ -1,4 +1,4 @@
-import TenonChecker
+package import TenonChecker
 package import TenonClient
 import TenonCore
 
@@ -17,5 +17,11 @@ extension Keyspace {
             for (key, value) in zip(part, values) { contents[key] = .some(value) }
         }
         return contents
+    }
+
+    /// Reads the keys of a history, and returns its acknowledged writes that are lost.
+    package func lostWrites(in history: [HistoryOperation]) async throws -> [HistoryOperation] {
+        let contents = try await contents(of: Set(history.compactMap(\.key)).sorted())
+        return DrillMeasures.lostWrites(in: history) { contents[$0] ?? nil }
     }
 }

@@ -1,5 +1,6 @@
 import NIOCore
 import TenonCore
+import TenonLocalCluster
 import TenonSecurity
 import TenonText
 

@@ -9,4 +9,23 @@ package final class StopFlag: Sendable {
     package var isSet: Bool { flag.load(ordering: .relaxed) }
 
     package func set() { flag.store(true, ordering: .relaxed) }
+
+    /// Runs `body` beside `work`, then sets the flag of `work`, and waits for its end.
+    ///
+    /// A cancellation does not reach `work`, so a load also runs while `body` cleans up. If both
+    /// fail, the error of `body` is the cause.
+    package static func running<Value>(
+        _ work: @escaping @Sendable (StopFlag) async throws -> Void,
+        around body: () async throws -> Value
+    ) async throws -> Value {
+        let flag = StopFlag()
+        let task = Task { try await work(flag) }
+        let result: Result<Value, any Error>
+        do { result = .success(try await body()) } catch { result = .failure(error) }
+        flag.set()
+        let ending = await task.result
+        let value = try result.get()
+        try ending.get()
+        return value
+    }
 }

@@ -208,7 +208,7 @@ extension DrillRun {
                     ).holds
                 }
             }
-            let filing = try DrillFiling(result, result.summary)
+            let filing = try DrillFiling(result)
             print(json ? filing.line : result.text)
             do {
                 try await filing.file(at: report, recordingWith: client) { Console.note($0) }
@@ -216,7 +216,7 @@ extension DrillRun {
                 // A damaged cluster records nothing, and must not hide the verdict.
                 Console.error("\(error)")
             }
-            return (result.verdict, result.failures.joined(separator: "; "), result.text)
+            return (result.verdict, result.reason, result.text)
         }
     }
 }

@@ -32,7 +32,7 @@ extension DrillRun {
                 "\(drill) takes no \(option). Only `tenon drill run custom` "
                     + "drills a deployed cluster.")
         }
-        if hasOwnLoad, name == DrillRun.suite || application.isGiven {
+        if plan.hasOwnLoad, name == DrillRun.suite || application.isGiven {
             throw ValidationError("The drill \(drill) has a load of its own.")
         }
         if negativeControl, application.isGiven {
@@ -76,15 +76,8 @@ extension DrillRun {
         }
     }
 
-    private var hasOwnLoad: Bool {
-        [DrillPlan.restore, .hotRange, .burst, .everything, .repair].map(\.name).contains(drill)
-    }
-
-    /// Whether the drill never uses a running cluster. Neither an upgrade nor encryption can be
-    /// undone.
-    var needsOwnCluster: Bool {
-        hasOwnLoad || previous != nil || drill == DrillPlan.keyRotation.name
-    }
+    /// Whether the drill never uses a running cluster.
+    var needsOwnCluster: Bool { DrillPlan.named(drill)?.needsOwnCluster == true }
 
     /// Makes sure that a built-in drill judges the cluster of `--dir`, and is its only drill.
     func claimCluster() async throws {

@@ -185,22 +185,20 @@ struct DrillRun: AsyncParsableCommand {
 
     /// Runs the drill. A negative control passes if its drill fails.
     private func outcome(of plan: DrillPlan, attempt: Int = 1) async throws -> Outcome {
+        let runner = runner(of: plan)
         let outcome: Outcome
         do {
-            switch plan.name {
-            case DrillPlan.restore.name: outcome = try await runRestore(plan)
-            case DrillPlan.hotRange.name: outcome = try await runHotRange(plan)
-            case DrillPlan.repair.name: outcome = try await runRepair(plan)
-            case DrillPlan.burst.name: outcome = try await runBurst(plan)
-            case DrillPlan.everything.name: outcome = try await runEverything(plan)
-            default: outcome = try await runRounds(plan)
-            }
+            // The planted fault of `everything` is in the client library, which runs in this process.
+            if plan.name == DrillPlan.everything.name { try Serve.plantRequestedFault() }
+            let result = try await runner.run()
+            try await present(result)
+            outcome = (result.verdict, result.reason, result.text)
         } catch let error as BrokenRound where negativeControl {
             let text = "round \(error.round) did not come to an end: \(error.cause)"
             Console.note(text)
             if error.isSpoiled, attempt < DrillVerdict.attemptsMax {
                 Console.note("the machine paused, so the control is repeated")
-                removeTemporary(after: .inconclusive)
+                runner.removeFolder(after: .inconclusive)
                 return try await self.outcome(of: plan, attempt: attempt + 1)
             }
             outcome = (error.isSpoiled ? .inconclusive : .failed, text, text)
@@ -216,108 +214,23 @@ struct DrillRun: AsyncParsableCommand {
         return (outcome.verdict.ofNegativeControl, reason, outcome.text)
     }
 
-    /// Runs the rounds of a drill. A disturbed upgrade is repeated on a new cluster.
-    private func runRounds(_ plan: DrillPlan) async throws -> Outcome {
-        let start = Date()
-        var result = try await onCluster(of: plan) { try await run(plan, on: $0, after: nil) }
-        while result.needsRepetition {
-            result = try await onCluster(of: plan) { try await run(plan, on: $0, after: result) }
-        }
-        try await present(result, of: plan, since: start)
-        return (result.verdict, result.failures.joined(separator: "; "), result.table)
-    }
-
-    private func setup(for plan: DrillPlan) throws -> DrillSetup {
-        DrillSetup(in: temporary, try request(for: plan), seed: seed ?? .random(in: 1...1 << 32)) {
-            if !json { Console.note($0) }
-        }
-    }
-
-    /// Runs the drill `hot-range`. It needs a setting of the nodes, so it has a cluster of its own.
-    private func runHotRange(_ plan: DrillPlan) async throws -> Outcome {
-        let drill = HotRangeDrill(try setup(for: plan))
-        var result = try await drill.run(seconds: minutes.map { $0 * 60 } ?? seconds)
-        result.negativeControl = negativeControl ? plan.control : nil
-        return try await conclude(result, result.verdict, result.failures, text: result.text)
-    }
-
-    /// Runs the drill `repair`. It destroys nodes, so it never uses the cluster of `--dir`.
-    private func runRepair(_ plan: DrillPlan) async throws -> Outcome {
-        let drill = RepairDrill(try setup(for: plan), seconds: minutes.map { $0 * 60 } ?? seconds)
-        var result = try await drill.run()
-        result.negativeControl = negativeControl ? plan.control : nil
-        return try await conclude(result, result.verdict, result.failures, text: result.text)
-    }
-
-    /// Runs the drill `burst`. It needs its own settings, so it never uses the cluster of `--dir`.
-    private func runBurst(_ plan: DrillPlan) async throws -> Outcome {
-        var drill = BurstDrill(try setup(for: plan), seconds: minutes.map { $0 * 60 } ?? seconds)
-        var result = try await drill.run()
-        result.negativeControl = negativeControl ? plan.control : nil
-        return try await conclude(result, result.verdict, result.failures, text: result.text)
-    }
-
-    /// Runs the drill `everything`. Its negative control must fail by a wrong answer.
-    private func runEverything(_ plan: DrillPlan) async throws -> Outcome {
-        // The planted fault is in the client library, which runs in this process.
-        try Serve.plantRequestedFault()
-        let drill = EverythingDrill(try setup(for: plan))
-        var result = try await drill.run(rounds: rounds)
-        result.negativeControl = negativeControl ? plan.control : nil
-        if negativeControl, result.wrongAnswers == 0, let failure = result.failures.first {
-            throw ValidationError("the control has ended without a wrong answer: \(failure)")
-        }
-        return try await conclude(result, result.verdict, result.failures, text: result.text)
-    }
-
-    /// Prints and writes the result of a drill without rounds.
-    private func conclude(
-        _ result: some OwnLoadReport, _ verdict: DrillVerdict, _ failures: [String], text: String
-    ) async throws -> Outcome {
-        removeTemporary(after: verdict)
-        let filing = try DrillFiling(result, result.summary)
-        print(json ? filing.line : text)
-        try await filing.file(at: report, recordingWith: nil, note: Console.note)
-        return (verdict, failures.joined(separator: "; "), text)
-    }
-
-    /// Runs the drill `restore`. It destroys its cluster, so it never uses the cluster of `--dir`.
-    private func runRestore(_ plan: DrillPlan) async throws -> Outcome {
-        var drill = RestoreDrill(try setup(for: plan))
-        var result = try await drill.run(bytes: Int(clamping: size?.bytes ?? 256 << 20))
-        result.negativeControl = negativeControl ? plan.control : nil
-        return try await conclude(result, result.verdict, result.failures, text: result.text)
-    }
-
-    /// Runs `body` on the cluster of `--dir`, or on a temporary cluster if that cluster does not
-    /// run.
-    private func onCluster(
-        of plan: DrillPlan, _ body: (LocalCluster) async throws -> DrillReport
-    ) async throws -> DrillReport {
-        if usesRunningCluster {
-            let cluster = try await LocalCluster.open(directory: directory)
-                .findingMissingNumbers()
-            guard plan.topology == nil || cluster.layout.cities.count >= 1 else {
-                throw ClusterError.badSetting(
-                    "\(plan.name) needs nodes that know where they stand: stop the cluster in "
-                        + "\(directory) and start one with --topology FILE")
-            }
-            guard cluster.layout.takesFaults || !plan.needsOrders else {
-                throw ClusterError.badSetting(
-                    "\(plan.name) needs nodes that accept faults: stop the cluster in "
-                        + "\(directory), and start it with --enable-fault-injection")
-            }
-            return try await withInterruptCleanUp {
-                cluster.resumeAll()
-            } body: {
-                defer { cluster.resumeAll() }
-                return try await body(cluster)
-            }
-        }
-        let report = try await LocalCluster.withOwned(
-            directory: temporary, request: request(for: plan), body)
-        removeTemporary(after: report.verdict)
-        return report
+    private func runner(of plan: DrillPlan) -> DrillRunner {
+        var runner = DrillRunner(plan, rounds: planned(plan), in: temporary)
+        runner.plan.nodes = nodes ?? plan.nodes
+        runner.plan.tablets = tablets ?? plan.tablets ?? (scenarios.contains(.clearing) ? 3 : nil)
+        runner.plan.settings += options.settings
+        runner.runningCluster = usesRunningCluster ? directory : nil
+        runner.previousProgram = previous
+        runner.takesFaults = options.enableFaultInjection
+        if let size { runner.bytes = Int(clamping: size.bytes) }
+        runner.workloads = scenarios
+        runner.application = application.value
+        if let seed { runner.seed = seed }
+        runner.historyPath = history
+        runner.isNegativeControl = negativeControl
+        if !json { runner.progress = { Console.note($0) } }
+        runner.warn = { Console.note($0) }
+        return runner
     }
 
     private var usesRunningCluster: Bool { !needsOwnCluster && LocalCluster.runs(in: directory) }
@@ -335,51 +248,6 @@ struct DrillRun: AsyncParsableCommand {
             .contains(ClusterLayout.volatileFolder) == true
     }
 
-    private func request(for plan: DrillPlan) throws -> LocalCluster.Request {
-        let isEncrypted = [DrillPlan.keyRotation, .everything].map(\.name).contains(drill)
-        let masterKey = isEncrypted ? TrialMasterKey(in: temporary) : nil
-        try masterKey?.add()
-        let own: [String] = masterKey.map { [$0.setting] } ?? []
-        var request = LocalCluster.Request(
-            nodes: nodes ?? plan.nodes, basePort: nil,
-            tablets: tablets ?? plan.tablets ?? (scenarios.contains(.clearing) ? 3 : nil),
-            serveOptions: try ClusterLayout.serveOptions(
-                settings: [plan.settings, options.settings, own].flatMap { $0 })
-                + (plan.needsOrders || options.enableFaultInjection
-                    ? [ClusterLayout.faultInjection] : []),
-            topology: plan.topology)
-        request.program = previous.map(LocalFile.absolute)
-        if negativeControl, let program = request.program {
-            request.program = try NegativeControl.sparing(program, in: temporary)
-        }
-        return request
-    }
-
-    /// After an unexpected failure, the data and logs of the nodes stay, as after an error.
-    private func removeTemporary(after verdict: DrillVerdict) {
-        if verdict != .failed || negativeControl {
-            try? LocalFile.remove(temporary)
-        } else {
-            Console.note("the data and logs of the nodes are in \(temporary)")
-        }
-    }
-
-    private func run(_ plan: DrillPlan, on cluster: LocalCluster, after earlier: DrillReport?)
-        async throws -> DrillReport
-    {
-        var run = ScenarioRun(plan, rounds: planned(plan))
-        run.workloads = scenarios
-        run.application = application.value
-        run.earlier = earlier
-        if let seed { run.seed = seed }
-        run.historyPath = history
-        run.cleansUp = usesRunningCluster
-        run.isNegativeControl = negativeControl
-        if !json { run.progress = { Console.note($0) } }
-        run.warn = { Console.note($0) }
-        return try await run.report(on: cluster)
-    }
-
     /// Writes and removes a file beside the report. A drill can run for hours, so a wrong path must
     /// be an error before the drill starts.
     func checkReportPath() throws(ClusterError) {
@@ -393,12 +261,9 @@ struct DrillRun: AsyncParsableCommand {
     }
 
     /// Prints the result, and then files the report. So an error cannot hide the result.
-    private func present(_ result: DrillReport, of plan: DrillPlan, since start: Date) async throws
-    {
-        var summary = result.summary(of: plan)
-        summary.startedAt = start
-        let filing = try DrillFiling(result, summary)
-        print(json ? filing.line : result.table)
+    private func present(_ result: DrillResult) async throws {
+        let filing = try DrillFiling(result)
+        print(json ? filing.line : result.text)
         guard usesRunningCluster, !negativeControl else {
             return try await filing.file(at: report, recordingWith: nil, note: Console.note)
         }

@@ -3,7 +3,7 @@ import TenonAudit
 import TenonBackup
 import TenonClient
 import TenonCore
-import TenonDrillSuite
+import TenonFolders
 import TenonLocalCluster
 import TenonNode
 import TenonOperations

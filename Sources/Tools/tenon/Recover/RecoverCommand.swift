@@ -1,7 +1,7 @@
 import ArgumentParser
 import Foundation
 import TenonCore
-import TenonDrillSuite
+import TenonFolders
 import TenonLocalCluster
 import TenonNode
 import TenonRecovery

@@ -1,5 +1,5 @@
 import ArgumentParser
-import TenonDrillSuite
+import TenonFolders
 import TenonLocalCluster
 import TenonNode
 import TenonRecovery

@@ -1,6 +1,7 @@
 internal import Foundation
 package import TenonCore
 package import TenonKeys
+package import TenonLocalCluster
 internal import TenonNode
 package import TenonSecurity
 internal import TenonServer
@@ -35,6 +36,9 @@ package struct TrialMasterKey: Sendable {
 
     /// The setting of the nodes, as KEY=VALUE.
     package var setting: String { "master-key=file:\(file.path)" }
+
+    /// Whether the file exists.
+    package var exists: Bool { file.exists }
 
     /// Puts a new key before the keys of the file, or creates the file.
     package func add() throws(SecurityError) {

@@ -1,30 +1,32 @@
 import Foundation
 import Glibc
-import TenonLocalCluster
 
-/// A blocking TCP socket on the loopback address, for ``ClientProxy``.
+/// A blocking TCP socket on the loopback address, for the proxies and loads of drills.
 package struct LoopbackSocket: Hashable, Sendable {
     package let descriptor: Int32
 
     private static let chunkBytes = 64 << 10
 
     /// Returns a socket that listens on a free port.
-    static func listening() throws(ClusterError) -> LoopbackSocket {
-        let socket = try make()
-        guard unsafe socket.withAddress(port: 0, { unsafe Glibc.bind($0, $1, $2) }) == 0,
-            Glibc.listen(socket.descriptor, 64) == 0
-        else { throw error("listen") }
-        return socket
+    package static func listening() throws(ClusterError) -> LoopbackSocket {
+        let descriptor = try LoopbackPorts.makeSocket(.version4)
+        guard try LoopbackPorts.bind(descriptor, to: 0, on: .version4),
+            try LoopbackPorts.listen(descriptor, on: .version4)
+        else { throw LoopbackPorts.systemError("listen", .version4) }
+        return LoopbackSocket(descriptor: descriptor)
     }
 
     /// Connects to `HOST:PORT` on the loopback address, and ignores the host. Returns nil if
     /// nothing listens on the port.
     package static func connected(to address: String) -> LoopbackSocket? {
         guard let port = address.split(separator: ":").last.flatMap({ UInt16($0) }),
-            let socket = try? make()
+            let descriptor = try? LoopbackPorts.makeSocket(.version4)
         else { return nil }
-        guard unsafe socket.withAddress(port: port, { unsafe Glibc.connect($0, $1, $2) }) == 0
-        else {
+        let socket = LoopbackSocket(descriptor: descriptor)
+        let result = unsafe LoopbackPorts.withAddress(.version4, Int(port)) {
+            unsafe Glibc.connect(descriptor, $0, $1)
+        }
+        guard result == 0 else {
             socket.close()
             return nil
         }
@@ -33,7 +35,7 @@ package struct LoopbackSocket: Hashable, Sendable {
     }
 
     /// The port of this end of the socket.
-    var localPort: Int {
+    package var localPort: Int {
         get throws(ClusterError) {
             var address = sockaddr_in()
             var length = socklen_t(MemoryLayout<sockaddr_in>.size)
@@ -41,13 +43,13 @@ package struct LoopbackSocket: Hashable, Sendable {
                 let generic = unsafe bytes.baseAddress?.assumingMemoryBound(to: sockaddr.self)
                 return unsafe getsockname(descriptor, generic, &length)
             }
-            guard result == 0 else { throw LoopbackSocket.error("getsockname") }
+            guard result == 0 else { throw LoopbackPorts.systemError("getsockname", .version4) }
             return Int(in_port_t(bigEndian: address.sin_port))
         }
     }
 
     /// Waits for the next connection. Returns nil after ``shutDown()`` or an error.
-    func accept() -> LoopbackSocket? {
+    package func accept() -> LoopbackSocket? {
         while true {
             let accepted = Glibc.accept(descriptor, nil, nil)
             if accepted >= 0 {
@@ -97,37 +99,23 @@ package struct LoopbackSocket: Hashable, Sendable {
         _ = unsafe setsockopt(
             descriptor, Int32(IPPROTO_TCP), TCP_NODELAY, &yes, socklen_t(MemoryLayout<Int32>.size))
     }
-
-    private static func make() throws(ClusterError) -> LoopbackSocket {
-        let descriptor = socket(AF_INET, Int32(SOCK_STREAM.rawValue | SOCK_CLOEXEC.rawValue), 0)
-        guard descriptor >= 0 else { throw error("socket") }
-        return LoopbackSocket(descriptor: descriptor)
-    }
-
-    private func withAddress(
-        port: UInt16, _ call: (Int32, UnsafePointer<sockaddr>?, socklen_t) -> Int32
-    ) -> Int32 {
-        var address = sockaddr_in()
-        address.sin_family = sa_family_t(AF_INET)
-        address.sin_port = port.bigEndian
-        address.sin_addr.s_addr = in_addr_t(0x7F00_0001).bigEndian
-        return unsafe withUnsafeBytes(of: &address) { bytes in
-            let generic = unsafe bytes.baseAddress?.assumingMemoryBound(to: sockaddr.self)
-            return unsafe call(descriptor, generic, socklen_t(MemoryLayout<sockaddr_in>.size))
-        }
-    }
-
-    private static func error(_ call: String) -> ClusterError {
-        .system(call: call, path: "127.0.0.1", message: unsafe String(cString: strerror(errno)))
-    }
 }
 
-/// Runs blocking socket calls on their own threads. In a task, such a call would block a thread
+/// Runs blocking calls on their own threads. In a task, such a call would block a thread
 /// that all tasks share.
 package enum BackgroundThread {
     package static func run(_ body: @escaping @Sendable () -> Void) {
         let thread = Thread(block: body)
         thread.name = "lossy-proxy"
         thread.start()
+    }
+
+    /// Runs `body` on a thread of its own, and returns its result.
+    package static func value<Value: Sendable>(of body: @escaping @Sendable () throws -> Value)
+        async throws -> Value
+    {
+        try await withCheckedThrowingContinuation { done in
+            run { done.resume(with: Result(catching: body)) }
+        }
     }
 }

@@ -1,5 +1,6 @@
 internal import Foundation
 internal import TenonCore
+internal import TenonLocalCluster
 internal import TenonStore
 package import TenonWire
 

@@ -1,5 +1,5 @@
-internal import Foundation
-package import TenonCore
+internal import TenonCore
+package import TenonLocalCluster
 package import TenonRecovery
 internal import TenonServer
 internal import TenonText
@@ -34,38 +34,6 @@ extension LocalCluster {
             try await recovered.awaitServing(launched: recovered.layout.nodes)
         }
         return (recovered, plan)
-    }
-
-    /// The result of ``recover(losing:)``.
-    package struct Recovery: Sendable {
-        /// The cluster without the lost nodes.
-        package let cluster: LocalCluster
-        /// For each tablet that lost its majority: acknowledged writes above this version may be
-        /// lost.
-        package let lossStarts: [TabletID: Timestamp]
-        /// Writes that were acknowledged after this time are not lost.
-        package let lossEnd: WallTime
-    }
-
-    /// Recovers the cluster without a confirmation of the plan. The period of possible losses ends
-    /// at the time of this call.
-    package func recover(losing names: [String]) async throws -> Recovery {
-        let (cluster, plan) = try await recover(lost: names) { reports in
-            var generator = SystemRandomNumberGenerator()
-            let plan = try RecoveryPlan.make(
-                from: reports, lost: names, lostAt: WallTime(Date()), using: &generator)
-            if let node = await plan.lostNodeThatAnswers() {
-                throw ClusterError.badSetting(
-                    "\(node.name) is lost, but a process answers at its address \(node.address)")
-            }
-            return plan
-        }
-        return Recovery(
-            cluster: cluster,
-            lossStarts: Dictionary(
-                plan.tablets.map { ($0.tablet, $0.lossStart) },
-                uniquingKeysWith: { one, _ in one }),
-            lossEnd: plan.lossEnd)
     }
 
     /// Reads the folders of the surviving nodes, which must not run.
@@ -115,7 +83,7 @@ extension LocalCluster {
         var cluster = self
         cluster.layout.founders = layout.founders ?? layout.nodes
         cluster.layout.nodes = survivors
-        try cluster.layout.write(to: LocalCluster.layoutPath(in: directory))
+        try cluster.save()
         for node in survivors {
             _ = try FolderRecovery.apply(
                 plan, to: dataPath(of: node), fileSystem: PosixFileSystem(), masterKey: masterKeys()
