@@ -7,12 +7,12 @@ package import TenonText
 package enum AnswerJSON {
     /// The answer to a put.
     package static func written(_ written: Response<Version>) -> JSON {
-        ok([.init("version", version(written.value))], at: written.at)
+        ok([.init("version", .version(written.value))], at: written.at)
     }
 
     /// The answer to an add.
     package static func added(_ sum: Response<StoredValue>) -> JSON {
-        ok(members(of: sum.value), at: sum.at)
+        ok(JSON.found(sum.value), at: sum.at)
     }
 
     /// An event of a watch.
@@ -25,13 +25,11 @@ package enum AnswerJSON {
                 ])
             case .delete(let key): .object([.init("op", "delete"), .init("key", bytes: key)])
             case .deleteRange(let from, let to):
-                .object(
-                    [.init("op", "deleteRange"), .init("from", bytes: from)]
-                        + (to.map { [.init("to", bytes: $0)] } ?? []))
+                .object([.init("op", "deleteRange")] + JSON.range(from: from, to: to))
             }
         }
         return [
-            "version": version(event.version), "changes": .array(changes),
+            "version": .version(event.version), "changes": .array(changes),
             "position": .string(Base64.encode(event.position.bytes)),
         ]
     }
@@ -40,7 +38,10 @@ package enum AnswerJSON {
     package static func history(_ values: [PastValue]) -> JSON {
         let items = values.map { past in
             JSON.object(
-                [.init("version", version(past.version)), .init("found", .bool(past.bytes != nil))]
+                [
+                    .init("version", .version(past.version)),
+                    .init("found", .bool(past.bytes != nil)),
+                ]
                     + (past.bytes.map { [.init("value", bytes: $0)] } ?? []))
         }
         return ok([.init("items", .array(items))], at: nil)
@@ -48,14 +49,14 @@ package enum AnswerJSON {
 
     /// The answer to a get.
     package static func got(_ read: Response<StoredValue?>) -> JSON {
-        ok(members(of: read.value), at: read.at, read.age)
+        ok(JSON.found(read.value), at: read.at, read.age)
     }
 
     /// The answer to a get that asks for the lifetime.
     package static func gotWithLifetime(_ read: Response<ExpiringValue?>) -> JSON {
         let left = read.value?.expiresIn.map { JSON.number("\(TimeSpan($0).wholeMilliseconds)") }
         let lifetime = left.map { [JSON.Member("expiresInMs", $0)] } ?? []
-        return ok(members(of: read.value?.stored) + lifetime, at: read.at, read.age)
+        return ok(JSON.found(read.value?.stored) + lifetime, at: read.at, read.age)
     }
 
     /// The answer to a getMany. If the keys are in several tablets, each item has its own `at`, and
@@ -64,7 +65,7 @@ package enum AnswerJSON {
         let isOfOneTablet = Set(reads.map(\.at)).count <= 1
         let items = reads.map { read in
             JSON.object(
-                members(of: read.value) + (isOfOneTablet ? [] : [.init("at", point(read.at))]))
+                JSON.found(read.value) + (isOfOneTablet ? [] : [.init("at", point(read.at))]))
         }
         guard let first = reads.first else { return ok([.init("items", .array([]))], at: nil) }
         return ok(
@@ -74,14 +75,14 @@ package enum AnswerJSON {
     /// The answer to a delete.
     package static func deleted(_ deleted: DeleteResult) -> JSON {
         ok(
-            [.init("version", version(deleted.version)), .init("found", .bool(deleted.found))],
+            [.init("version", .version(deleted.version)), .init("found", .bool(deleted.found))],
             at: deleted.at)
     }
 
     /// The answer to a deleteRange. If the range touched several tablets, `points` lists the point
     /// of each tablet.
     package static func deletedRange(_ deleted: RangeDeletion) -> JSON {
-        var members = [JSON.Member("version", version(deleted.version))]
+        var members = [JSON.Member("version", .version(deleted.version))]
         if deleted.points.count > 1 {
             members.append(.init("points", .array(deleted.points.map(point))))
         }
@@ -91,9 +92,7 @@ package enum AnswerJSON {
     /// The answer to a scan.
     package static func page(_ page: ScanPage) -> JSON {
         let items = page.items.map { item in
-            JSON.object(
-                [.init("key", bytes: item.key), .init("value", bytes: item.value.bytes)]
-                    + [.init("version", version(item.value.version))])
+            JSON.object([.init("key", bytes: item.key)] + JSON.members(of: item.value))
         }
         var members = [JSON.Member("items", .array(items))]
         if let next = page.next {
@@ -115,17 +114,17 @@ package enum AnswerJSON {
             let bytes = step.storedValue.map { JSON.encodedSize(of: $0.bytes) } ?? 0
             guard bytes <= bytesLeft else { return resultWithoutValue(step) }
             bytesLeft -= bytes
-            return result(step)
+            return JSON.result(step)
         }
         return ok(
             [
                 .init("succeeded", .bool(transaction.succeeded)), .init("results", .array(results)),
-                .init("version", version(transaction.version)),
+                .init("version", .version(transaction.version)),
             ], at: transaction.at)
     }
 
     private static func resultWithoutValue(_ step: OperationResult) -> JSON {
-        let empty = result(step.mapValue { StoredValue(bytes: Bytes(), version: $0.version) })
+        let empty = JSON.result(step.mapValue { StoredValue(bytes: Bytes(), version: $0.version) })
         guard case .object(let members) = empty else { return empty }
         return .object(members.map { $0.name == "value" ? .init("valueOmitted", true) : $0 })
     }
@@ -142,7 +141,7 @@ package enum AnswerJSON {
             members.append(
                 .init("retryAfterMs", .integer(seconds * 1_000 + atto / 1_000_000_000_000_000)))
         }
-        if error.kind == .conditionFailed { members += self.members(of: error.current) }
+        if error.kind == .conditionFailed { members += JSON.found(error.current) }
         if let at = error.at { members.append(.init("at", point(at))) }
         return .object(members)
     }
@@ -175,29 +174,7 @@ package enum AnswerJSON {
         }
     }
 
-    private static func members(of value: StoredValue?) -> [JSON.Member] {
-        guard let value else { return [.init("found", false)] }
-        return [
-            .init("found", true), .init("value", bytes: value.bytes),
-            .init("version", version(value.version)),
-        ]
-    }
-
-    private static func result(_ result: OperationResult) -> JSON {
-        switch result {
-        case .written: ["ok": true]
-        case .deleted(let found): ["ok": true, "found": .bool(found)]
-        case .value(let value): .object([.init("ok", true)] + members(of: value))
-        case .conditionFailed(let current):
-            .object(
-                [.init("ok", false), .init("error", "conditionFailed")] + members(of: current))
-        }
-    }
-
     private static func point(_ point: Point) -> JSON {
-        ["tablet": .integer(point.tablet.rawValue), "version": version(point.version)]
+        ["tablet": .integer(point.tablet.rawValue), "version": .version(point.version)]
     }
-
-    /// The version as a string. Most JSON readers would round a 64-bit number.
-    private static func version(_ version: Version) -> JSON { .string(String(version.rawValue)) }
 }

@@ -39,6 +39,7 @@ extension HistoryOperation {
         members.append(.init("t0", .integer(sentAt.nanoseconds)))
         members.append(.init("t1", answeredAt.map { .integer($0.nanoseconds) } ?? .null))
         members.append(.init("op", .string(name)))
+        if let key { members.append(.init("key", bytes: key)) }
         addAction(to: &members)
         members.append(.init("res", .string(result.rawValue)))
         switch read {
@@ -46,50 +47,41 @@ extension HistoryOperation {
         case .absent: members.append(.init("read", .null))
         case .value(let bytes): members.append(.init("read", bytes: bytes))
         }
-        if let version { members.append(.init("version", .string(version.description))) }
+        if let version { members.append(.init("version", .version(version))) }
         if let found { members.append(.init("found", .bool(found))) }
         if let at {
-            members.append(
-                .init(
-                    "at",
-                    [
-                        "tablet": .integer(at.tablet.rawValue),
-                        "version": .string(at.version.description),
-                    ]))
+            let point: JSON = [
+                "tablet": .integer(at.tablet.rawValue), "version": .version(at.version),
+            ]
+            members.append(.init("at", point))
         }
-        if let asOf { members.append(.init("asOf", .string(asOf.description))) }
+        if let asOf { members.append(.init("asOf", .version(asOf))) }
         if let rest { members.append(.init("rest", bytes: rest)) }
         if case .transaction = action, let succeeded {
             members.append(.init("succeeded", .bool(succeeded)))
-            members.append(.init("results", .array(results.map(\.json))))
+            members.append(.init("results", .array(results.map(JSON.result))))
         }
         return .object(members)
     }
 
     private func addAction(to members: inout [JSON.Member]) {
         switch action {
-        case .get(let key), .delete(let key): members.append(.init("key", bytes: key))
-        case .put(let key, let value):
-            members.append(.init("key", bytes: key))
-            members.append(.init("value", bytes: value))
-        case .compareAndSet(let key, let value, let expect):
-            members.append(.init("key", bytes: key))
-            members.append(.init("value", bytes: value))
-            members += expect.expectation
+        case .get, .delete, .other: break
+        case .put(_, let value): members.append(.init("value", bytes: value))
+        case .compareAndSet(_, let value, let expect):
+            members += [.init("value", bytes: value)] + expect.expectation
         case .scan(let from, let to, let limit, let isReverse):
             members += JSON.range(from: from, to: to)
             if let limit { members.append(.init("limit", .integer(limit))) }
             if isReverse { members.append(.init("reverse", true)) }
             members.append(.init("items", .array(items.map(\.json))))
         case .deleteRange(let from, let to): members += JSON.range(from: from, to: to)
-        case .compareAndDelete(let key, let expect):
-            members.append(.init("key", bytes: key))
-            members += expect.expectation
+        case .compareAndDelete(_, let expect): members += expect.expectation
         case .getMany(let keys):
+            let stored = values.map { $0.map { JSON.object(JSON.members(of: $0)) } ?? .null }
             members.append(HistoryOperation.member(of: keys))
-            members.append(.init("values", .array(values.map { $0?.json ?? .null })))
+            members.append(.init("values", .array(stored)))
         case .transaction(let transaction): members += transaction.members
-        case .other: break
         }
     }
 
@@ -120,7 +112,7 @@ extension HistoryOperation {
 extension HistoryOperation.Item {
     fileprivate var json: JSON {
         var members: [JSON.Member] = [.init("key", bytes: key), .init("value", bytes: value)]
-        if let version { members.append(.init("version", .string(version.description))) }
+        if let version { members.append(.init("version", .version(version))) }
         return .object(members)
     }
 }
@@ -131,16 +123,9 @@ extension Condition {
         switch self {
         case .absent: [.init("expect", .null)]
         case .value(let bytes): [.init("expect", bytes: bytes)]
-        case .version(let version): [.init("expect", ["version": .string(version.description)])]
+        case .version(let version): [.init("expect", ["version": .version(version)])]
         case .present: [.init("expect", ["present": true])]
         case .none: []
         }
-    }
-}
-
-extension JSON {
-    /// Returns the fields `from` and `to` of a range of keys; no `to` if the range has no end.
-    static func range(from: Bytes, to: Bytes?) -> [Member] {
-        [Member("from", bytes: from)] + (to.map { [Member("to", bytes: $0)] } ?? [])
     }
 }

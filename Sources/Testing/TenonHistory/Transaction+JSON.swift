@@ -130,33 +130,6 @@ extension Operation {
     }
 }
 
-extension OperationResult {
-    var json: JSON {
-        switch self {
-        case .written: ["ok": true]
-        case .deleted(let found): ["ok": true, "found": .bool(found)]
-        case .value(let value): .object([.init("ok", true)] + JSON.found(value))
-        case .conditionFailed(let current):
-            .object(
-                [.init("ok", false), .init("error", "conditionFailed")] + JSON.found(current))
-        }
-    }
-}
-
-extension StoredValue {
-    var json: JSON { .object(members) }
-
-    fileprivate var members: [JSON.Member] {
-        [.init("value", bytes: bytes), .init("version", .string(version.description))]
-    }
-}
-
-extension JSON {
-    fileprivate static func found(_ value: StoredValue?) -> [Member] {
-        [Member("found", .bool(value != nil))] + (value?.members ?? [])
-    }
-}
-
 extension Condition {
     /// The field `if` of a put or a delete; empty without a condition.
     fileprivate var ownMember: [JSON.Member] {
@@ -168,7 +141,7 @@ extension Condition {
         case .none: []
         case .absent: [.init("absent", true)]
         case .present: [.init("present", true)]
-        case .version(let version): [.init("version", .string(version.description))]
+        case .version(let version): [.init("version", .version(version))]
         case .value(let bytes): [.init("value", bytes: bytes)]
         }
     }
