@@ -25,13 +25,22 @@ package enum DrillMeasures {
     package static func lostWrites(
         in history: [HistoryOperation], contents: (Bytes) -> StoredValue?
     ) -> [HistoryOperation] {
-        var keys = KeyWrites()
-        for operation in history { keys.add(operation) }
-        return keys.acknowledged.compactMap { write in
+        var (places, newest) = ([Bytes: Int](), [HistoryOperation]())
+        for write in history where write.isAcknowledgedWrite {
+            guard let key = write.key else { continue }
+            if let place = places[key] {
+                if write.writtenVersion > newest[place].writtenVersion { newest[place] = write }
+            } else {
+                places[key] = newest.count
+                newest.append(write)
+            }
+        }
+        let removals = RemovalIndex(history)
+        return newest.compactMap { write in
             guard let key = write.key else { return nil }
             let now = contents(key)
             // A lost delete is visible only if an older value is back.
-            if now == nil, write.isRemoval || keys.hasUnknownRemoval(of: key) { return nil }
+            if now == nil, write.isRemoval || removals.mayHaveRemoved(key) { return nil }
             return isLost(write.writtenVersion, found: now) ? write : nil
         }
     }
@@ -142,38 +151,6 @@ extension HistoryOperation {
     }
 }
 
-/// The newest acknowledged write of each key, and the deletes that can explain a missing value.
-private struct KeyWrites {
-    private var places: [Bytes: Int] = [:]
-    private(set) var acknowledged: [HistoryOperation] = []
-    private var unknownRemovals: Set<Bytes> = []
-    private var removedRanges: [HistoryOperation] = []
-
-    mutating func add(_ operation: HistoryOperation) {
-        if case .deleteRange = operation.action, operation.result != .fail {
-            removedRanges.append(operation)
-        }
-        guard let key = operation.key else { return }
-        if operation.isRemoval, operation.result == .unknown {
-            unknownRemovals.insert(key)
-        }
-        guard operation.isAcknowledgedWrite else { return }
-        if let place = places[key] {
-            guard operation.writtenVersion > acknowledged[place].writtenVersion else { return }
-            acknowledged[place] = operation
-        } else {
-            places[key] = acknowledged.count
-            acknowledged.append(operation)
-        }
-    }
-
-    /// Whether a delete can explain that `key` has no value. Range deletes count unless they
-    /// failed. Other deletes count only if their outcome is unknown.
-    func hasUnknownRemoval(of key: Bytes) -> Bool {
-        unknownRemovals.contains(key) || removedRanges.contains { $0.removes(key) }
-    }
-}
-
 /// Finds deletes that can explain a missing value.
 private struct RemovalIndex {
     private var byKey: [Bytes: [HistoryOperation]] = [:]
@@ -187,6 +164,13 @@ private struct RemovalIndex {
                 ranges.append(operation)
             }
         }
+    }
+
+    /// Whether a delete can explain that `key` has no value at the end. Range deletes count unless
+    /// they failed. Other deletes count only if their outcome is unknown.
+    func mayHaveRemoved(_ key: Bytes) -> Bool {
+        byKey[key]?.contains { $0.result == .unknown } == true
+            || ranges.contains { $0.removes(key) }
     }
 
     /// Whether a delete can have removed the value of `write` before `read` ended. The delete must

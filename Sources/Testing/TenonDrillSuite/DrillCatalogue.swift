@@ -288,48 +288,22 @@ package struct DrillPlan: Sendable {
 extension TopologyFile {
     /// Three datacenters of one city, with two nodes each.
     static let threeDatacenters = TopologyFile(
-        nodes: sites(["shanghai/sh1", "shanghai/sh2", "shanghai/sh3"].flatMap { [$0, $0] }),
-        roundTrips: [], roundTripBetweenDatacenters: 1)
+        places: ["shanghai/sh1", "shanghai/sh2", "shanghai/sh3"].flatMap { [$0, $0] })
 
-    /// Three cities with three nodes each, and round trips of 15 ms. A tablet has fewer than nine
-    /// voters, so the planner must choose their nodes.
+    /// Three cities with three nodes each. A tablet has fewer than nine voters, so the planner must
+    /// choose their nodes.
     static let threeCities = TopologyFile(
-        nodes: sites(
-            [("shanghai", "sh"), ("beijing", "bj"), ("shenzhen", "sz")].flatMap { city, room in
-                (1...3).map { "\(city)/\(room)\($0)" }
-            }),
-        roundTrips: [["shanghai", "beijing"], ["shanghai", "shenzhen"], ["beijing", "shenzhen"]]
-            .map { RoundTrip(between: $0, milliseconds: 15) }, roundTripBetweenDatacenters: 1)
+        places: ["shanghai/sh", "beijing/bj", "shenzhen/sz"].flatMap {
+            [$0 + "1", $0 + "2", $0 + "3"]
+        })
 
     /// Two cities with two nodes each, and a witness in a third place. This is `two-cities-witness`
     /// in deploy/topologies.
-    static let twoCities: TopologyFile = {
-        var nodes = sites([
-            "shanghai/sh1", "shanghai/sh2", "beijing/bj1", "beijing/bj2", "witness/w1",
-        ])
-        nodes[4].witness = true
-        return TopologyFile(
-            nodes: nodes,
-            roundTrips: [
-                ["shanghai", "beijing"], ["shanghai", "witness"], ["beijing", "witness"],
-            ]
-            .map { RoundTrip(between: $0, milliseconds: 15) }, roundTripBetweenDatacenters: 1)
-    }()
+    static let twoCities = TopologyFile(
+        places: ["shanghai/sh1", "shanghai/sh2", "beijing/bj1", "beijing/bj2", "witness/w1"])
 
-    /// Two cities without a third place, and a round trip of 15 ms. Shanghai has three nodes, and
-    /// Beijing has two. This is `two-cities` in deploy/topologies.
+    /// Two cities without a third place. Shanghai has three nodes, and Beijing has two. This is
+    /// `two-cities` in deploy/topologies.
     static let twoCitiesAlone = TopologyFile(
-        nodes: sites([
-            "shanghai/sh1", "shanghai/sh1", "shanghai/sh2", "beijing/bj1", "beijing/bj2",
-        ]),
-        roundTrips: [RoundTrip(between: ["shanghai", "beijing"], milliseconds: 15)],
-        roundTripBetweenDatacenters: 1)
-
-    /// Returns the nodes `n1`, `n2`, … at these places, each given as `city/datacenter`.
-    private static func sites(_ places: [String]) -> [Node] {
-        places.enumerated().map { place, text in
-            let parts = text.split(separator: "/").map(String.init)
-            return Node(name: "n\(place + 1)", city: parts[0], dc: parts[1])
-        }
-    }
+        places: ["shanghai/sh1", "shanghai/sh1", "shanghai/sh2", "beijing/bj1", "beijing/bj2"])
 }

@@ -17,12 +17,6 @@ package struct TopologyFile: Codable, Hashable, Sendable {
         /// means no.
         package var witness: Bool?
 
-        package init(name: String, city: String, dc: String) {
-            self.name = name
-            self.city = city
-            self.dc = dc
-        }
-
         /// The value of `tenon serve --locality`.
         package var locality: String { "city=\(city),dc=\(dc)" }
     }
@@ -32,11 +26,6 @@ package struct TopologyFile: Codable, Hashable, Sendable {
         /// The names of the two cities.
         package var between: [String]
         package var milliseconds: UInt32
-
-        package init(between: [String], milliseconds: UInt32) {
-            self.between = between
-            self.milliseconds = milliseconds
-        }
     }
 
     package var nodes: [Node]
@@ -44,13 +33,6 @@ package struct TopologyFile: Codable, Hashable, Sendable {
     package var roundTrips: [RoundTrip]
     /// The round trip between two datacenters of the same city, in milliseconds; nil for 0.
     package var roundTripBetweenDatacenters: UInt32?
-
-    package init(nodes: [Node], roundTrips: [RoundTrip], roundTripBetweenDatacenters: UInt32? = nil)
-    {
-        self.nodes = nodes
-        self.roundTrips = roundTrips
-        self.roundTripBetweenDatacenters = roundTripBetweenDatacenters
-    }
 
     /// The longest accepted round trip: a tenth of the shortest election timeout (Rule C1).
     static let millisecondsMax: UInt32 = 50
@@ -189,5 +171,25 @@ package struct TopologyFile: Codable, Hashable, Sendable {
         }
         return longestRoundTrip > most
             ? "a round trip of \(longestRoundTrip) ms: \(most) at the most" : nil
+    }
+}
+
+extension TopologyFile {
+    /// Creates the nodes `n1`, `n2`, … at these places, each given as `city/datacenter`. The city
+    /// `witness` has witnesses. A round trip takes 15 ms between cities, and 1 ms within a city.
+    package init(places: [String]) {
+        let nodes = places.enumerated().map { place, text in
+            let parts = text.split(separator: "/").map(String.init)
+            let isWitness = parts[0] == "witness" ? true : nil
+            return Node(name: "n\(place + 1)", city: parts[0], dc: parts[1], witness: isWitness)
+        }
+        self.init(nodes: nodes, roundTrips: [], roundTripBetweenDatacenters: 1)
+        var seen: Set<String> = []
+        let order = nodes.map(\.city).filter { seen.insert($0).inserted }
+        for (place, one) in order.enumerated() {
+            for other in order.dropFirst(place + 1) {
+                roundTrips.append(RoundTrip(between: [one, other], milliseconds: 15))
+            }
+        }
     }
 }

@@ -80,10 +80,7 @@ struct Shrink {
             .appending(path: "tenon-sim-\(ProcessInfo.processInfo.processIdentifier).replay")
         try Data(file.text.utf8).write(to: url)
         defer { try? FileManager.default.removeItem(at: url) }
-        let process = Process()
-        process.executableURL = Executable.url
-        process.arguments = ["replay", url.path, "--json"] + Planting.arguments
-        process.environment = Executable.environment
+        let process = Process.ofOwnProgram(["replay", url.path, "--json"])
         let pipe = Pipe()
         process.standardOutput = pipe
         process.standardError = FileHandle.nullDevice

@@ -39,14 +39,8 @@ final class WorkerPool {
     }
 
     private func spawn(from seed: UInt64) throws -> Child {
-        let process = Process()
-        process.executableURL = Executable.url
-        process.arguments =
-            [
-                "worker", "--first", "\(seed)", "--last", "\(seeds.upperBound)", "--step",
-                "\(jobs)",
-            ] + choice + Planting.arguments
-        process.environment = Executable.environment
+        let range = ["--first", "\(seed)", "--last", "\(seeds.upperBound)", "--step", "\(jobs)"]
+        let process = Process.ofOwnProgram(["worker"] + range + choice)
         let pipe = Pipe()
         process.standardOutput = pipe
         let errorFile = FileManager.default.temporaryDirectory
@@ -118,17 +112,15 @@ final class WorkerPool {
     }
 }
 
-/// The program file and the environment for child processes, which run the same program.
-enum Executable {
-    static var url: URL {
-        URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
-    }
-
-    /// The environment of this process, without backtraces. The message of a trap is enough, and a
-    /// backtrace would take seconds.
-    static var environment: [String: String] {
-        ProcessInfo.processInfo.environment.merging(["SWIFT_BACKTRACE": "enable=no"]) { _, own in
-            own
-        }
+extension Process {
+    /// Prepares a child process of this program, with the same planted fault.
+    static func ofOwnProgram(_ arguments: [String]) -> Process {
+        let process = Process()
+        process.executableURL = URL(filePath: "/proc/self/exe").resolvingSymlinksInPath()
+        process.arguments = arguments + Planting.arguments
+        // The message of a trap is enough, and a backtrace would take seconds.
+        let own = ["SWIFT_BACKTRACE": "enable=no"]
+        process.environment = ProcessInfo.processInfo.environment.merging(own) { $1 }
+        return process
     }
 }

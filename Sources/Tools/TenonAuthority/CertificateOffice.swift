@@ -121,19 +121,14 @@ package struct CertificateOffice: Sendable {
     )
         async throws -> Value
     {
-        let deadline = ContinuousClock.now + .seconds(seconds)
-        while true {
-            do {
-                return try await request()
-            } catch let error as TenonError where error.kind == .unavailable {
-                guard ContinuousClock.now < deadline else {
-                    throw SecurityError(
-                        "\(node.name) does not answer (\(error.message)): start or remove "
-                            + "the node, "
-                            + "then repeat the command")
-                }
-                try await Task.sleep(for: .milliseconds(50))
-            }
+        do {
+            return try await Polling.retrying(
+                within: .seconds(seconds), after: { ($0 as? TenonError)?.kind == .unavailable },
+                request)
+        } catch let error as TenonError where error.kind == .unavailable {
+            throw SecurityError(
+                "\(node.name) does not answer (\(error.message)): start or remove the node, "
+                    + "then repeat the command")
         }
     }
 

@@ -40,9 +40,8 @@ extension TenonClient {
     /// Waits up to ten seconds until the audit log has the events of all committed orders. Returns
     /// at once if the client may not ask. The directory keeps each event until the log has it.
     package func awaitAuditEvents() async throws {
-        let deadline = ContinuousClock.now + .seconds(10)
-        while (try? await accessReport())?.areEventsRecorded == false, .now < deadline {
-            try await Task.sleep(for: .milliseconds(50))
+        try await Polling.holds(within: .seconds(10)) {
+            (try? await accessReport())?.areEventsRecorded != false
         }
     }
 }

@@ -22,7 +22,7 @@ final class ClientLoop: @unchecked Sendable {
     let eventLoop: any EventLoop
     let executor: LoopExecutor
     let published = PublishedDirectory()
-    let outsideWork = OutsideWork()
+    let outsideWork = RunningWork()
     private let inbox: Inbox
     private let publishedClock = Locked(ClusterClock())
     private let connectTimeout: TimeSpan

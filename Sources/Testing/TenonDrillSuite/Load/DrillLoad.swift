@@ -69,7 +69,7 @@ final class DrillLoad: Sendable {
         counters.begin()
         var isPressed = false
         var lanes = lanes(of: round, perSecond: pace.perSecond)
-        let operations = RunningTasks()
+        let operations = RunningWork()
         while !isStopped.isSet {
             let now = DrillClock.now
             if isPressed != (now.nanoseconds < pressedUntil.load(ordering: .relaxed)) {
@@ -86,7 +86,7 @@ final class DrillLoad: Sendable {
             _ = try? await Task.sleep(for: .milliseconds(1))
         }
         counters.stop()
-        await operations.drain()
+        await operations.waitForAll()
     }
 
     /// Increases the rate to ``Pace/perSecondAtFault`` until `end`, so that the fault meets enough
@@ -129,13 +129,17 @@ final class DrillLoad: Sendable {
     }
 
     private func startDue(
-        _ lane: inout Lane, worker: Int, round: Int, in operations: RunningTasks
+        _ lane: inout Lane, worker: Int, round: Int, in operations: RunningWork
     ) {
         for number in lane.schedule.takeDue(at: DrillClock.now, limit: 1_000) {
             let due = lane.schedule.dueTime(of: number)
             let kind = lane.mix.next()
-            operations.start {
+            // A task group would search all its children whenever a child ends. While a cluster
+            // does not answer, there are tens of thousands. Each ends by its timeout.
+            operations.begin()
+            Task {
                 await self.perform(kind, worker: worker, round: round, due: due)
+                operations.end()
             }
         }
     }

@@ -84,12 +84,7 @@ extension TabletCommand {
             if let number = UInt64(tablet), directory.keyspace(named: tablet) == nil {
                 return TabletID(number)
             }
-            guard let keyspace = directory.keyspace(named: tablet) else {
-                let names = directory.keyspaces.map(\.name).joined(separator: ", ")
-                throw TenonError(
-                    .invalid, .notApplied,
-                    "keyspace \(tablet) does not exist; the keyspaces are: \(names)")
-            }
+            let keyspace = try directory.requireKeyspace(named: tablet)
             guard let found = directory.tablet(of: keyspace.id, holding: key) else {
                 throw TenonError(
                     .unavailable, .notApplied,

@@ -117,9 +117,9 @@ extension AuditCommand {
         /// Waits until the chain has the event of the trim. Without it, the log would look damaged.
         /// On full disks only the trim can make space for the event, so the wait has an end.
         private func awaitEvent(_ client: TenonClient) async throws {
-            let deadline = ContinuousClock.now + .seconds(10)
-            while try await !client.accessReport().areEventsRecorded, ContinuousClock.now < deadline
-            { try await Task.sleep(for: .milliseconds(50)) }
+            try await Polling.holds(within: .seconds(10)) {
+                try await client.accessReport().areEventsRecorded
+            }
         }
     }
 }

@@ -49,12 +49,7 @@ struct Explain: AsyncParsableCommand {
         }
         try await connection.withClient(defaultTimeout: .seconds(3)) { client in
             let directory = try await client.describe()
-            guard let keyspace = directory.keyspace(named: keyspace) else {
-                let names = directory.keyspaces.map(\.name).joined(separator: ", ")
-                throw TenonError(
-                    .invalid, .notApplied,
-                    "keyspace \(keyspace) does not exist; the keyspaces are: \(names)")
-            }
+            let keyspace = try directory.requireKeyspace(named: keyspace)
             let report = try await StatusReport(asking: client)
             let led = directory.led(as: report.nodes.map(\.status))
             let missing = MissingReplicas(directory, report.nodes.compactMap(\.status))

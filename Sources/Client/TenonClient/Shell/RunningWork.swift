@@ -1,8 +1,10 @@
 internal import TenonCore
 
-/// Counts work that reaches the event loop from another thread: connection attempts, which look up
-/// host names, and tasks that release the inbox. The event loop must not stop before they end.
-final class OutsideWork: Sendable {
+/// Counts independent work, and waits for its end.
+///
+/// The event loop of a client must not stop before its connection attempts, and before the tasks
+/// that release its inbox.
+package final class RunningWork: Sendable {
     private struct State {
         var running = 0
         var waiter: CheckedContinuation<Void, Never>?
@@ -10,14 +12,16 @@ final class OutsideWork: Sendable {
 
     private let state = Locked(State())
 
+    package init() {}
+
     /// Counts new work.
-    func begin() { state.withLock { $0.running += 1 } }
+    package func begin() { state.withLock { $0.running += 1 } }
 
     /// Counts the success or failure of work.
-    func end() { change { $0.running -= 1 } }
+    package func end() { change { $0.running -= 1 } }
 
-    /// Returns when no work is running. Only the client's one shutdown calls this method.
-    func waitForAll() async {
+    /// Returns when no work is running. Only a single caller may wait.
+    package func waitForAll() async {
         await withCheckedContinuation { waiter in change { $0.waiter = waiter } }
     }
 
