@@ -40,7 +40,7 @@ struct SettingsTests {
         let settings = try await ServeSettings.load(flags: complete, file: nil)
         #expect(settings.name == "n1")
         #expect(settings.tablets == 1)
-        #expect(settings.retentionMilliseconds == 60_000)
+        #expect(settings.nodeConfiguration.retention == .seconds(60))
         #expect(!settings.takesFaults)
         #expect(settings.members.map(\.address.description) == ["127.0.0.1:7501", "[::1]:7502"])
     }

@@ -27,8 +27,6 @@ package struct ServeSettings: Sendable {
     /// Addresses of nodes in the cluster to join, `HOST:PORT,…`; nil for a node that forms a
     /// cluster.
     package var join: String?
-    /// See `NodeConfiguration.foundingWait`. A running member connects at least every two seconds.
-    private var foundingWait: TimeSpan? = TimeSpan.seconds(3)
     /// Whether the node joins as a witness (Rule C7). This cannot change after the join.
     package var isWitness = false
     /// The address at which others reach this node, if it differs from `listen`.
@@ -36,12 +34,8 @@ package struct ServeSettings: Sendable {
     package var locality = ""
     /// The number of data tablets in a new cluster.
     package var tablets = 1
-    /// See `NodeConfiguration.balanceAboveRate`.
-    private var balanceAboveRate = NodeConfiguration.standardBalanceAboveRate
-    package var retentionMilliseconds = 60_000
-    package var scanRetentionMilliseconds = 3_600_000
-    /// See `NodeConfiguration.assumedHolds`.
-    private var assumedHolds: [String] = []
+    /// The settings that only the engine needs. ``nodeConfiguration`` adds the others.
+    private var engine = NodeConfiguration(name: "", members: [])
     /// Whether the node works without TLS, and takes every client for `admin`.
     package var isInsecure = false
     /// The folder with the node's certificates, if it is not `certs` in the data folder.
@@ -49,8 +43,6 @@ package struct ServeSettings: Sendable {
     /// The token with which the node joins, or the path of its file; nil for none.
     private var joinToken: Secret?
     var allowsCoreDumps = false
-    /// The master keys for encryption at rest; nil for none.
-    private var masterKeys: MasterKeys?
     package var allowsVolatile = false
     package var segmentBytes = 64 << 20
     package var segments = 8
@@ -61,14 +53,6 @@ package struct ServeSettings: Sendable {
     package var logLevel = "info"
     package var logFormat = NodeLog.Format.text
     var http = HTTPSettings()
-    /// The duration from which a request counts as a slow operation.
-    var slowMilliseconds = 100
-    /// The longest expected wait of a request for its turn; nil for the default.
-    private var queueWait: TimeSpan?
-    private var compressesLinks = false
-    private var replicatesAtOnce = false
-    /// See `NodeConfiguration.comparisonInterval`.
-    private var comparisonInterval: TimeSpan? = NodeConfiguration.standardComparisonInterval
     /// Whether the node accepts requests for fault injection (``FaultOrder``). For tests and drills
     /// only.
     package var takesFaults = false
@@ -138,32 +122,25 @@ package struct ServeSettings: Sendable {
         }
         try await settings.takeMembers(reader)
         settings.locality = try locality(await reader.text("locality") ?? "")
-        if let text = try await reader.text("retention") {
-            settings.retentionMilliseconds = try milliseconds(text, setting: "retention")
-        }
-        if let text = try await reader.text("scan-retention") {
-            settings.scanRetentionMilliseconds = try milliseconds(
-                text, setting: "scan-retention")
-        }
+        try await settings.takeUp(\.engine.retention, reader.time("retention"))
+        try await settings.takeUp(\.engine.scanRetention, reader.time("scan-retention"))
         let held = try await reader.text("assume-hold") ?? ""
-        settings.assumedHolds = held.split(separator: ",").map(String.init)
+        settings.engine.assumedHolds = held.split(separator: ",").map(String.init)
         try await settings.takeUp(\.isInsecure, reader.flag("insecure"))
         try await settings.takeUp(\.allowsVolatile, reader.flag("allow-volatile"))
         try await settings.takeUp(\.tablets, reader.integer("tablets"))
         try await settings.takeUp(\.segmentBytes, reader.size("segment-bytes"))
         try await settings.takeUp(\.segments, reader.integer("segments"))
         try await settings.takeMemory(reader)
-        if let text = try await reader.text("compare-every") {
-            settings.comparisonInterval =
-                text == "never"
-                ? nil : .milliseconds(try milliseconds(text, setting: "compare-every"))
+        if try await reader.text("compare-every") == "never" {
+            settings.engine.comparisonInterval = nil
+        } else if let interval = try await reader.time("compare-every") {
+            settings.engine.comparisonInterval = interval
         }
         try await settings.takeBalance(reader)
-        if let text = try await reader.text("queue-wait") {
-            settings.queueWait = .milliseconds(try milliseconds(text, setting: "queue-wait"))
-        }
-        try await settings.takeUp(\.compressesLinks, reader.flag("compress-links"))
-        try await settings.takeUp(\.replicatesAtOnce, reader.flag("replicate-at-once"))
+        try await settings.takeUp(\.engine.queueWait, reader.time("queue-wait"))
+        try await settings.takeUp(\.engine.compressesLinks, reader.flag("compress-links"))
+        settings.engine.isThrifty = try await reader.flag("replicate-at-once") != true
         settings.threads = try await ThreadPlan(reader)
         try await settings.takeMonitoring(reader)
         try await settings.takeMasterKeys(reader)
@@ -177,11 +154,11 @@ package struct ServeSettings: Sendable {
     /// Reads the members of `--cluster`, which a node that joins does not need.
     private mutating func takeMembers(_ reader: SettingReader) async throws(SettingError) {
         switch try await reader.text("founding-wait") {
-        case nil: break
-        case "never": foundingWait = nil
-        case "0", "0ms", "0s": foundingWait = .zero
-        case let text?:
-            foundingWait = .milliseconds(try Self.milliseconds(text, setting: "founding-wait"))
+        // A running member connects at least every two seconds.
+        case nil: engine.foundingWait = .seconds(3)
+        case "never": engine.foundingWait = nil
+        case "0", "0ms", "0s": engine.foundingWait = TimeSpan.zero
+        default: engine.foundingWait = try await reader.time("founding-wait")
         }
         let joinFile = CertificateFolder(certificateFolder, of: .node).joinFile
         if !isJoining, joinFile.exists {
@@ -219,20 +196,21 @@ package struct ServeSettings: Sendable {
 
     /// Reads `--balance-above`.
     private mutating func takeBalance(_ reader: SettingReader) async throws(SettingError) {
-        guard let rate = try await reader.integer("balance-above") else { return }
+        let rate =
+            try await reader.integer("balance-above") ?? NodeConfiguration.standardBalanceAboveRate
         guard rate >= 0 else {
             throw SettingError(
                 setting: "balance-above",
                 problem: "\(rate) is negative: give requests per second, or 0 for never")
         }
-        balanceAboveRate = rate
+        engine.balanceAboveRate = rate
     }
 
     private mutating func takeMasterKeys(_ reader: SettingReader) async throws(SettingError) {
         let present = try await reader.text("master-key")
         let old = try await reader.text("old-master-key")
         do throws(MasterKeyError) {
-            masterKeys = try MasterKeys(present, old: old)
+            engine.keyProvider = try MasterKeys(present, old: old)
         } catch {
             throw SettingError(setting: "master-key", problem: "\(error)")
         }
@@ -249,9 +227,7 @@ package struct ServeSettings: Sendable {
             }
             logFormat = format
         }
-        if let text = try await reader.text("slow") {
-            slowMilliseconds = try ServeSettings.milliseconds(text, setting: "slow")
-        }
+        try await takeUp(\.engine.slowBound, reader.time("slow"))
     }
 
     private mutating func takeUp<Value>(
@@ -408,11 +384,10 @@ package struct ServeSettings: Sendable {
 
     /// The part of the settings that the engine needs.
     var nodeConfiguration: NodeConfiguration {
-        var configuration = NodeConfiguration(
-            name: name, members: ClusterMember.ranked(members.map { ($0.name, "\($0.address)") }))
+        var configuration = engine
+        configuration.name = name
+        configuration.members = ClusterMember.ranked(members.map { ($0.name, "\($0.address)") })
         configuration.isStartedWithJoin = isJoining
-        configuration.foundingWait = foundingWait
-        configuration.keyProvider = masterKeys
         if !isInsecure {
             configuration.auditSecret = Secret(.random(count: AccessRules.digestBytes))
         }
@@ -423,19 +398,10 @@ package struct ServeSettings: Sendable {
             configuration.members[place].otherAddresses = others.map(\.description)
         }
         configuration.locality = locality
-        configuration.slowBound = .milliseconds(slowMilliseconds)
-        configuration.queueWait = queueWait ?? configuration.queueWait
-        configuration.compressesLinks = compressesLinks
-        configuration.isThrifty = !replicatesAtOnce
-        configuration.comparisonInterval = comparisonInterval
         configuration.tabletCount = tablets
-        configuration.balanceAboveRate = balanceAboveRate
         configuration.timers = NodeConfiguration.Timers(factor: timerFactor)
         configuration.laneWidths = threads.laneWidths
         configuration.workerThreshold = threads.workerThreshold
-        configuration.retention = .milliseconds(retentionMilliseconds)
-        configuration.scanRetention = .milliseconds(scanRetentionMilliseconds)
-        configuration.assumedHolds = assumedHolds
         configuration.store.memtableBytesMax = memtableBytes
         configuration.blockCacheBytes = memory.cacheBytes
         configuration.writeMemoryBytesMax = memory.writeBytes

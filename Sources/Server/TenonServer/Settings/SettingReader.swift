@@ -58,18 +58,6 @@ struct SettingReader {
         throw SettingError(setting: "config", problem: "\(path): \(unknown)")
     }
 
-    /// Returns the value of the file, for a setting that no flag and no variable has.
-    private func fromFile<Value>(_ key: String, _ read: (JSONField) throws -> Value)
-        throws(SettingError) -> Value?
-    {
-        guard let file, let field = file.fields[key] else { return nil }
-        do {
-            return try read(field)
-        } catch {
-            throw SettingError(setting: key, problem: "\(file.path): \(error)")
-        }
-    }
-
     private static func value(
         _ text: String, _ kind: SettingKind, of key: String
     ) throws(SettingError) -> ConfigValue {
@@ -107,25 +95,22 @@ struct SettingReader {
         return value
     }
 
-    // The `fetch…` calls throw for a value that does not convert. The plain getters would hide the
-    // error.
-
     func text(_ key: String) async throws(SettingError) -> String? {
-        do {
-            if let text = try await reader.fetchString(forKey: ConfigKey([key])) { return text }
-        } catch {
-            throw SettingError(setting: key, problem: "must be a text: \(error)")
+        try await value(of: key, "a text", { try await reader.fetchString(forKey: $0) }) {
+            try $0.text()
         }
-        return try fromFile(key) { try $0.text() }
     }
 
     func integer(_ key: String) async throws(SettingError) -> Int? {
-        do {
-            if let number = try await reader.fetchInt(forKey: ConfigKey([key])) { return number }
-        } catch {
-            throw SettingError(setting: key, problem: "must be a whole number: \(error)")
+        try await value(of: key, "a whole number", { try await reader.fetchInt(forKey: $0) }) {
+            try $0.integer()
         }
-        return try fromFile(key) { try $0.integer(Int.self) }
+    }
+
+    func flag(_ key: String) async throws(SettingError) -> Bool? {
+        try await value(of: key, "true or false", { try await reader.fetchBool(forKey: $0) }) {
+            try $0.flag()
+        }
     }
 
     func size(_ key: String) async throws(SettingError) -> Int? {
@@ -134,12 +119,30 @@ struct SettingReader {
         return try SettingReader.size(text, of: key)
     }
 
-    func flag(_ key: String) async throws(SettingError) -> Bool? {
+    /// Returns a length of time, in whole milliseconds.
+    func time(_ key: String) async throws(SettingError) -> TimeSpan? {
+        guard let text = try await text(key) else { return nil }
+        return .milliseconds(try ServeSettings.milliseconds(text, setting: key))
+    }
+
+    /// Returns the value of a flag or a variable, or else that of the file.
+    ///
+    /// The `fetch…` calls throw for a value that does not convert. The plain getters would hide the
+    /// error.
+    private func value<Value>(
+        of key: String, _ kind: String, _ fetch: (ConfigKey) async throws -> Value?,
+        fromFile read: (JSONField) throws -> Value
+    ) async throws(SettingError) -> Value? {
         do {
-            if let flag = try await reader.fetchBool(forKey: ConfigKey([key])) { return flag }
+            if let value = try await fetch(ConfigKey([key])) { return value }
         } catch {
-            throw SettingError(setting: key, problem: "must be true or false: \(error)")
+            throw SettingError(setting: key, problem: "must be \(kind): \(error)")
         }
-        return try fromFile(key) { try $0.flag() }
+        guard let file, let field = file.fields[key] else { return nil }
+        do {
+            return try read(field)
+        } catch {
+            throw SettingError(setting: key, problem: "\(file.path): \(error)")
+        }
     }
 }
