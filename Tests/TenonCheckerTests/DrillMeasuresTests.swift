@@ -30,6 +30,15 @@ struct DrillMeasuresTests {
         #expect(lost.map(\.key) == ["gone", "old"])
     }
 
+    @Test func `a write is lost without a value, below its version, or with another value`() {
+        func isLost(found bytes: Bytes?, at version: UInt64) -> Bool {
+            let found = bytes.map { StoredValue(bytes: $0, version: Timestamp(version)) }
+            return DrillMeasures.isLost(Timestamp(5), value: "a", found: found)
+        }
+        #expect(isLost(found: nil, at: 5) && isLost(found: "a", at: 4) && isLost(found: "b", at: 5))
+        #expect(!isLost(found: "a", at: 5) && !isLost(found: "b", at: 6))
+    }
+
     @Test("A write is not lost when a newer one, known or not, stands over it")
     func overwrittenWrites() {
         let history = history {
