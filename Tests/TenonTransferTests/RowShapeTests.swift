@@ -74,6 +74,30 @@ import Testing
         #expect(reading.errors.count == 30 && reading.pairs.allSatisfy { $0.hasSuffix("=2.00") })
     }
 
+    @Test(arguments: ["Al,1,200.00,", "Al,12,50,", "ACME CO.,LTD,348.00,"])
+    func `a shift in every row is named once`(cells: String) {
+        let file = "ref,payee,amount,note\n" + (1...6).map { "r\($0),\(cells)\n" }.joined()
+        #expect(read(file).warnings.count == 1)
+        read(file).expectWarning(line: 2, "more cells than the header")
+        #expect(read(file) { $0.isRagged = true }.warnings == [])
+    }
+
+    @Test func `rows between two stray quotes are named, and an address is not`() {
+        let start = "ref,payee,amount,note\nr1,Tea,1.00,\n"
+        let file = start + "r2,\"Best,2.00,\r\nr3,Tea,3.00\n\nr4,TV 55\",4.00,\n"
+        read(file).expectWarning(line: 3, "--dialect plain")
+        read(file) { $0.dialect = .plain }.expect("r1=1.00", "r2=2.00", "r3=3.00", "r4=4.00")
+        #expect(read(file) { $0.dialect = .quoted }.warnings == [])
+        #expect(read(start + "r2,\"Al, Jr.\nElm St 1, Oslo\",2.00,\n").warnings == [])
+        read("ref,amount\nr1,\"1\nr2,2\"\n").expectWarning(line: 2, "further rows")
+    }
+
+    @Test func `a skipped first row is not also called a record`() {
+        let file = Self.payments.replacing("amount\n", with: "amount\nOpening balance,,,9.00\n")
+        #expect(read(file).records.count == 4 && read(file).warnings.count == 1)
+        read(file).expectWarning(line: 2, "is a note")
+    }
+
     @Test func `many odd rows are counted, and the last ones are named`() {
         let rows = (1...750).map { $0 % 30 == 0 ? "r\($0),,,1" : "r\($0),Tea,card,0.25" }
         let reading = read("ref,text,channel,amount\n" + rows.joined(separator: "\n"))

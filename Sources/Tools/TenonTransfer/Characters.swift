@@ -19,7 +19,7 @@ extension UInt8 {
 extension BidirectionalCollection<UInt8> {
     /// The bytes as text, with replacements for invalid UTF-8.
     var lossyText: String { String(decoding: self, as: UTF8.self) }
-    var isUTF8: Bool { String(validating: self, as: UTF8.self) != nil }
+    var isUTF8: Bool { allSatisfy { $0 < 0x80 } || String(validating: self, as: UTF8.self) != nil }
     var isBlank: Bool { allSatisfy { $0.isBlank } }
     var isInQuotes: Bool { count >= 2 && first == .quote && last == .quote }
 

@@ -19,7 +19,7 @@ struct Findings {
         case dialect, backslash, quotes, carriageReturn, invisible, emptyKey, spaces
         case title, header, repeatedHeader, repeatedKey, roundedKey, unusedColumn
         case guards, shortRow, unnamedColumn, repeatedName, innerQuotes, encoding
-        case shift, cellCount, surplus, note
+        case shift, cellCount, surplus, pastHeader, note
     }
 
     /// The size of the values at which a parser pauses, in bytes.

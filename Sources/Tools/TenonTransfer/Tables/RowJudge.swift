@@ -17,6 +17,7 @@ struct RowJudge {
 
     private let options: ReadOptions
     private let columns: Columns
+    private let delimiter: UInt8
     private let echo: HeaderEcho
     private var shape: TableShape
     private var notes: NoteRows
@@ -27,7 +28,9 @@ struct RowJudge {
     init(header: Row?, body: [Row], _ columns: Columns, delimiter: UInt8, _ options: ReadOptions) {
         let echo = HeaderEcho(header: header, key: columns.key)
         let records = body.filter { !$0.hasTotalLabel && echo.match($0) == .none }
-        (self.options, self.columns, self.echo) = (options, columns, echo)
+        (self.options, self.columns, self.delimiter, self.echo) = (
+            options, columns, delimiter, echo
+        )
         shape = TableShape(body: records, columns, delimiter: delimiter)
         notes = NoteRows(body: body, columns, options)
     }
@@ -60,6 +63,7 @@ struct RowJudge {
     /// Warns of the signs in a row that has become a record.
     mutating func accept(_ row: Row, _ signs: RowSigns, _ findings: inout Findings) {
         defer { isFirst = false }
+        if row.spansLines, options.dialect == nil { reviewQuotes(in: row, &findings) }
         if let shift = shift(in: row, signs) {
             return findings.warnOfRow(.shift, line: row.line, "the row is stored, but \(shift)")
         }
@@ -108,18 +112,40 @@ struct RowJudge {
         }
     }
 
+    /// Warns of two stray quotes in one column, which make one cell of all rows between them.
+    private func reviewQuotes(in row: Row, _ findings: inout Findings) {
+        let perRow = row.cells.count - 1
+        let column = row.cells.firstIndex { cell in
+            guard cell.contains(where: \.isLineEnd) else { return false }
+            let breaks = cell.split(whereSeparator: \.isLineEnd).count - 1
+            // A row may omit its empty last cell.
+            let least = max(1, perRow, breaks * max(1, perRow - 1))
+            return cell.count { $0 == delimiter } >= least
+        }
+        guard let column else { return }
+        findings.warnOfRow(
+            .shift, line: row.line,
+            "the row is stored, but its cell \(row.cited(column)) has lines that look like further "
+                + "rows; confirm with --dialect quoted, or use --dialect plain")
+    }
+
     private func reviewCount(of row: Row, _ signs: RowSigns, _ findings: inout Findings) {
         let isShort = signs.hasRareCount && signs.cellCount < signs.usualCount
-        guard isShort || signs.hasSurplus, !findings.hasWarned(of: .shortRow, line: row.line),
+        let differs = isShort || signs.hasSurplus
+        // If each amount has a comma for its thousands, only the header shows the shift.
+        guard differs || columns.headerCells > 0 && signs.cellCount > columns.headerCells,
+            !findings.hasWarned(of: .shortRow, line: row.line),
             !findings.hasWarned(of: .unnamedColumn, line: row.line)
         else { return }
-        let text =
-            "the row is stored, but has \(isShort ? "fewer" : "more") cells than other rows, so "
-            + "they can be shifted; confirm with --ragged, or check its delimiters"
-        if signs.hasRareCount {
+        var text: String {
+            "the row is stored, but has \(isShort ? "fewer" : "more") cells than "
+                + "\(differs ? "other rows" : "the header"), so they can be shifted; confirm with "
+                + "--ragged, or check its delimiters"
+        }
+        if differs, signs.hasRareCount {
             findings.warnOfRow(.cellCount, line: row.line, text)
         } else {
-            findings.warn(.surplus, line: row.line, text)
+            findings.warn(differs ? .surplus : .pastHeader, line: row.line, text)
         }
     }
 

@@ -6,6 +6,8 @@ struct Row {
     /// The line in which the row begins.
     var line = 1
     var hasQuotedCell = false
+    /// Whether a cell in quotes contains the end of a line.
+    var spansLines = false
     /// Whether an unquoted cell begins or ends with a space.
     var hasPaddedCell = false
     /// Whether text follows the closing quote of a cell.
@@ -76,6 +78,7 @@ struct RowSplitter {
             rowBytes += 1
             if place == .quoted {
                 if byte == .quote { place = .afterQuote } else { cell.append(byte) }
+                if byte.isLineEnd { row.spansLines = true }
             } else if byte == delimiter {
                 try endCell()
             } else if byte.isLineEnd {

@@ -16,6 +16,8 @@ struct TableParser: RecordParser {
     /// The rows that are split, and wait for room in the findings.
     private var waiting: ArraySlice<Row> = []
     private var keys = KeyReview()
+    /// The line of a first row that can contain units.
+    private var unitsLine: Int?
 
     init(sample text: [UInt8], _ given: ReadOptions, _ findings: inout Findings) throws(InputError)
     {
@@ -55,6 +57,12 @@ struct TableParser: RecordParser {
                 header: header, body: body, columns, delimiter: sample.delimiter, options)
         }
         review(sample, &findings)
+        let rest = TableSample(rows: body)
+        if header != nil, judge != nil, options.hasHeader == nil, body.count > 2,
+            rest.beginsWithLabels
+        {
+            unitsLine = body[0].line
+        }
     }
 
     var isPaused: Bool { !waiting.isEmpty }
@@ -91,7 +99,9 @@ struct TableParser: RecordParser {
         var row = given
         let isHeader = row.cells == header?.cells
         if !isHeader, !columns.isExport { guards.remove(from: &row, &findings) }
-        switch isHeader ? .repeatedHeader : judge?.verdict(on: row) {
+        let verdict = isHeader ? .repeatedHeader : judge?.verdict(on: row)
+        if row.line == unitsLine { warnOfUnits(in: row, verdict, &findings) }
+        switch verdict {
         case .repeatedHeader?:
             findings.warn(.repeatedHeader, line: row.line, "the repeated header is skipped")
         case .skipped(let reason)?: findings.skip(line: row.line, reason)
@@ -125,15 +135,15 @@ struct TableParser: RecordParser {
                 .repeatedName, line: header.line,
                 "the name \(name.cited) occurs twice, so later columns get a number behind it")
         }
-        let body = TableSample(rows: sample.rows.filter { $0.line > header.line })
-        if body.rows.count > 2, body.beginsWithLabels, options.hasHeader == nil,
-            columns?.isExport == false
-        {
-            findings.warn(
-                .header, line: body.rows[0].line,
-                "the row is read as a record, but has a word where the next rows have numbers; "
-                    + "confirm with --header, or remove a row of units")
-        }
+    }
+
+    private func warnOfUnits(in row: Row, _ verdict: RowJudge.Verdict?, _ findings: inout Findings)
+    {
+        if case .skipped? = verdict { return }
+        findings.warn(
+            .header, line: row.line,
+            "the row is read as a record, but has a word where the next rows have numbers; "
+                + "confirm with --header, or remove a row of units")
     }
 
     private func review(_ row: Row, _ findings: inout Findings) {
