@@ -69,11 +69,37 @@ import Testing
     @Test func `a join token is read whole or not at all, and never printed`() throws {
         let line = try JoinToken(endpoints: ["[::1]:7501"], credentials: folder.load()).line()
         #expect(try JoinToken(line: line).credentials.equals(folder.load()))
+        let saved = Secret(Bytes([0xEF, 0xBB, 0xBF] + line.revealed.array + [0x0D, 0x0A]))
+        #expect(try JoinToken(line: saved).credentials.equals(folder.load()))
         #expect(
             (0..<line.revealed.count).allSatisfy {
                 (try? JoinToken(line: Secret(line.revealed[0..<$0]))) == nil
             })
         #expect("\(line) \([line])" == "<secret> [<secret>]")
+    }
+
+    @Test func `no certificate of a joined file is skipped in silence`() throws {
+        let pem = try #require(folder.load().authorities.pem().text)
+        let damaged = [
+            "  " + pem, "\n\u{FEFF}" + pem, pem.replacing("\n", with: "\r"),
+            pem.map { "\($0)\0" }.joined(),
+        ]
+        for second in damaged {
+            let error = #expect(throws: SecurityError.self) {
+                try [Certificate](pem: Bytes(pem + second))
+            }
+            #expect(error?.description.contains("only 1 of its 2") == true)
+        }
+        let remarks = "# " + pem.replacing("\n", with: "\n# ") + "\nsubject=CN=Zürich\n"
+        let windows = pem.replacing("\n", with: "\r\n")
+        #expect(try [Certificate](pem: Bytes("\u{FEFF}" + pem + remarks + windows)).count == 2)
+    }
+
+    @Test func `an indented list of revoked certificates is named`() throws {
+        let file = PrivateFile("crl.pem", in: folder.path)
+        try file.write("  -----BEGIN X509 CRL-----\n  AAAA\n  -----END X509 CRL-----\n")
+        let error = #expect(throws: SecurityError.self) { try RevocationLists(file) }
+        #expect(error?.description.contains("crl.pem: only 0 of its 1") == true)
     }
 
     /// Source: RFC 4231, test case 2.

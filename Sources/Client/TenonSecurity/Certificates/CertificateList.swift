@@ -17,6 +17,7 @@ extension [Certificate] {
         let isAtEnd = ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE
         try require(isAtEnd && !isEmpty, else: "it is no complete list of certificates in PEM")
         ERR_clear_error()
+        try PEMBundle.require(all: "CERTIFICATE", in: pem.array, found: count)
     }
 
     package func pem() throws(SecurityError) -> Bytes {

@@ -30,11 +30,11 @@ package struct JoinToken: Sendable {
         return Secret(Bytes(JoinToken.prefix + Base64.encode(Bytes(writer.take()))))
     }
 
-    /// Reads a token, and ignores white space.
+    /// Reads a token, and ignores white space and a byte order mark.
     package init(line: Secret) throws(SecurityError) {
         let invalid = SecurityError(
             "the join token is incomplete: copy the whole output of `tenon node invite`")
-        guard let text = line.revealed.text?.filter({ !$0.isWhitespace }),
+        guard let text = line.revealed.withoutTextMarks.text?.filter({ !$0.isWhitespace }),
             text.hasPrefix(JoinToken.prefix),
             let bytes = Base64.decode(String(text.dropFirst(JoinToken.prefix.count)))
         else { throw invalid }

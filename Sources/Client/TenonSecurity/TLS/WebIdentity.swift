@@ -74,6 +74,11 @@ package struct RevocationLists: Sendable {
         }
         try require(ERR_GET_REASON(ERR_peek_last_error()) == PEM_R_NO_START_LINE, else: problem)
         ERR_clear_error()
+        do {
+            try PEMBundle.require(all: "X509 CRL", in: bytes, found: lists.count)
+        } catch {
+            throw SecurityError("\(file.path): \(error)")
+        }
         guard lists.isEmpty else { return }
         let only = unsafe der.with { unsafe d2i_X509_CRL_bio($0, nil) }
         lists = [try unsafe OpenSSLObject(only, free: X509_CRL_free, else: problem)]

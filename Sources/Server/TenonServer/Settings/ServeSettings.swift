@@ -163,7 +163,8 @@ package struct ServeSettings: Sendable {
         let joinFile = CertificateFolder(certificateFolder, of: .node).joinFile
         if !isJoining, joinFile.exists {
             do throws(SecurityError) {
-                join = (try joinFile.read().text ?? "").filter { !$0.isWhitespace }
+                let text = try joinFile.read().withoutTextMarks.text ?? ""
+                join = text.filter { !$0.isWhitespace }
             } catch {
                 throw SettingError(setting: "node-certs", problem: "\(error)")
             }
