@@ -41,7 +41,18 @@ struct AuditLogTests {
             #expect(try await cluster.succeed("audit", "verify").hasPrefix("records 1 to"))
             try await cluster.succeed("audit", "trim", "--before", "4")
             #expect(try await cluster.succeed("audit", "verify").hasPrefix("records 4 to"))
+            try await checkSavedExport(cluster)
         }
+    }
+
+    /// Checks an export that an editor of Windows has saved.
+    private func checkSavedExport(_ cluster: TestCluster) async throws {
+        let (file, export) = (cluster.folder + "/log", try await cluster.succeed("audit", "export"))
+        let saved = "\u{FEFF}" + export.replacingOccurrences(of: "\n", with: " \r\n") + "\r\n"
+        try Data(saved.utf8).write(to: URL(filePath: file))
+        #expect(try await cluster.succeed("audit", "verify", file).hasPrefix("records 4 to"))
+        try export.write(toFile: file, atomically: false, encoding: .utf16)
+        #expect(try await cluster.failure("audit", "verify", file).contains("save it as UTF-8"))
     }
 
     @Test func `a node notices that the chain has lost its end`() async throws {

@@ -113,6 +113,16 @@ import Testing
         _ = try target(in: ModelWeb())
     }
 
+    @Test func `a profile from Windows is read or refused, and never ignored`() throws {
+        let text = "[default]\r\nendpoint_url = https://s3.bank.example\r\n"
+        let (settings, path) = (S3Settings(environment: ["HOME": home]), home + "/.aws/config")
+        try Data(("\u{FEFF}" + text).utf8).write(to: URL(filePath: path))
+        #expect(try settings.readProfile() == ["endpoint_url": "https://s3.bank.example"])
+        try text.write(toFile: path, atomically: false, encoding: .utf16)
+        let error = #expect(throws: BackupError.self) { try settings.readProfile() }
+        #expect(error?.description.contains("UTF-8") == true)
+    }
+
     @Test func `a process without an end is killed`() async {
         var process = CredentialProcess("tail -f /dev/null", environment: [:])
         process.timeout = .milliseconds(20)

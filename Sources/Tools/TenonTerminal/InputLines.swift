@@ -36,6 +36,19 @@ package struct InputLines {
         }
     }
 
+    /// Returns the next line that is not blank; nil at the end. Editors and mail programs add a
+    /// byte order mark, and white space at the ends of lines, so both are removed.
+    package mutating func nextText() async throws(InputError) -> ArraySlice<UInt8>? {
+        while var line = try await next() {
+            if lineNumber == 1, line.starts(with: [0xFF, 0xFE]) || line.starts(with: [0xFE, 0xFF]) {
+                throw InputError("the input is in UTF-16: save it as UTF-8")
+            }
+            line = line.withoutTextMarks
+            if !line.isEmpty { return line }
+        }
+        return nil
+    }
+
     /// Returns the next line without its line feed; nil at the end.
     package mutating func next() async throws(InputError) -> ArraySlice<UInt8>? {
         while true {

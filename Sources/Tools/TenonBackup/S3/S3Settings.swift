@@ -1,4 +1,5 @@
 import FoundationEssentials
+import TenonText
 
 /// The variables and files that configure Amazon's own tools.
 ///
@@ -36,7 +37,11 @@ struct S3Settings: Sendable {
         else {
             throw BackupError(.target, "cannot read \(path): check its permissions and its size")
         }
-        return String(decoding: data, as: UTF8.self)
+        // Without its `endpoint_url`, a backup would go to Amazon.
+        guard !data.contains(0) else {
+            throw BackupError(.target, "\(path) is not text in UTF-8: save it in that encoding")
+        }
+        return String(decoding: ArraySlice(data).withoutTextMarks, as: UTF8.self)
     }
 
     /// Returns the settings under one of the titles. Nested settings count like the others.

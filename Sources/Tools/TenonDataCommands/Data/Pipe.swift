@@ -59,8 +59,7 @@ struct Pipe: AsyncParsableCommand {
         var lines = try InputLines(path: "-")
         try await withThrowingTaskGroup(of: Void.self) { group in
             var running = 0
-            while let line = try await lines.next() {
-                guard !line.allSatisfy({ $0 == 0x20 || $0 == 0x09 || $0 == 0x0D }) else { continue }
+            while let line = try await lines.nextText() {
                 let (id, request) = Request.parse(line, timeout: connection.timeout?.duration)
                 // A request with `"wait":true` starts when no other request is running.
                 while running >= (request.isToWait ? 1 : inFlight) {

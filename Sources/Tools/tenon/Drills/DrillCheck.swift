@@ -83,7 +83,7 @@ struct DrillCheck: AsyncParsableCommand {
             }
         }
         var lines = try InputLines(path: audit)
-        while let line = try await lines.next() {
+        while let line = try await lines.nextText() {
             if line.starts(with: AuditExport.endPrefix) { continue }
             guard let bytes = Base64.decode(String(decoding: line, as: UTF8.self)) else {
                 throw InputError("\(audit) is not a file from `tenon audit export`")

@@ -131,7 +131,7 @@ extension AuditCommand {
                 var verifier = AuditExport.Verifier(
                     try newVerifier())
                 var lines = try InputLines(path: file)
-                while let line = try await lines.next() { try verifier.take(line: line) }
+                while let line = try await lines.nextText() { try verifier.take(line: line) }
                 present(verifier.chain, exporter: try verifier.finish())
             }
         }
