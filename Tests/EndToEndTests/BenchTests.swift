@@ -13,6 +13,9 @@ struct BenchTests {
                     "--clients", "4", "--client-threads", "3", "--seconds", "0.2")
                 #expect(run.exitCode == 0, "\(run.output)\(run.errors)")
             }
+            let misspelt = try await cluster.failure(
+                "bench", "--workload", "put", "--keyspace", "absent", "--seconds", "0.2")
+            #expect(misspelt.contains("absent"))
         }
     }
 

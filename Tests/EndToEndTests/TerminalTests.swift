@@ -62,7 +62,18 @@ struct TerminalTests {
         #expect(shown.contains("FORGED"), comment)
     }
 
-    /// Expects this of commands that change nothing, as text and as JSON.
+    /// Expects that a command shows `words`, and nothing harmful.
+    private func expectHarmless(
+        _ arguments: [String], _ environment: [String: String], showing words: String...,
+        input: String = "/dev/null"
+    ) async throws {
+        let shown = try await screen(arguments, environment, input: input)
+        #expect(
+            Self.isHarmless(shown) && words.allSatisfy(shown.contains),
+            "\(arguments): \(shown.debugDescription)")
+    }
+
+    /// Expects escaped text of commands that change nothing, as text and as JSON.
     private func expectEscaped(withJSON commands: [[String]], _ environment: [String: String])
         async throws
     {
@@ -98,7 +109,77 @@ struct TerminalTests {
             try await checkBackups(cluster, files)
             try await checkRefusals(cluster)
             try await checkRecovery(cluster, files)
+            try await checkBenchmarks(cluster, files)
         }
+    }
+
+    @Test func `a drill, a start and a recovery escape the folder of their cluster`() async throws {
+        try await TestCluster.with(folderSuffix: Self.hostile) { cluster in
+            try await checkDrill(cluster)
+            let (folder, environment) = (["--dir", cluster.folder], cluster.environment)
+            try await cluster.cluster("stop")
+            try await expectEscaped(["cluster", "status"] + folder, environment)
+            try await expectHarmless(
+                ["cluster", "start"] + folder, environment, showing: "3 nodes serve", "FORGED")
+            let directory = cluster.data(of: "n2") + "/directory"
+            try #require(
+                await Eventually.holds { FileManager.default.fileExists(atPath: directory) })
+            try await cluster.cluster("stop")
+            try await checkWholeRecovery(cluster)
+        }
+    }
+
+    /// The commands of a drill, their output, and the files of its report.
+    private func checkDrill(_ cluster: TestCluster) async throws {
+        func sending(_ signal: String) -> String {
+            "echo '\(Self.hostile)'; read pid rest < '\(cluster.folder)/n2/pid'; kill -\(signal) $pid"
+        }
+        // The verdict depends on the machine's speed.
+        try await expectHarmless(
+            [
+                "drill", "run", "custom", "--lose", "node=n2", "--seconds", "1", "--fault",
+                sending("STOP"), "--heal", sending("CONT"), "--report", cluster.folder + "/drill",
+            ], cluster.environment, showing: "lost nodes: n2", "--heal has succeeded", "FORGED")
+    }
+
+    /// The folders and files in each step of a recovery from the stopped node n2.
+    private func checkWholeRecovery(_ cluster: TestCluster) async throws {
+        let (report, plan, typed) = (
+            cluster.folder + "/report", cluster.folder + "/plan", cluster.folder + "/typed"
+        )
+        let (data, lost) = (["--data", cluster.data(of: "n2")], ["--lost", "n1,n3"])
+        let environment = cluster.environment
+        try await expectEscaped(
+            each: [
+                ["recover", "inspect", "--json"] + data,
+                ["recover", "inspect", "--out", report] + data,
+                ["recover", "plan", report, "--out", plan] + lost,
+            ], environment)
+        for step in [
+            ["--dir", cluster.folder] + lost, ["approve", plan, "--certs", cluster.certificates],
+        ] {
+            try await expectHarmless(["recover"] + step, environment, showing: "survivors: n2")
+        }
+        struct Plan: Decodable { let confirmation: String }
+        let stored = try Data(contentsOf: URL(filePath: plan))
+        try save(try JSONDecoder().decode(Plan.self, from: stored).confirmation + "\n", as: typed)
+        try await expectHarmless(
+            ["recover", "apply", plan] + data, environment, showing: "FORGED/n2/data: applied",
+            input: typed)
+    }
+
+    /// The keyspace, the prefix and the folders of a benchmark.
+    private func checkBenchmarks(_ cluster: TestCluster, _ files: String) async throws {
+        let (text, environment) = (Self.hostile, cluster.environment)
+        let bench = ["bench", "--workload", "put", "--clients", "1", "--keys", "1"]
+        try await expectHarmless(
+            bench + ["--seconds", "0.1", "--key-prefix", text, "--probe", files], environment,
+            showing: "p99")
+        try await expectEscaped(
+            each: [
+                bench + ["--keyspace", text], bench + ["--probe", files + "/absent"],
+                bench + ["--local", "1", "--allow-volatile", "--dir", files + "/proof"],
+            ], environment)
     }
 
     /// Keys, values, borders of tablets, and the names of imported files and columns.

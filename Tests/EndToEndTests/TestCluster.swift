@@ -26,10 +26,10 @@ struct TestCluster: Sendable {
     /// Starts a cluster, runs `body` and leaves no process behind, whatever happens.
     static func with(
         nodes: Int = 3, tablets: Int = 1, host: String = "127.0.0.1",
-        options: [String] = [], topology: String? = nil,
+        options: [String] = [], topology: String? = nil, folderSuffix: String = "",
         _ body: (TestCluster) async throws -> Void
     ) async throws {
-        let folder = NSTemporaryDirectory() + "tenon-e2e-\(UUID().uuidString)"
+        let folder = NSTemporaryDirectory() + "tenon-e2e-\(UUID().uuidString)" + folderSuffix
         var failure: (any Error)?
         do {
             try await body(

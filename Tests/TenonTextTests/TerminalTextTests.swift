@@ -25,6 +25,11 @@ import Testing
         #expect(TerminalText.lines("a\tb\r\nc\rd\u{8}\n".utf8) == "a\tb\r\nc\\rd\\u0008\n")
     }
 
+    @Test func `further lines of a message are indented only on a terminal`() {
+        #expect(TerminalText.message("a\u{1B}\nb", isOnTerminal: true) == "a\\u001b\n    b")
+        #expect(TerminalText.message("a\u{1B}\nb", isOnTerminal: false) == "a\\u001b\nb")
+    }
+
     @Test func `escaped JSON has the same value`() throws {
         let json: JSON = ["a\u{7F}": "\\\u{9B}\u{202E}\n\u{E0041}上"]
         let shown = TerminalText.lines(json.bytes)

@@ -22,6 +22,13 @@ package enum TerminalText {
         escape(Array(text), keepsLayout: true)
     }
 
+    /// Escapes a message. On a terminal, its further lines are indented, so that no text within the
+    /// message looks like a message of its own.
+    package static func message(_ text: String, isOnTerminal: Bool) -> String {
+        let parts = text.utf8.split(separator: 0x0A, omittingEmptySubsequences: false)
+        return lines(parts.joined(separator: (isOnTerminal ? "\n    " : "\n").utf8))
+    }
+
     private static func escape(_ bytes: [UInt8], keepsLayout: Bool) -> String {
         var (output, place) = ([UInt8](), 0)
         output.reserveCapacity(bytes.count)

@@ -23,7 +23,7 @@ struct GatewayCommand: AsyncParsableCommand {
         } catch {
             let (code, text) = (exitCode(for: error), fullMessage(for: error))
             if code.isSuccess || text.isEmpty { exit(withError: error) }
-            let lines = TerminalText.lines(text.utf8) + "\n"
+            let lines = TerminalText.message(text, isOnTerminal: isatty(STDERR_FILENO) == 1) + "\n"
             _ = unsafe write(STDERR_FILENO, lines, lines.utf8.count)
             Glibc.exit(code.rawValue)
         }

@@ -21,11 +21,9 @@ package enum Console {
     /// Writes an error message. The message names the failure and the remedy.
     package static func error(_ message: String) { note("error: \(message)") }
 
-    /// Writes a message to standard error. On a terminal, its further lines are indented, so that
-    /// no text within the message looks like a message of its own.
+    /// Writes a message to standard error.
     package static func note(_ message: String) {
-        let lines = message.unicodeScalars.split(separator: "\n", omittingEmptySubsequences: false)
-        report(lines.map { String($0) }.joined(separator: isTerminal ? "\n    " : "\n"))
+        write(TerminalText.message(message, isOnTerminal: isTerminal) + "\n")
     }
 
     /// Writes several lines, such as a table, to standard error.

@@ -23,7 +23,12 @@ struct BenchRun {
         let client = threads.first
         let keyspace = client.keyspace(plan.keyspace)
         let data = BenchData(keyspace: keyspace, keys: plan.keys)
-        if plan.workload != .put, plan.workload != .transfer { try await data.fillIn() }
+        if plan.workload == .put {
+            // Without this read, a misspelt keyspace would give a whole run of errors.
+            _ = try await keyspace.read(plan.keys.key(0), staleness: .any)
+        } else if plan.workload != .transfer {
+            try await data.fillIn()
+        }
         let opening = plan.workload == .transfer ? try await data.settledBalance() : nil
         let before = try await StatusReport(asking: client)
         let cpuBefore = BenchRun.cpuSeconds
@@ -209,7 +214,7 @@ extension BenchReport {
                 + "(\(plan.clients) clients, \(plan.keys.valueSize) B, \(plan.keys.count) keys, "
                 + "\(JSON.decimal(seconds, digits: 1).text) s)",
             "latency: \(latency.text)",
-            "errors: \(errors)" + (problem.map { " (\($0))" } ?? ""),
+            "errors: \(errors)" + (problem.map { " (\(Console.field($0)))" } ?? ""),
             "values compared: \(comparison.compared), wrong: \(mismatches)",
             "client CPU: \(JSON.decimal(clientCPUSeconds, digits: 2).text) s",
         ]

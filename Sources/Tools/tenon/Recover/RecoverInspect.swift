@@ -81,7 +81,8 @@ extension [SurvivorReport] {
                 }
             }
         }
-        return (nodes + ["", TextTable(header: header, rows: rows).description] + wrong + splits)
+        let table = TextTable(header: header, rows: rows).description
+        return (nodes.map(Console.field) + ["", table] + (wrong + splits).map(Console.field))
             .joined(separator: "\n")
     }
 }
