@@ -1,6 +1,5 @@
 import ArgumentParser
 import Glibc
-import TenonCore
 import TenonText
 
 /// The program `tenon-gateway`.
@@ -10,7 +9,7 @@ struct GatewayCommand: AsyncParsableCommand {
         commandName: "tenon-gateway",
         abstract: "Serve the protocol of etcd from a keyspace of Tenon.",
         discussion: "Docs/Guides/Etcd.md lists the calls, and the differences from etcd.",
-        version: Release.version, subcommands: [Serve.self, Migrate.self, Snapshot.self])
+        version: Optimisation.versionText, subcommands: [Serve.self, Migrate.self, Snapshot.self])
 
     /// Runs the command. ArgumentParser would print errors without escapes.
     static func main() async {

@@ -74,6 +74,7 @@ struct Serve: AsyncParsableCommand {
         let settings = try settings()
         let log = GatewayLog()
         try Self.prepareProcess(log)
+        if let warning = Optimisation.warning { log.write(warning) }
         let group = MultiThreadedEventLoopGroup(
             numberOfThreads: threads ?? min(max(System.coreCount / 2, 1), 8))
         let client = try cluster.connect(on: group.next())

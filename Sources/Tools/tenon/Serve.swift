@@ -153,6 +153,7 @@ struct Serve: AsyncParsableCommand {
         defer { log.flush() }
         var logger = Logger(label: "tenon") { _ in log }
         logger.logLevel = level
+        if let warning = Optimisation.warning { logger.warning("\(warning)") }
         try await joinCluster(settings, logger)
         // A signal during the start waits in the sequence until the node runs.
         let signals = await UnixSignalsSequence(trapping: .sigterm, .sigint)

@@ -41,6 +41,7 @@ import TenonCore
 import TenonDataCommands
 import TenonSecurity
 import TenonTerminal
+import TenonText
 
 @main
 struct Tenon: AsyncParsableCommand {
@@ -64,7 +65,7 @@ struct Tenon: AsyncParsableCommand {
               4   inconclusive: pauses of the machine have disturbed a drill
               64  wrong usage
             """,
-        version: "tenon \(Release.version)",
+        version: "tenon \(Optimisation.versionText)",
         groupedSubcommands: [
             CommandGroup(
                 name: "Data",

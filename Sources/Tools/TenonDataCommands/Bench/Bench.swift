@@ -176,6 +176,7 @@ struct Bench: AsyncParsableCommand {
     }
 
     func run() async throws {
+        if let warning = Optimisation.warning { Console.note("warning: \(warning)") }
         guard let local else {
             try await connection.withClient(defaultTimeout: .seconds(30), measure)
             return
