@@ -379,7 +379,7 @@ let package = Package(
         .package(url: "https://github.com/apple/swift-log", from: "1.16.2"),
         .package(url: "https://github.com/apple/swift-metrics", from: "2.13.0"),
         .package(url: "https://github.com/apple/swift-argument-parser", from: "1.8.2"),
-        .package(url: "https://github.com/apple/swift-configuration", from: "1.4.0"),
+        .package(url: "https://github.com/apple/swift-configuration", from: "1.4.0", traits: []),
         .package(url: "https://github.com/apple/swift-system", from: "1.6.0"),
         .package(
             url: "https://github.com/swift-server/swift-service-lifecycle", from: "2.13.0"),
@@ -397,8 +397,14 @@ where !target.name.hasPrefix("C") && target.name != "TenonEtcdMessages" {
     target.swiftSettings = strict + (target.swiftSettings ?? [])
 }
 
-// `deploy/test --sanitize` runs only these tests, and SwiftPM would build all others too.
-if Context.environment["TENON_THREADED_TESTS_ONLY"] != nil {
-    let threaded: Set<String> = ["TenonClientTests", "TenonServerTests", "EndToEndTests"]
-    package.targets.removeAll { $0.isTest && !threaded.contains($0.name) }
+// SwiftPM builds all tests, even to run a few. So `deploy/test` names the tests that it needs in
+// TENON_TESTS: whole targets, or single files as TARGET/FILE.
+if let wanted = Context.environment["TENON_TESTS"]?.split(whereSeparator: \.isWhitespace) {
+    let paths = wanted.map { $0.split(separator: "/", maxSplits: 1).map(String.init) }
+    let pathsOfTarget = Dictionary(grouping: paths) { $0[0] }
+    package.targets.removeAll { $0.isTest && pathsOfTarget[$0.name] == nil }
+    for target in package.targets {
+        let files = pathsOfTarget[target.name, default: []].flatMap { $0.dropFirst() }
+        if !files.isEmpty { target.sources = files }
+    }
 }

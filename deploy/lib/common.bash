@@ -27,12 +27,31 @@ use_frontend() {
 
 # Builds the product $1 for a release, and sets `built` to its path. $2… are further flags.
 build_product() {
-    require_swift
-    require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
+    require_build_tools
     use_frontend -static-stdlib
     local flags=(--package-path "$root" "${release_flags[@]}" "${frontend_flags[@]}" "${@:2}")
     build "$1" "${flags[@]}" --product "$1"
     built=$(swift build "${flags[@]}" --show-bin-path)/$1
+}
+
+# One compiler run for each module is the cheapest way to a clean debug build.
+# SwiftPM links no tests without an index, but the index may omit the toolchain.
+one_run_each=(-Xswiftc -wmo -Xswiftc -num-threads -Xswiftc 2 -Xswiftc -disable-batch-mode
+    -Xswiftc -no-emit-module-separately-wmo -Xswiftc -index-ignore-system-modules)
+# Also no debug information, all code of a module in one object file, and the faster linker.
+cheapest=("${one_run_each[@]}" -debug-info-format none -Xswiftc -use-ld=lld
+    -Xswiftc -Xfrontend -Xswiftc -enable-single-module-llvm-emission)
+
+# The quick build optimises nothing. deploy/try and the default deploy/test share it, so it has the
+# trait that the tests need. Different flags would compile everything again.
+quick=.build-quick
+quick_flags=(--scratch-path "$quick" --traits PlantedFaults "${cheapest[@]}")
+
+# Builds the product $1 in the quick build, and sets `built` to its path.
+build_quickly() {
+    require_build_tools
+    (cd "$root" && build "$1 without optimisation" "${quick_flags[@]}" --product "$1")
+    built=$root/$quick/debug/$1
 }
 
 # Stops with one line that says what is wrong and what to do.
@@ -70,6 +89,11 @@ missed_leaders() {
 require_swift() {
     command -v swift > /dev/null || fail \
         "the Swift toolchain (6.3 or later) is missing: see https://www.swift.org/install/linux"
+}
+
+require_build_tools() {
+    require_swift
+    require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
 }
 
 # Installs Debian packages that are missing; asks for the lists of packages only when it must.
@@ -207,8 +231,7 @@ build_previous() {
     folder=$root/.build-previous/$release
     previous=$folder/.build/release/tenon
     [ ! -x "$previous" ] || return 0
-    require_swift
-    require_packages libexpat1-dev liblz4-dev libssl-dev pkg-config
+    require_build_tools
     mkdir -p "$folder"
     git -C "$root" archive "$release" | tar --extract --directory "$folder"
     build "tenon $release" --package-path "$folder" "${release_flags[@]}" --product tenon

@@ -1,11 +1,8 @@
 # shellcheck shell=bash
-# Builds and runs the Swift tests. The current folder must be the repository.
+# Builds and runs the Swift tests. Needs common.bash. The current folder must be the repository.
 
-# One compiler run for each module is the cheapest way to a clean debug build.
-readonly whole_modules=(
-    -Xswiftc -wmo -Xswiftc -num-threads -Xswiftc 2 -Xswiftc -disable-batch-mode
-    -Xswiftc -no-emit-module-separately-wmo -Xswiftc -gline-tables-only
-    -Xswiftc -index-ignore-system-modules)
+# The flags of a debug build whose backtraces name lines.
+readonly whole_modules=("${one_run_each[@]:?}" -Xswiftc -gline-tables-only)
 
 # The checked build has an optimised engine with all invariants and planted faults.
 readonly checked=.build-checked
