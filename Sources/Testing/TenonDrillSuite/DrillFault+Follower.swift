@@ -1,7 +1,6 @@
 import TenonClient
 import TenonCore
 import TenonLocalCluster
-import TenonOperations
 import TenonWire
 
 /// The partition of a follower, which must cause no leader change of a data tablet.

@@ -5,7 +5,6 @@ import TenonFolders
 import TenonLocalCluster
 import TenonOperations
 import TenonSecurity
-import TenonText
 import TenonWire
 
 /// Changes of the keys for encryption at rest, under load.

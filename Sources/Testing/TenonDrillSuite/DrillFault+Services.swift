@@ -1,4 +1,3 @@
-import TenonCore
 import TenonLocalCluster
 import TenonServer
 

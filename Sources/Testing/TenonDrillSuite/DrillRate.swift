@@ -1,6 +1,5 @@
 import TenonClient
 import TenonCore
-import TenonLocalCluster
 import TenonText
 
 /// The rate of a drill's load: normally a quarter of the cluster's maximum.

@@ -1,5 +1,3 @@
-import TenonCore
-
 extension DrillReport {
     /// Whether a disturbed round has attempts left, because its repetition needs a new cluster.
     var needsRepetition: Bool { verdict == .inconclusive && attempts.needsRepetition }

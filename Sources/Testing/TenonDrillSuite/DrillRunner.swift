@@ -1,6 +1,5 @@
 import Foundation
 import TenonClient
-import TenonCore
 import TenonFolders
 import TenonLocalCluster
 

@@ -1,7 +1,6 @@
 import TenonClient
 import TenonCore
 import TenonLocalCluster
-import TenonWire
 
 /// A cluster under load: the clients, the proxies that lose answers, and the load.
 struct DrillSession: Sendable {

@@ -1,5 +1,4 @@
 import Foundation
-import TenonChecker
 import TenonCore
 import TenonText
 

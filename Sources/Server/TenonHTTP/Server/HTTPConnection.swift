@@ -1,7 +1,6 @@
 import NIOCore
 import NIOHTTP1
 import TenonCore
-import TenonOperations
 import TenonSecurity
 import TenonText
 

@@ -5,7 +5,6 @@ package import TenonClient
 import TenonCore
 package import TenonOperations
 import TenonSecurity
-import TenonText
 
 /// The HTTP address of a node.
 ///

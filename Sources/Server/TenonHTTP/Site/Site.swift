@@ -3,7 +3,6 @@ import NIOHTTP1
 import TenonCore
 import TenonOperations
 import TenonText
-import TenonWire
 
 /// A request whose head has passed all checks.
 final class AdmittedRequest: Sendable {

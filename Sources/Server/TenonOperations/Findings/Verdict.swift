@@ -1,5 +1,3 @@
-import TenonCore
-import TenonText
 import TenonWire
 
 /// All findings of a cluster, the worst first.

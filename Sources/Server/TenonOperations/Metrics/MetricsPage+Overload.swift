@@ -1,4 +1,3 @@
-import TenonCore
 import TenonText
 import TenonWire
 

@@ -1,4 +1,3 @@
-import TenonCore
 package import TenonText
 import TenonWire
 

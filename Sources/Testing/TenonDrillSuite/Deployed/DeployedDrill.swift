@@ -1,6 +1,5 @@
 package import TenonClient
 import TenonCore
-import TenonOperations
 import TenonReports
 import TenonText
 package import TenonWire

@@ -1,7 +1,6 @@
 import TenonClient
 import TenonCore
 import TenonDrills
-import TenonText
 
 /// The drill's own load and the bank's scenarios on the temporary keyspace.
 struct DeployedLoad: Sendable {

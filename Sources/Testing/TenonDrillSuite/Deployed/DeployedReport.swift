@@ -4,7 +4,6 @@ import TenonCore
 import TenonDrills
 import TenonOperations
 import TenonReports
-import TenonText
 import TenonWire
 
 /// The result of a ``DeployedDrill``, as the JSON of `--report`. Later versions only add fields.

@@ -1,9 +1,7 @@
 import Foundation
 import TenonChecker
 import TenonClient
-import TenonCore
 import TenonDrills
-import TenonOperations
 import TenonReports
 import TenonText
 import TenonWire

@@ -1,7 +1,6 @@
 import TenonCore
 import TenonDirectory
 import TenonOperations
-import TenonPlacement
 import TenonReports
 import TenonText
 import TenonWire

@@ -2,7 +2,6 @@ import TenonClient
 import TenonCore
 import TenonDirectory
 import TenonOperations
-import TenonPlacement
 import TenonText
 import TenonWire
 

@@ -1,6 +1,5 @@
 import Foundation
 import TenonClient
-import TenonCore
 import TenonLocalCluster
 
 /// The drill `everything`: all kinds of calls meet all kinds of changes, on encrypted nodes with

@@ -1,5 +1,3 @@
-import TenonCore
-
 /// The figures of the drill `everything`, for the JSON of `--report`.
 struct EverythingReport: Encodable, Sendable {
     /// The result of one seed.

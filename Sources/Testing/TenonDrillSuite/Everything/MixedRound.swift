@@ -3,7 +3,6 @@ import TenonClient
 import TenonCore
 import TenonKeys
 import TenonLocalCluster
-import TenonOperations
 import TenonText
 import TenonWire
 

@@ -1,5 +1,4 @@
 import TenonClient
-import TenonCore
 import TenonLocalCluster
 
 /// The cluster of a round of the drill `everything`, and the waits for its progress.

@@ -1,5 +1,4 @@
 import TenonClient
-import TenonCore
 import TenonLocalCluster
 import TenonOperations
 import TenonWire

@@ -1,5 +1,4 @@
 import TenonCore
-import TenonText
 
 /// The figures of the drill `hot-range`, for the JSON of `--report`.
 struct HotRangeReport: Encodable, Sendable {

@@ -1,5 +1,4 @@
 import TenonCore
-import TenonText
 
 /// The figures of the drill `repair`, for the JSON of `--report`.
 struct RepairDrillReport: Encodable, Sendable {

@@ -1,7 +1,5 @@
 package import TenonAudit
 package import TenonCore
-import TenonText
-import TenonWire
 
 /// Consecutive records of the audit log, as the file `audit/EPOCH-FIRST`.
 ///

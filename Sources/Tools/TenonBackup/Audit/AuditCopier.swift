@@ -1,6 +1,5 @@
 import TenonAudit
 import TenonCore
-import TenonWire
 
 /// Adds the new records of the audit log to an ``AuditArchive``.
 struct AuditCopier {

@@ -1,5 +1,4 @@
 import TenonCore
-import TenonWire
 
 /// The keys that rounds need. A catalog offers only the versions that its reader's keys open.
 extension Catalog {

@@ -1,4 +1,3 @@
-import TenonCore
 import TenonWire
 
 /// The orders that give restored keyspaces their safeguards. Each order can be repeated.

@@ -1,6 +1,5 @@
 import TenonCore
 import TenonKeys
-import TenonSecurity
 package import TenonWire
 
 /// Encrypts all files of another target, except for the label (Rule B2).
