@@ -55,8 +55,10 @@ struct RepairLoad: Sendable {
                 let put = puts[place]
                 do {
                     let found = try await keyspace.get(key(put.number))
+                    // Only this put writes the key, so a newer version excuses no other value.
                     results.append(
-                        DrillMeasures.isLost(put.version, value: value(put.number), found: found))
+                        DrillMeasures.isLost(put.version, found: found)
+                            || found?.bytes != value(put.number))
                 } catch {
                     break
                 }
