@@ -1,3 +1,4 @@
+import TenonChecker
 import TenonClient
 import TenonCore
 
@@ -151,7 +152,8 @@ struct MixedModel {
         var isWhole = true
         for (key, value) in effects(of: write, at: version) {
             let state = self[key][version]
-            if state.value != value || value != nil && state.version != version {
+            let isLost = value.map { DrillMeasures.isLost(version, value: $0, found: state.stored) }
+            if isLost ?? (state.value != nil) {
                 report(problem, key, at: version)
                 isWhole = false
             } else if state.version == version {
