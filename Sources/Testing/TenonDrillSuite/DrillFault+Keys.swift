@@ -16,8 +16,7 @@ extension DrillFault {
         let master = TrialMasterKey(in: cluster.directory)
         let canary = Bytes.random(count: 12).hexadecimalText
         try await session.keyspace.put(canary, canary)
-        var seen = FaultObservation()
-        seen.problems += try await change(.enable(.aes256GCM))
+        var seen = FaultObservation(problems: try await change(.enable(.aes256GCM)))
         // Meanwhile, the load fills tables under the keys that will be replaced.
         try await Task.sleep(for: plan.duration)
         let oldKeys = try nodes.map(cluster.diskKeys)

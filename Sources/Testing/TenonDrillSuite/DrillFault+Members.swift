@@ -27,12 +27,10 @@ extension DrillFault {
             spans.append(
                 "\(old.name) by \(news[place].name) in \(DrillClock.now.since(start).seconds) s")
         }
-        var seen = FaultObservation()
-        seen.endedAt = DrillClock.now
-        seen.found =
-            "replaced " + spans.joined(separator: ", ")
-            + "; all in \(DrillClock.now.since(begin).seconds) s"
-        return seen
+        return FaultObservation(
+            endedAt: DrillClock.now,
+            found: "replaced " + spans.joined(separator: ", ")
+                + "; all in \(DrillClock.now.since(begin).seconds) s")
     }
 
     /// The client that adds and removes nodes. This client is already connected. The handshakes of
@@ -55,11 +53,9 @@ extension DrillFault {
     /// node starts under the old name. This node has forgotten its votes, so the cluster must
     /// refuse it (Rule I1).
     func destroy(_ node: LocalCluster.Node) async throws -> FaultObservation {
-        var seen = FaultObservation()
         try await end([node])
         try takeAwayDisk(of: node)
         let refused = try await refuses(emptied: node)
-        if !refused { seen.problems = ["\(node.name) without its files was not refused"] }
         let begin = DrillClock.now
         let replacement = try await add(inPlaceOf: node)
         try await replace(node, by: replacement)
@@ -68,11 +64,11 @@ extension DrillFault {
         let bytes = try NodeFiles(data: cluster.dataPath(of: replacement)).tables.reduce(0) {
             $0 + $1.bytes
         }
-        seen.endedAt = DrillClock.now
-        seen.found =
-            "all copies again after \(seconds) s, \(bytes >> 10) KiB of tables on "
-            + replacement.name
-        return seen
+        return FaultObservation(
+            endedAt: DrillClock.now,
+            found: "all copies again after \(seconds) s, \(bytes >> 10) KiB of tables on "
+                + replacement.name,
+            problems: refused ? [] : ["\(node.name) without its files was not refused"])
     }
 
     /// Starts a node without files, and returns whether the cluster refuses the node. Afterwards,
@@ -113,8 +109,7 @@ extension DrillFault {
         let begin = DrillClock.now
         try await session.probe.client.direct(.drain(node: node.name))
         try await until("\(node.name) leads nothing") { !$0.show(leader: number) }
-        var seen = FaultObservation()
-        seen.found = "drained after \(DrillClock.now.since(begin).seconds) s"
+        var seen = FaultObservation(found: "drained after \(DrillClock.now.since(begin).seconds) s")
         try await cluster.stop(node)
         try await Task.sleep(for: plan.duration)
         try start([node])
@@ -133,11 +128,10 @@ extension DrillFault {
         try await client.direct(.drain(node: node.name))
         try await client.direct(.undrain(node: node.name))
         try await Task.sleep(for: plan.duration)
-        var seen = FaultObservation()
         let isMarked = try await client.describe().node(named: node.name)?.state != .serving
-        if isMarked { seen.problems.append("\(node.name) does not serve after its undrain") }
-        seen.endedAt = DrillClock.now
-        return seen
+        return FaultObservation(
+            endedAt: DrillClock.now,
+            problems: isMarked ? ["\(node.name) does not serve after its undrain"] : [])
     }
 }
 

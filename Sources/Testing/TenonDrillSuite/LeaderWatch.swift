@@ -46,14 +46,11 @@ final class LeaderWatch: Sendable {
     private func note(_ status: NodeStatus, at now: Instant) {
         claims.withLock { claims in
             // The leader of the directory does not count, because the load uses only data tablets.
-            let led = status.dataTablets.filter { $0.role == "leader" }
-            for tablet in led {
+            for tablet in status.dataTablets where tablet.role == "leader" {
                 let claim = Claim(at: now, term: tablet.term, node: status.node)
                 // A term has only one leader, so only the first report counts.
-                if claims[tablet.tablet]?.contains(where: { $0.term == claim.term }) == true {
-                    continue
-                }
-                claims[tablet.tablet, default: []].append(claim)
+                let isKnown = claims[tablet.tablet]?.contains { $0.term == claim.term } ?? false
+                if !isKnown { claims[tablet.tablet, default: []].append(claim) }
             }
         }
     }

@@ -185,7 +185,8 @@ package struct DeployedDrill: Sendable {
                 if let failure = outcome?.failure { throw InputError(failure) }
             }
             do {
-                _ = try await OperatorSteps(record.procedure(in: directory), of: self, client)
+                let procedure = record.procedure(in: directory)
+                _ = try await OperatorSteps(procedure: procedure, drill: self, client: client)
                     .reverse()
             } catch let error as ClusterHealth.Degraded {
                 throw InputError("\(error)\n\(record.advice)")

@@ -76,7 +76,7 @@ struct DeployedRun {
         let directory = try await ClusterHealth.awaitWhole(client, within: Self.startPatience)
             .directory
         let procedure = try LossProcedure.of(drill, losing: plan.loss, in: directory)
-        let steps = OperatorSteps(procedure, of: drill, client)
+        let steps = OperatorSteps(procedure: procedure, drill: drill, client: client)
         try await steps.awaitApprovals()
         let facts = try await ClusterFacts(asking: client, keyspaces: [drill.like])
         var report = DeployedReport(

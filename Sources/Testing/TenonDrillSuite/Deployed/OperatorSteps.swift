@@ -17,12 +17,8 @@ struct OperatorSteps: Sendable {
     private static let approvalPatience = Duration.seconds(600)
 
     let procedure: LossProcedure
-    private let drill: DeployedDrill
-    private let client: TenonClient
-
-    init(_ procedure: LossProcedure, of drill: DeployedDrill, _ client: TenonClient) {
-        (self.procedure, self.drill, self.client) = (procedure, drill, client)
-    }
+    let drill: DeployedDrill
+    let client: TenonClient
 
     private var names: String { procedure.lifts.joined(separator: ", ") }
 
