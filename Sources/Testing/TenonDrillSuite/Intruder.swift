@@ -1,7 +1,6 @@
 import TenonWire
 import TenonAuthority
 import Foundation
-import Glibc
 import TenonClient
 import TenonCore
 import TenonLocalCluster
@@ -21,12 +20,7 @@ private struct Intruder {
     }
 
     /// Kills the process, and waits for its end. The folder stays.
-    func end() async throws(ClusterError) {
-        process.signal(SIGKILL)
-        guard await process.ends(withinSeconds: LocalCluster.killSecondsMax) else {
-            throw .nodeDoesNotEnd(name: "intruder", pid: process.pid)
-        }
-    }
+    func end() async throws(ClusterError) { try await process.end(as: "intruder") }
 }
 
 /// Faults in which a node has a false identity (rules I1 and I2).

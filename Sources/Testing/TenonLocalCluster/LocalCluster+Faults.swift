@@ -5,7 +5,7 @@ extension LocalCluster {
     /// The longest wait for a node to end after SIGTERM, in seconds. Then the node is killed.
     static let stopSecondsMax = 15
     /// The longest wait for a killed process to end, in seconds.
-    package static let killSecondsMax = 10
+    static let killSecondsMax = 10
 
     /// Stops all nodes with SIGTERM, and kills each node that does not end in time. No node runs
     /// when the method returns.
@@ -38,11 +38,7 @@ extension LocalCluster {
 
     /// Kills a node with SIGKILL, and returns when its process has ended.
     package func kill(_ node: Node) async throws {
-        let process = try running(node)
-        process.signal(SIGKILL)
-        guard await process.ends(withinSeconds: LocalCluster.killSecondsMax) else {
-            throw ClusterError.nodeDoesNotEnd(name: node.name, pid: process.pid)
-        }
+        try await running(node).end(as: node.name)
         try LocalFile.remove(pidPath(of: node))
     }
 
@@ -93,6 +89,14 @@ extension LocalCluster {
 }
 
 extension ProcessIdentity {
+    /// Kills the process, and waits for its end. An error calls the process `name`.
+    package func end(as name: String) async throws(ClusterError) {
+        signal(SIGKILL)
+        guard await ends(withinSeconds: LocalCluster.killSecondsMax) else {
+            throw .nodeDoesNotEnd(name: name, pid: pid)
+        }
+    }
+
     /// Waits until the process has ended, and returns whether this happened in time. If the process
     /// is a child of this process, the method also collects the exit status.
     package func ends(withinSeconds seconds: Int) async -> Bool {
