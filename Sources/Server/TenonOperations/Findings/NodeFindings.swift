@@ -3,13 +3,9 @@ import TenonWire
 
 /// Finds the problems of single nodes and links.
 struct NodeFindings {
-    private let directory: Directory
-    private let lost: Set<NodeID>
-    private let nodes: [StatusReport.Node]
-
-    init(_ directory: Directory, _ lost: Set<NodeID>, _ nodes: [StatusReport.Node]) {
-        (self.directory, self.lost, self.nodes) = (directory, lost, nodes)
-    }
+    let directory: Directory
+    let lost: Set<NodeID>
+    let nodes: [StatusReport.Node]
 
     var all: [Finding] {
         warnings + faultInjection + silent + sick + links + clocks + damage

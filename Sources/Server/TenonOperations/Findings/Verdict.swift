@@ -13,7 +13,8 @@ package struct Verdict: Sendable {
     /// - Complexity: O(tablets + replicas).
     init(_ directory: Directory, _ check: TopologyCheck, _ nodes: [StatusReport.Node]) {
         let keyspaces = KeyspaceFindings(directory, check, nodes.compactMap(\.status)).all
-        let all = Self.merged(keyspaces + NodeFindings(directory, check.down, nodes).all)
+        let ofNodes = NodeFindings(directory: directory, lost: check.down, nodes: nodes)
+        let all = Self.merged(keyspaces + ofNodes.all)
         findings = Finding.Severity.allCases.flatMap { severity in
             all.filter { $0.kind.severity == severity }
         }

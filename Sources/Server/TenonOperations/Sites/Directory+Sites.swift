@@ -51,7 +51,7 @@ extension Directory.Keyspace {
 
     /// The policy and the allowed cities, for scripts.
     package var policyJSON: [JSON.Member] {
-        policy.json + (onlyIn.isEmpty ? [] : [.init("onlyIn", .array(onlyIn.map(JSON.string)))])
+        policy.json + (onlyIn.isEmpty ? [] : [.init("onlyIn", .strings(onlyIn))])
     }
 }
 

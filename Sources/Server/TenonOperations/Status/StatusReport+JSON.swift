@@ -38,7 +38,7 @@ extension StatusReport {
             .init("ready", .bool(status.unreadyReasons.isEmpty)),
             .init("unreadyReasons", .strings(status.unreadyReasons)),
             .init("http", status.httpOrigin.isEmpty ? .null : .string(status.httpOrigin)),
-            .init("warnings", .array(status.warnings.map(JSON.string))),
+            .init("warnings", .strings(status.warnings)),
             .init("faultInjection", .bool(status.counters.faultInjection > 0)),
             .init("faultsInForce", .integer(max(1, status.counters.faultInjection) - 1)),
             .init("boot", .integer(status.boot.rawValue)),

@@ -36,27 +36,24 @@ extension StatusReport {
     }
 
     private var nodeTable: String {
-        var rows = [
-            ["node", "address", "state", "boot", "disk free", "log", "flushed", "longest turn"]
+        let header = [
+            "node", "address", "state", "boot", "disk free", "log", "flushed", "longest turn",
         ]
-        for node in nodes {
+        let rows = nodes.map { node -> [String] in
+            let first = [node.node.name, node.node.addresses.joined(separator: "+")]
             guard let status = node.status else {
-                rows.append(
-                    [node.node.name, node.node.addresses.joined(separator: "+"), "unreachable"]
-                        + [String](repeating: "-", count: rows[0].count - 3))
-                continue
+                return first + ["unreachable"] + [String](repeating: "-", count: header.count - 3)
             }
             let counters = status.counters
-            rows.append([
-                node.node.name, node.node.addresses.joined(separator: "+"), status.state,
-                "\(status.boot)",
+            return first + [
+                status.state, "\(status.boot)",
                 ByteSize.rounded(counters.diskFreeBytes),
                 ByteSize.rounded(counters.logBytesReserved),
                 ByteSize.rounded(counters.tabletBytesOnDisk),
                 "\(counters.longestTurnMicroseconds / 1_000) ms",
-            ])
+            ]
         }
-        return TextTable(header: rows[0], rows: Array(rows.dropFirst())).description
+        return TextTable(header: header, rows: rows).description
     }
 
     private var spaceTable: String {
@@ -67,12 +64,11 @@ extension StatusReport {
     }
 
     private var tabletTable: String {
-        var rows = [
-            [
-                "tablet", "node", "role", "term", "log", "applied", "lag", "log digest",
-                "content digest", "health",
-            ]
+        let header = [
+            "tablet", "node", "role", "term", "log", "applied", "lag", "log digest",
+            "content digest", "health",
         ]
+        var rows: [[String]] = []
         let replicas = nodes.flatMap { node in
             (node.status?.tablets ?? []).map { (node.node.name, $0) }
         }
@@ -86,6 +82,6 @@ extension StatusReport {
                 tablet.health,
             ])
         }
-        return TextTable(header: rows[0], rows: Array(rows.dropFirst())).description
+        return TextTable(header: header, rows: rows).description
     }
 }

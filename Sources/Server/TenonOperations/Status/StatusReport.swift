@@ -68,11 +68,8 @@ package struct StatusReport: Sendable {
         repair = directory.map(RepairReport.init)
         comparison = directory?.comparison
         mode = directory.map { down.isEmpty ? .normal : ClusterMode(TopologyCheck($0, down: down)) }
-        var appliedMax: [TabletID: UInt64] = [:]
-        for tablet in nodes.flatMap({ $0.status?.tablets ?? [] }) {
-            appliedMax[tablet.tablet] = max(appliedMax[tablet.tablet] ?? 0, tablet.applied)
-        }
-        self.appliedMax = appliedMax
+        let replicas = nodes.flatMap { $0.status?.tablets ?? [] }
+        appliedMax = Dictionary(replicas.map { ($0.tablet, $0.applied) }, uniquingKeysWith: max)
     }
 
     /// Returns the findings; nil without a directory. - Complexity: O(tablets + replicas).

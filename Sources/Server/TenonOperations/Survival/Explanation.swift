@@ -324,8 +324,8 @@ extension Explanation {
                 .init("replicas", .integer(keyspace.replicas)),
             ] + keyspace.policyJSON + [
                 .init("parts", .array(parts.map(json))),
-                .init("notes", .array(notes.map { .string($0) })),
-                .init("risks", .array(risks.map { .string($0) })),
+                .init("notes", .strings(notes)),
+                .init("risks", .strings(risks)),
             ])
     }
 

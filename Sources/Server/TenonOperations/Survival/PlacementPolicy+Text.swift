@@ -21,7 +21,7 @@ extension PlacementPolicy {
                 "homes",
                 .array(
                     homes.map { ["prefix": .string($0.prefixText), "city": .string($0.city)] })),
-            .init("then", .array(failover.map { .string($0) })),
+            .init("then", .strings(failover)),
             .init("reads", .string(reads.name)),
             .init("ack", .string(acknowledgement.name)),
             .init(

@@ -216,8 +216,8 @@ extension TopologyCheck {
         [
             "nodes": .array(topology.nodes.map(json)),
             "keyspaces": .array(keyspaces.map(json)),
-            "notes": .array(problems.map { .string($0) }),
-            "risks": .array(risks.map { .string($0) }),
+            "notes": .strings(problems),
+            "risks": .strings(risks),
         ]
     }
 
