@@ -56,10 +56,34 @@ let engine: [Target] = [
     .target(name: "TenonKV", dependencies: ["TenonCore", "TenonStore"]),
     .target(name: "TenonDirectory", dependencies: ["TenonCore", "TenonPlacement", "TenonWire"]),
     .target(
+        name: "TenonNodeBase",
+        dependencies: [
+            "TenonCore", "TenonDirectory", "TenonKV", "TenonLog", "TenonPlacement", "TenonRaft",
+            "TenonStore", "TenonWire",
+        ]),
+    .target(
+        name: "TenonPeers",
+        dependencies: [
+            "TenonCompression", "TenonCore", "TenonLog", "TenonNodeBase", "TenonRaft", "TenonStore",
+            "TenonWire",
+        ]),
+    .target(
+        name: "TenonRequestGate",
+        dependencies: [
+            "TenonCore", "TenonKV", "TenonNodeBase", "TenonWire",
+        ]),
+    .target(
+        name: "TenonReplica",
+        dependencies: [
+            "TenonCore", "TenonDirectory", "TenonKV", "TenonLog", "TenonNodeBase", "TenonPlacement",
+            "TenonRaft", "TenonRequestGate", "TenonStore", "TenonWire",
+        ]),
+    .target(
         name: "TenonNode",
         dependencies: [
-            "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonPlacement", "TenonWire",
-            "TenonKV", "TenonDirectory", "TenonCompression",
+            "TenonCore", "TenonDirectory", "TenonKV", "TenonLog", "TenonNodeBase", "TenonPeers",
+            "TenonPlacement", "TenonRaft", "TenonReplica", "TenonRequestGate", "TenonStore",
+            "TenonWire",
         ]),
     .target(
         name: "TenonRecovery",

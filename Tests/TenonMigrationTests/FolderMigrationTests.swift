@@ -5,6 +5,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// The migration of one folder from format 1 (Rule U2).
 @Suite struct FolderMigrationTests {

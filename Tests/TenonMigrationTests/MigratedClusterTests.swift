@@ -6,6 +6,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// A cluster continues from folders of format 1 as after any other crash of all nodes (Rule U2).
 @Suite struct MigratedClusterTests {

@@ -4,6 +4,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonRequestGate
 
 @Suite struct AccessOrderTests {
     private func refusal(of order: DirectoryOrder, _ cluster: SimulatedCluster) -> String {

@@ -5,6 +5,9 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonPeers
+@testable import TenonReplica
 
 /// An address is not an identity (Rules I1, I2).
 struct AddressTests {
@@ -198,7 +201,7 @@ struct AddressTests {
 
     @Test func `a hello names no address before the upgrade is finished`() throws {
         let node = try #require(cluster.host(1).node)
-        node.identity.logicVersion = .first
+        node.peers.identity.logicVersion = .first
         let hello = node.hello(to: NodeID(9), stream: .consensus)
         #expect(hello.address.isEmpty && hello.unlistedIn == .zero)
     }

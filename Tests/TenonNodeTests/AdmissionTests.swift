@@ -3,6 +3,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonRequestGate
 
 @Suite struct AdmissionTests {
     /// Some answers come very late or never, and quotas change meanwhile.

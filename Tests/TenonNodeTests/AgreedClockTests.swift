@@ -2,6 +2,7 @@ import TenonCore
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 
 /// The clocks of a few nodes that ask each other, under a monotonic time of their own.
 private struct ClockGroup {

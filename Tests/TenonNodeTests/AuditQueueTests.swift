@@ -5,6 +5,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonRequestGate
 
 /// The events that nodes pass on for the audit log. Until a test calls `recordEvents`, the log is
 /// not writable.
@@ -56,8 +58,8 @@ import Testing
             directory.version = directory.version.next
             directory.tablets[directory.tablets.count - 1].voters = voters
             _ = node.cluster.update(directory)
-            node.continueAudit(now: cluster.now + .seconds(10))
-            return node.effects.auditEvents?.map(\.verb)
+            node.gate.access.continueAudit(now: cluster.now + .seconds(10))
+            return node.loop.effects.auditEvents?.map(\.verb)
         }
         let voters = try #require(node.cluster.directory.tablets.last?.voters)
         node.record(AuditEvent("test", by: "admin", from: "here", at: cluster.wallTime))
@@ -120,7 +122,8 @@ import Testing
             cluster.recordEvents(for: .seconds(6)).contains {
                 $0.verb == "node drain" && $0.principal == "admin"
             })
-        #expect(cluster.hosts.allSatisfy { $0.node?.controller.state.events.isEmpty == true })
+        #expect(
+            cluster.hosts.allSatisfy { $0.node?.control.controller.state.events.isEmpty == true })
     }
 
     @Test func `an idle node writes a record each minute`() {

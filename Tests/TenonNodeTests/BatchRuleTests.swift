@@ -6,6 +6,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonRequestGate
 @testable import TenonSimulator
 
 /// Calls that a client starts together have the results of single calls (Rule Q8).
@@ -73,16 +74,16 @@ import Testing
     private func expectNothingWaits(in cluster: SimulatedCluster) {
         for node in cluster.hosts.compactMap(\.node) {
             var metrics = NodeMetrics()
-            node.admission.report(to: &metrics)
+            node.gate.admission.report(to: &metrics)
             #expect(metrics.admissionRunning == 0)
-            #expect(node.clients.memory.requestCount == 0 && node.clients.memory.requestBytes == 0)
+            #expect(node.gate.memory.requestCount == 0 && node.gate.memory.requestBytes == 0)
         }
     }
 
     @Test(arguments: [1, 2])
     func `each key has its own version, value and count`(threads: Int) throws {
         let cluster = try formed { $0.threads = threads }
-        let (client, meter) = (Client(cluster), try #require(cluster.host(1).node).monitor.requests)
+        let (client, meter) = (Client(cluster), try #require(cluster.host(1).node).gate.meter)
         let before = meter.operations
         let written = client.run(keys) { $0 }
         let read = client.run(keys + ["!absent"])

@@ -5,6 +5,7 @@ import TenonStore
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// The receiver of a merge that does not finish.
 @Suite struct CancelledMergeTests {

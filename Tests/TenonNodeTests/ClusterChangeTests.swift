@@ -7,6 +7,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// Nodes that join and leave, replicas that move, keyspaces that come and go.
 struct ClusterChanges {
@@ -28,7 +30,7 @@ struct ClusterChanges {
         of tablet: TabletID, _ cluster: SimulatedCluster
     ) -> [NodeID] {
         guard let leader = cluster.leader(of: tablet),
-            let replica = cluster.host(leader).node?.scheduleTablet(tablet)
+            let replica = cluster.host(leader).node?.tablets.prepare(tablet)
         else { return [] }
         let membership = replica.raft.membership
         guard !membership.isJoint, membership.learners.isEmpty else { return [] }
@@ -116,7 +118,7 @@ struct ClusterChanges {
         #expect(cluster.put("old", value) != nil)
         // The leader has an older flush, which the snapshot must not use.
         let host = try #require(cluster.leader(of: tablet))
-        let leader = try #require(cluster.host(host).node?.scheduleTablet(tablet))
+        let leader = try #require(cluster.host(host).node?.tablets.prepare(tablet))
         leader.storeWork.wantFlush()
         try #require(comes(cluster) { leader.store.flushed != nil })
         for number in 0..<20 { #expect(cluster.put(Bytes("k\(number)"), value) != nil) }
@@ -202,7 +204,7 @@ struct ClusterChanges {
         #expect(isWritten)
         cluster.run(for: .seconds(1))
         #expect(cluster.start(3))
-        #expect(comes(cluster) { cluster.host(3).node?.scheduleTablet(tablet) != nil })
+        #expect(comes(cluster) { cluster.host(3).node?.tablets.prepare(tablet) != nil })
         // The two that remain are a majority only when the third has what was written.
         let put = Operation.put(key: "k", value: "v", condition: .none)
         #expect(comes(cluster) { cluster.leader(of: tablet) != nil })
@@ -234,13 +236,13 @@ struct ClusterChanges {
         #expect(
             comes(cluster) {
                 cluster.directory?.keyspace(named: "accounts") == nil
-                    && (1...3).allSatisfy { cluster.host($0).node?.scheduleTablet(tablet) == nil }
+                    && (1...3).allSatisfy { cluster.host($0).node?.tablets.prepare(tablet) == nil }
             })
         // Not made again by a restart.
         for node in 1...3 { cluster.cutPower(node) }
         #expect(cluster.form())
         cluster.run(for: .seconds(2))
-        #expect((1...3).allSatisfy { cluster.host($0).node?.scheduleTablet(tablet) == nil })
+        #expect((1...3).allSatisfy { cluster.host($0).node?.tablets.prepare(tablet) == nil })
     }
 
     @Test func `a keyspace's retention and a drain hold from the first moment after a restart`()
@@ -252,16 +254,16 @@ struct ClusterChanges {
         #expect(cluster.direct(order) == nil)
         #expect(cluster.direct(.drain(node: "n2")) == nil)
         let tablet = TabletID(3)
-        #expect(comes(cluster) { cluster.host(2).node?.scheduleTablet(tablet) != nil })
-        #expect(cluster.host(1).node?.scheduleTablet(tablet)?.raft.priority == .first)
+        #expect(comes(cluster) { cluster.host(2).node?.tablets.prepare(tablet) != nil })
+        #expect(cluster.host(1).node?.tablets.prepare(tablet)?.raft.priority == .first)
         cluster.run(for: .seconds(3))
         for node in 1...3 { cluster.cutPower(node) }
         cluster.startAll()
         #expect(comes(cluster, within: .seconds(1)) { cluster.host(2).node != nil })
-        let replica = try #require(cluster.host(2).node?.scheduleTablet(tablet))
+        let replica = try #require(cluster.host(2).node?.tablets.prepare(tablet))
         #expect(replica.history.retention == .seconds(7_200))
         #expect(replica.raft.priority == .drained)
-        #expect(cluster.host(2).node?.scheduleTablet(.directory)?.history.retention != nil)
+        #expect(cluster.host(2).node?.tablets.prepare(.directory)?.history.retention != nil)
     }
 
     /// The word about the earlier one never came, or came to a node that was down.
@@ -269,16 +271,18 @@ struct ClusterChanges {
         let cluster = formed(3, spares: 0)
         let node = try #require(cluster.host(3).node)
         let id = TabletID(2)
-        var record = try #require(node.scheduleTablet(id)).record
-        node.remove(id, ReplicaID(9), provedBy: .last, now: cluster.now)
-        #expect(node.scheduleTablet(id) == nil)
+        var record = try #require(node.tablets.prepare(id)).record
+        node.replicas.remove(id, ReplicaID(9), provedBy: .last, now: cluster.now)
+        #expect(node.tablets.prepare(id) == nil)
         #expect(
             comes(cluster) {
-                [TabletID.directory, TabletID(2)].allSatisfy { !node.replicas.isRemoving($0) }
+                [TabletID.directory, TabletID(2)].allSatisfy {
+                    !node.replicas.inventory.isRemoving($0)
+                }
             })
         record.replica = ReplicaID(12)
-        node.create(record, provedBy: .none, now: cluster.now)
-        #expect(comes(cluster) { node.scheduleTablet(id)?.replica == ReplicaID(12) })
+        node.replicas.create(record, provedBy: .none, now: cluster.now)
+        #expect(comes(cluster) { node.tablets.prepare(id)?.replica == ReplicaID(12) })
         #expect(node.tablets.all.count { $0.id == id } == 1)
     }
 
@@ -286,11 +290,13 @@ struct ClusterChanges {
         let cluster = formed(3, spares: 0)
         let node = try #require(cluster.host(3).node)
         for id in [TabletID.directory, TabletID(2)] {
-            node.remove(id, ReplicaID(3), provedBy: .last, now: cluster.now)
+            node.replicas.remove(id, ReplicaID(3), provedBy: .last, now: cluster.now)
         }
         #expect(
             comes(cluster) {
-                [TabletID.directory, TabletID(2)].allSatisfy { !node.replicas.isRemoving($0) }
+                [TabletID.directory, TabletID(2)].allSatisfy {
+                    !node.replicas.inventory.isRemoving($0)
+                }
             })
         cluster.cutPower(3)
         cluster.startAll()
@@ -359,14 +365,14 @@ struct ClusterChanges {
         #expect(cluster.direct(.remove(node: "n1", replacement: "n4")) == nil)
         #expect(comes(cluster) { cluster.directory?.node(named: "n1") == nil })
         let node = try #require(cluster.host(4).node)
-        let living = try #require(node.scheduleTablet(TabletID(2))).replica
-        node.remove(
+        let living = try #require(node.tablets.prepare(TabletID(2))).replica
+        node.replicas.remove(
             TabletID(2), ReplicaID(living.rawValue - 1), provedBy: .last, now: cluster.now)
         cluster.run(for: .seconds(1))
         cluster.cutPower(4)
         cluster.start(4)
         #expect(comes(cluster) { cluster.status(4)?.health == "whole" })
-        #expect(cluster.host(4).node?.scheduleTablet(TabletID(2))?.replica == living)
+        #expect(cluster.host(4).node?.tablets.prepare(TabletID(2))?.replica == living)
     }
 
     /// Seed 3000001048 of the simulator's `members`: a leader of the directory that had not heard of
@@ -377,19 +383,19 @@ struct ClusterChanges {
         let leader = try #require(cluster.leader())
         let victim = leader % 3 + 1
         let node = try #require(cluster.host(leader).node)
-        let members = try #require(node.scheduleTablet(TabletID(2))).raft.membership.incoming
+        let members = try #require(node.tablets.prepare(TabletID(2))).raft.membership.incoming
         let target = members.map { member in
             member.node == NodeID(UInt32(victim))
                 ? Member(replica: ReplicaID(9), node: member.node) : member
         }.inOrder
         for _ in 0..<20 {
-            node.handle(
+            node.router.handle(
                 .setMembers(TabletID(2), target: target, learners: [], .majority), from: node.id,
                 now: cluster.now)
             cluster.run(for: .milliseconds(100))
         }
         #expect(voters(of: TabletID(2), cluster).count == 3)
-        let replica = try #require(cluster.host(victim).node?.scheduleTablet(TabletID(2))).replica
+        let replica = try #require(cluster.host(victim).node?.tablets.prepare(TabletID(2))).replica
         #expect(members.contains(Member(replica: replica, node: NodeID(UInt32(victim)))))
         #expect(node.members.targets.isEmpty, "it would be in the way of splits")
     }

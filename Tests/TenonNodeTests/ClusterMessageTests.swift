@@ -6,6 +6,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 
 /// What nodes say of the cluster itself, and what the log keeps of replicas.
 @Suite struct ClusterMessages {

@@ -3,6 +3,8 @@ import TenonKV
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// Walks through all states of one transaction over three tablets (Rule S10).
 ///

@@ -7,6 +7,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// The scheduled comparison of replicas (Rule S5).
 @Suite struct ComparisonTests {
@@ -43,7 +44,7 @@ import Testing
         #expect(nextPass(cluster) == [2, 0, 0])
         let leader = try #require(cluster.leader())
         let victim = cluster.host(onLeader ? leader : leader % 3 + 1)
-        let own = try #require(victim.node?.scheduleTablet(tablet))
+        let own = try #require(victim.node?.tablets.prepare(tablet))
         own.store.put(.user("!"), "wrong", at: own.machine.lastVersion)
         #expect(nextPass(cluster) == [2, 1, 0])
         let stored = try #require(record(cluster))
@@ -82,7 +83,7 @@ import Testing
         let cluster = try formed()
         try #require(cluster.awaitEqualReplicas())
         let value = Bytes([UInt8](repeating: 0, count: 250 << 10))
-        let replicas = try cluster.hosts.map { try #require($0.node?.scheduleTablet(tablet)) }
+        let replicas = try cluster.hosts.map { try #require($0.node?.tablets.prepare(tablet)) }
         for replica in replicas {
             for number in 0..<192 {
                 replica.store.put(

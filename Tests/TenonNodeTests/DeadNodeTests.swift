@@ -5,6 +5,7 @@ import Testing
 
 @testable import TenonDirectory
 @testable import TenonNode
+@testable import TenonNodeBase
 
 /// Simulated nodes replace lost copies by themselves (Rules R1 to R5).
 struct DeadNodeTests {
@@ -240,7 +241,7 @@ struct DeadNodeTests {
         let node = try #require(stage.voters().first { $0 != leader })
         let id = NodeID(UInt32(node))
         // A copy of the controller gets records and reports that lack the node's voters.
-        var controller = try #require(stage.cluster.host(leader).node).controller
+        var controller = try #require(stage.cluster.host(leader).node).control.controller
         var record = try #require(controller.state.directory.node(id))
         record.state = .leaving
         var writer = ByteWriter()

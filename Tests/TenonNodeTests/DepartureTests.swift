@@ -6,6 +6,9 @@ import Testing
 
 @testable import TenonDirectory
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonPeers
+@testable import TenonReplica
 
 /// Replicas go when it is proved that they are no members, and not before.
 @Suite struct Departures {
@@ -44,12 +47,12 @@ import Testing
     ) throws {
         let leader = try #require(cluster.leader(of: Departures.id))
         let node = try #require(cluster.host(leader).node)
-        let tablet = try #require(node.scheduleTablet(Departures.id))
+        let tablet = try #require(node.tablets.prepare(Departures.id))
         let term = tablet.raft.term
         let request = RaftMessage(
             tablet: Departures.id, from: replica, to: tablet.replica, epoch: .first, term: term,
             body: .preVoteRequest(last: LogPosition(index: LogIndex(1), term: term)))
-        node.step(request, from: NodeID(UInt32(sender)), now: cluster.now)
+        node.router.step(request, from: NodeID(UInt32(sender)), now: cluster.now)
         cluster.run(for: .seconds(1))
     }
 
@@ -58,24 +61,24 @@ import Testing
     @Test func `a voter stays when it is told so by who knows an older configuration`() throws {
         let cluster = try renewed(seed: 11)
         let node = try #require(cluster.host(4).node)
-        let voter = try #require(node.scheduleTablet(Departures.id))
+        let voter = try #require(node.tablets.prepare(Departures.id))
         let newest = voter.raft.membership.number
         let older = Generation(newest.rawValue - 1)
-        node.handle(
+        node.router.handle(
             .removeReplica(Departures.id, voter.replica, provedBy: older), from: node.id,
             now: cluster.now)
-        #expect(node.scheduleTablet(Departures.id)?.replica == voter.replica)
-        #expect(node.members.ownMessages.count == 1)
+        #expect(node.tablets.prepare(Departures.id)?.replica == voter.replica)
+        #expect(node.peers.ownMessages.count == 1)
         guard
-            case .askMembership(Departures.id, voter.replica, newest) = node.members.ownMessages
+            case .askMembership(Departures.id, voter.replica, newest) = node.peers.ownMessages
                 .first
         else {
-            throw Unexpected(text: "\(node.members.ownMessages)")
+            throw Unexpected(text: "\(node.peers.ownMessages)")
         }
-        node.handle(
+        node.router.handle(
             .removeReplica(Departures.id, voter.replica, provedBy: newest), from: NodeID(2),
             now: cluster.now)
-        #expect(node.scheduleTablet(Departures.id) == nil)
+        #expect(node.tablets.prepare(Departures.id) == nil)
     }
 
     @Test func `a voter makes room for a later replica only when a newer configuration names it`()
@@ -83,16 +86,16 @@ import Testing
     {
         let cluster = try renewed(seed: 12)
         let node = try #require(cluster.host(4).node)
-        let voter = try #require(node.scheduleTablet(Departures.id))
+        let voter = try #require(node.tablets.prepare(Departures.id))
         let newest = voter.raft.membership.number
         var record = voter.record
         record.replica = ReplicaID(9)
         for older in [Generation.none, Generation(newest.rawValue - 1)] {
-            node.create(record, provedBy: older, now: cluster.now)
-            #expect(node.scheduleTablet(Departures.id)?.replica == voter.replica)
+            node.replicas.create(record, provedBy: older, now: cluster.now)
+            #expect(node.tablets.prepare(Departures.id)?.replica == voter.replica)
         }
-        node.create(record, provedBy: newest.next, now: cluster.now)
-        #expect(node.scheduleTablet(Departures.id) == nil)
+        node.replicas.create(record, provedBy: newest.next, now: cluster.now)
+        #expect(node.tablets.prepare(Departures.id) == nil)
     }
 
     /// Seed 6 of the simulator's `wide`: the node removed the voter that it had.
@@ -103,7 +106,7 @@ import Testing
         #expect(cluster.put("a", "1") != nil)
         let other = try #require(cluster.leader(of: Departures.id)) % 3 + 1
         try requestVote(as: ReplicaID(9), from: other, in: cluster)
-        #expect(cluster.host(other).node?.scheduleTablet(Departures.id) != nil)
+        #expect(cluster.host(other).node?.tablets.prepare(Departures.id) != nil)
     }
 
     /// Seed 61002176 of the simulator's `learners`: the leader answered with a removal, whose
@@ -116,7 +119,7 @@ import Testing
         #expect(cluster.join(4) == nil)
         // The moves for balance end in this time.
         cluster.run(for: .seconds(5))
-        let hasReplica = { cluster.host($0).node?.scheduleTablet(Departures.id) != nil }
+        let hasReplica = { cluster.host($0).node?.tablets.prepare(Departures.id) != nil }
         let spare = try #require((1...4).first { !hasReplica($0) })
         try requestVote(as: ReplicaID(1_000_000), from: spare, in: cluster)
         #expect(cluster.direct(.remove(node: "n\(spare % 4 + 1)", replacement: "n\(spare)")) == nil)
@@ -130,14 +133,14 @@ import Testing
         #expect(cluster.join(4) == nil)
         let node = try #require(cluster.host(4).node)
         #expect(comes(cluster) { node.cluster.directory.nodes.count == 4 })
-        try #require(node.scheduleTablet(Departures.id) == nil)
-        var record = try #require(cluster.host(1).node?.scheduleTablet(Departures.id)).record
+        try #require(node.tablets.prepare(Departures.id) == nil)
+        var record = try #require(cluster.host(1).node?.tablets.prepare(Departures.id)).record
         func leavesTombstone(_ number: UInt64, provedBy configuration: Generation) -> Bool {
             record.replica = ReplicaID(number)
-            node.handle(
+            node.router.handle(
                 .removeReplica(Departures.id, record.replica, provedBy: configuration),
                 from: NodeID(1), now: cluster.now)
-            return node.replicas.isUsedUp(record)
+            return node.replicas.inventory.isUsedUp(record)
         }
         #expect(leavesTombstone(3, provedBy: .first))
         #expect(!leavesTombstone(4, provedBy: .first))
@@ -154,10 +157,10 @@ import Testing
         for other in 1...2 { cluster.crash(other) }
         let tablets = node.tablets.all.map(\.id)
         for id in tablets {
-            let replica = try #require(node.scheduleTablet(id)).replica
-            node.remove(id, replica, provedBy: .last, now: cluster.now)
+            let replica = try #require(node.tablets.prepare(id)).replica
+            node.replicas.remove(id, replica, provedBy: .last, now: cluster.now)
         }
-        #expect(comes(cluster) { !tablets.contains { node.replicas.isRemoving($0) } })
+        #expect(comes(cluster) { !tablets.contains { node.replicas.inventory.isRemoving($0) } })
         cluster.crash(3)
         #expect(cluster.start(3))
         #expect(cluster.host(3).node?.isFormed == true)
@@ -166,12 +169,12 @@ import Testing
     @Test func `a damaged store that was set aside goes with its replica`() throws {
         let cluster = formed(spares: 0, seed: 17)
         let node = try #require(cluster.host(3).node)
-        let replica = try #require(node.scheduleTablet(Departures.id)).replica
+        let replica = try #require(node.tablets.prepare(Departures.id)).replica
         let disk = cluster.host(3).disk
         let aside = "\(SimulatedHost.directory)/cell-0/tablets/\(Departures.id)-\(replica).damaged"
         try disk.createDirectory(aside)
         for other in 1...2 { cluster.crash(other) }
-        node.remove(Departures.id, replica, provedBy: .last, now: cluster.now)
+        node.replicas.remove(Departures.id, replica, provedBy: .last, now: cluster.now)
         #expect(comes(cluster) { (try? disk.exists(aside)) == false })
         // A crash can come before the deletion.
         cluster.crash(3)
@@ -185,16 +188,16 @@ import Testing
         let cluster = try renewed(seed: 13)
         let leader = try #require(cluster.leader(of: .directory))
         let node = try #require(cluster.host(leader).node)
-        let known = try #require(node.controller.state.tablet(Departures.id)).configuration
+        let known = try #require(node.control.controller.state.tablet(Departures.id)).configuration
         /// What the node says to itself: replica 1 was a member once.
         func answers(to newest: Generation) -> Bool {
-            node.handle(
+            node.router.handle(
                 .askMembership(Departures.id, ReplicaID(1), newest: newest), from: node.id,
                 now: cluster.now)
-            let isTold = node.members.ownMessages.contains { message in
+            let isTold = node.peers.ownMessages.contains { message in
                 if case .removeReplica = message { true } else { false }
             }
-            node.members.ownMessages = []
+            node.peers.ownMessages = []
             return isTold
         }
         #expect(answers(to: known))
@@ -207,9 +210,9 @@ import Testing
         let leader = try #require(cluster.leader(of: .directory))
         for number in 1...3 {
             let node = try #require(cluster.host(number).node)
-            node.handle(
+            node.router.handle(
                 .replicaRemoved(Departures.id, ReplicaID(9)), from: NodeID(2), now: cluster.now)
-            #expect(node.controller.removed.isEmpty == (number != leader))
+            #expect(node.control.controller.removed.isEmpty == (number != leader))
         }
     }
 
@@ -220,29 +223,29 @@ import Testing
         #expect(cluster.put("a", "1") != nil)
         #expect(cluster.join(4) == nil)
         let leader = try #require(cluster.leader())
-        let led = try #require(cluster.host(leader).node?.scheduleTablet(Departures.id))
+        let led = try #require(cluster.host(leader).node?.tablets.prepare(Departures.id))
         let before = led.raft.membership
         let node = try #require(cluster.host(4).node)
         var record = led.record
         record.replica = ReplicaID(9)
         record.membership = before
-        node.create(record, provedBy: .none, now: cluster.now)
-        #expect(comes(cluster) { node.scheduleTablet(Departures.id) != nil })
+        node.replicas.create(record, provedBy: .none, now: cluster.now)
+        #expect(comes(cluster) { node.tablets.prepare(Departures.id) != nil })
         let givenUp = try Membership(
             incoming: before.incoming, learners: [Member(replica: ReplicaID(9), node: NodeID(4))],
             number: before.number.next)
         let entry = Entry(
             index: LogIndex(1), term: led.raft.term, kind: .configuration,
             payload: givenUp.encoded())
-        node.step(
+        node.router.step(
             RaftMessage(
                 tablet: Departures.id, from: led.replica, to: ReplicaID(9), epoch: .first,
                 term: led.raft.term,
                 body: .append(
                     RaftMessage.Append(previous: .zero, commit: .zero, entries: [entry]))),
             from: NodeID(UInt32(leader)), now: cluster.now)
-        #expect(node.scheduleTablet(Departures.id)?.raft.membership == givenUp)
-        #expect(comes(cluster) { node.scheduleTablet(Departures.id) == nil })
+        #expect(node.tablets.prepare(Departures.id)?.raft.membership == givenUp)
+        #expect(comes(cluster) { node.tablets.prepare(Departures.id) == nil })
         let after = led.raft.membership
         #expect(after.incoming == before.incoming)
         #expect(after.number == before.number.next, "stated again, and once only")

@@ -6,6 +6,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 
 /// The keys of backups, and the destruction of a keyspace (Rules K3, K4).
 @Suite struct DestructionTests {
@@ -107,12 +108,12 @@ import Testing
     @Test func `an export needs its order, and ends the warning`() throws {
         let bank = try EncryptedCluster(nodes: 1)
         let keys = try #require(try bank.keys(.forBackup))
-        #expect(bank.cluster.host(1).node?.keyWarnings.first?.kind == .backupKey)
+        #expect(bank.cluster.host(1).node?.keys.warnings.first?.kind == .backupKey)
         #expect(try bank.keys(.list)?.map(\.hasMaterial) == [false, false])
         #expect(try bank.keys(.export) == nil)
         try bank.direct(.key(.export))
         #expect(try bank.keys(.export)?.map(\.material) == keys.map(\.material))
-        #expect(bank.cluster.host(1).node?.keyWarnings == [])
+        #expect(bank.cluster.host(1).node?.keys.warnings == [])
         bank.cluster.run(for: .seconds(61))
         #expect(try bank.keys(.export) == nil)
     }

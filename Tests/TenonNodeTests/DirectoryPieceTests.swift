@@ -5,6 +5,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 
 /// Copies of the directory that are longer than one piece.
 @Suite struct `Pieces of the directory` {
@@ -35,8 +36,8 @@ import Testing
                 cluster.directory?.version ?? .zero > .zero
             })
         let copy = try longCopy(cluster, tablets: 600)
-        cluster.host(1).node?.adopt(copy)
-        cluster.host(1).node?.tellDirectoryVersion(to: NodeID(2))
+        cluster.host(1).node?.directory.adopt(copy)
+        cluster.host(1).node?.peers.tell(.haveDirectory(copy.version), to: NodeID(2))
         cluster.run(for: .seconds(2))
         let other = try #require(cluster.host(2).node, "\(cluster.host(2).endReason ?? "")")
         #expect(other.cluster.directory.tablets.count == copy.tablets.count)
@@ -45,7 +46,7 @@ import Testing
     @Test func `a copy arrives although the directory changes with each of its pieces`() throws {
         let cluster = SimulatedCluster(ClusterOptions(seed: 2))
         #expect(cluster.form())
-        var view = try #require(cluster.host(1).node).cluster
+        let view = try #require(cluster.host(1).node).cluster
         var copy = try longCopy(cluster, tablets: 600)
         var assembly = DirectoryAssembly()
         let sender = NodeID(1)

@@ -8,6 +8,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 @Suite("The disk space of a node")
 struct DiskSpaceTests {

@@ -7,6 +7,8 @@ import Testing
 
 @testable import TenonKV
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// Replicas that differ from the others of their tablet (Rule S5).
 @Suite struct `Replicas that differ` {
@@ -34,7 +36,7 @@ import Testing
         let cluster = formed(1)
         let leader = try #require(cluster.leader())
         let victim = leader % 3 + 1
-        let own = try #require(cluster.host(victim).node?.scheduleTablet(Self.tablet))
+        let own = try #require(cluster.host(victim).node?.tablets.prepare(Self.tablet))
         own.store.put(.user("k7"), "wrong", at: own.machine.lastVersion)
         #expect(cluster.put("later", "v") != nil)
         #expect(cluster.ask(leader, .contentDigest) == .done)
@@ -44,7 +46,7 @@ import Testing
             })
         #expect(isWhole(victim, cluster))
         #expect(rebuilds(victim, cluster) == 1)
-        let mended = try #require(cluster.host(victim).node?.scheduleTablet(Self.tablet))
+        let mended = try #require(cluster.host(victim).node?.tablets.prepare(Self.tablet))
         let read = mended.machine.get("k7", at: nil, blocks: PinnedBlocks())
         guard case .ready(.success(let answer)) = read else {
             Issue.record("\(read)")
@@ -57,9 +59,9 @@ import Testing
         let cluster = formed(2)
         let victim = try #require(cluster.leader()) % 3 + 1
         let node = try #require(cluster.host(victim).node)
-        let own = try #require(node.scheduleTablet(Self.tablet))
+        let own = try #require(node.tablets.prepare(Self.tablet))
         cluster.isolate(victim)
-        node.diverged(own, at: own.machine.appliedIndex, .rebuild)
+        node.comparisons.diverged(own, at: own.machine.appliedIndex, .rebuild)
         cluster.run(for: .milliseconds(100))
         cluster.crash(victim)
         cluster.start(victim)
@@ -78,8 +80,8 @@ import Testing
         let cluster = formed(3)
         for number in 1...3 {
             let node = try #require(cluster.host(number).node)
-            let own = try #require(node.scheduleTablet(Self.tablet))
-            node.diverged(own, at: own.machine.appliedIndex, .operatorDecides)
+            let own = try #require(node.tablets.prepare(Self.tablet))
+            node.comparisons.diverged(own, at: own.machine.appliedIndex, .operatorDecides)
         }
         cluster.run(for: .milliseconds(100))
         for node in 1...3 { cluster.crash(node) }
@@ -93,8 +95,8 @@ import Testing
         let cluster = formed(4)
         let victim = try #require(cluster.leader()) % 3 + 1
         let node = try #require(cluster.host(victim).node)
-        let own = try #require(node.scheduleTablet(Self.tablet))
-        node.diverged(own, at: own.machine.appliedIndex, .operatorDecides)
+        let own = try #require(node.tablets.prepare(Self.tablet))
+        node.comparisons.diverged(own, at: own.machine.appliedIndex, .operatorDecides)
         cluster.run(for: .milliseconds(100))
         #expect(cluster.put("later", "v") != nil)
         for other in 1...3 where other != victim {
@@ -113,10 +115,10 @@ import Testing
         let cluster = formed(5)
         let victim = try #require(cluster.leader()) % 3 + 1
         let node = try #require(cluster.host(victim).node)
-        node.log.append([
+        node.loop.log.append([
             .metadata(key: DivergenceNote.key(of: Self.tablet), value: "unreadable")
         ])
-        node.wantTurn()
+        node.loop.wantTurn()
         cluster.run(for: .milliseconds(500))
         cluster.crash(victim)
         cluster.start(victim)

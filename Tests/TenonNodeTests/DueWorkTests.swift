@@ -5,6 +5,9 @@ import TenonSimulator
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonPeers
+@testable import TenonReplica
 
 /// A turn does only the work that is due.
 @Suite struct DueWorkTests {
@@ -34,7 +37,7 @@ import Testing
             let message = RaftMessage(
                 tablet: tablet.id, from: follower.replica, to: tablet.replica, epoch: .first,
                 term: term, body: .appendAccepted(match: tablet.raft.commit))
-            node.step(message, from: follower.node, now: tablet.times.lastTurn)
+            node.router.step(message, from: follower.node, now: tablet.times.lastTurn)
             return tablet.agenda.isTouched
         }
         let term = tablet.raft.term
@@ -49,7 +52,7 @@ import Testing
         let cluster = SimulatedCluster(options)
         try #require(cluster.form())
         cluster.run(for: .seconds(2))
-        func syncs() -> [Int] { cluster.hosts.map { $0.node?.log.status.syncs ?? 0 } }
+        func syncs() -> [Int] { cluster.hosts.map { $0.node?.loop.log.status.syncs ?? 0 } }
         let before = syncs()
         for number in 1...200 { _ = cluster.put("k", .init("\(number)")) }
         // Without thrift, each of the three nodes syncs each write.
@@ -67,10 +70,10 @@ import Testing
         cluster.run(for: .seconds(25))
         let node = try #require(cluster.host(1).node)
         func sleepsThroughNextPause() -> Bool {
-            let last = node.heartbeats.pace.last
-            _ = cluster.run(within: .seconds(1)) { node.heartbeats.pace.last > last }
+            let last = node.peers.heartbeats.pace.last
+            _ = cluster.run(within: .seconds(1)) { node.peers.heartbeats.pace.last > last }
             cluster.run(for: .milliseconds(20))
-            return node.nextDeadline == node.heartbeats.pace.next
+            return node.nextDeadline == node.peers.heartbeats.pace.next
         }
         #expect(sleepsThroughNextPause())
         cluster.isolate(2)

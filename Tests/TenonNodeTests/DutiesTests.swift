@@ -4,6 +4,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonRequestGate
 
 /// Every request with every role. `CertificateLifeTests` does the same for the requests that the
 /// server handles before the node.

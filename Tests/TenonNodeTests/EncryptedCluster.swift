@@ -5,6 +5,7 @@ import TenonStore
 import TenonWire
 
 @testable import TenonNode
+@testable import TenonNodeBase
 
 /// A simulated cluster with master keys, whose keys, values, border and role contain a canary.
 ///

@@ -1,6 +1,7 @@
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 
 @Suite struct `A first-in, first-out queue` {
     private final class Element {}

@@ -6,6 +6,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// Cities with long and changing round trips (Rules C1 and C3).
 struct FarCityTests {

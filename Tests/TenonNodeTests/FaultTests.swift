@@ -7,6 +7,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// Disks that fill up, fail and rot, and ends that send garbage.
 @Suite struct FaultTests {
@@ -358,7 +359,7 @@ import Testing
         cluster.host(1).adjust = { $0.scrubBytesPerSecond = 8 << 10 }
         #expect(cluster.form())
         for number in 0..<60 { #expect(cluster.put(key(number), value(number)) != nil) }
-        let tablet = try #require(cluster.host(1).node?.scheduleTablet(TabletID(2)))
+        let tablet = try #require(cluster.host(1).node?.tablets.prepare(TabletID(2)))
         let start = cluster.now
         tablet.scrub.nextPassAt = start
         var number = 60
@@ -512,7 +513,7 @@ import Testing
         let order = RaftMessage(
             tablet: TabletID(2), from: led.replica, to: replica.replica, epoch: .first,
             term: led.raft.term, body: .timeoutNow)
-        node.step(order, from: NodeID(UInt32(leader)), now: cluster.now)
+        node.router.step(order, from: NodeID(UInt32(leader)), now: cluster.now)
         #expect(replica.raft.role == .follower && replica.raft.term == led.raft.term)
     }
 

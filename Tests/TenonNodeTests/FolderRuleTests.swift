@@ -5,6 +5,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonPeers
 
 /// Old, doubled and empty folders (Rules I1, I2). The scenarios also find the planted faults.
 struct FolderRuleTests {
@@ -107,11 +109,11 @@ struct FolderRuleTests {
         cluster.startAll()
         cluster.run(for: .seconds(pause))
         if pause > 0 {
-            try check(cluster.host(2).node?.inquiries.isEmpty == false, "it waits")
+            try check(cluster.host(2).node?.peers.inquiries.isEmpty == false, "it waits")
         }
         cluster.resume(1)
         cluster.run(for: .milliseconds(300))
-        let memory = cluster.host(2).node?.registry.memory(of: NodeID(3))
+        let memory = cluster.host(2).node?.peers.registry.memory(of: NodeID(3))
         try check(memory?.boot == BootNumber(1), "the image is never accepted")
         try check(!cluster.host(3).isRunning, "the folder ends")
         try check(cluster.text(of: "a") == "new", "writes stay")
@@ -120,7 +122,7 @@ struct FolderRuleTests {
     @Test func `a machine that resumes from a snapshot of its memory ends`() throws {
         let node = try #require(cluster.host(3).node)
         var hello = try #require(cluster.host(1).node).hello(to: node.id, stream: .consensus)
-        hello.remembered[0].position = node.log.promisedPosition + 1
+        hello.remembered[0].position = node.loop.log.promisedPosition + 1
         #expect(node.heard(hello, now: cluster.now) != nil)
         try checkEndsForGood(3)
     }
@@ -207,7 +209,7 @@ struct FolderRuleTests {
     }
 
     @Test func `a damaged seal at the end of the log ends no node`() throws {
-        let position = try #require(cluster.host(3).node).log.status.lastBatch
+        let position = try #require(cluster.host(3).node).loop.log.status.lastBatch
         for node in [2, 3] { cluster.crash(node) }
         let (disk, log) = (
             cluster.host(3).disk, NodeFolder.logDirectory(in: SimulatedHost.directory)
@@ -219,7 +221,7 @@ struct FolderRuleTests {
         }
         disk.flipBit(0, at: try #require(batches.last) + 20, of: path)
         cluster.start(3)
-        #expect(cluster.host(3).node?.standing.history.current.position == position - 1)
+        #expect(cluster.host(3).node?.peers.standing.history.current.position == position - 1)
         #expect(cluster.put("a", "new") != nil)
     }
 
@@ -251,8 +253,8 @@ struct FolderRuleTests {
                 return false
             }
             return node.isSpeaker(peer.identity.nonce, of: peer.id)
-                && !node.inquiries.isOpen(about: peer.id)
-                && !node.inquiries.isDoubted(peer.id)
+                && !node.peers.inquiries.isOpen(about: peer.id)
+                && !node.peers.inquiries.isDoubted(peer.id)
         }
         for _ in 0..<2 {
             let areBothHeard = cluster.run(within: .seconds(2)) { hears(1, 3) && hears(2, 4) }

@@ -6,6 +6,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonPeers
 
 /// A cluster whose leader sends through one narrow line.
 private struct Narrow {
@@ -39,7 +41,7 @@ private struct Narrow {
 
     var follower: Int { leader % cluster.hosts.count + 1 }
     var keepsLeader: Bool { cluster.leader() == leader && cluster.status(leader)?.term == term }
-    var link: PeerLinks.Link? { cluster.host(leader).node?.peers[NodeID(UInt32(follower))] }
+    var link: PeerLinks.Link? { cluster.host(leader).node?.peers.links[NodeID(UInt32(follower))] }
 
     static func noise(_ bytes: Int) -> Bytes {
         var (generator, writer) = (SeededGenerator(seed: UInt64(bytes)), ByteWriter())
@@ -212,7 +214,7 @@ private struct Narrow {
         }
         #expect(narrow.cluster.put("b", Narrow.noise(200_000)) != nil)
         #expect(narrow.cluster.awaitEqualReplicas())
-        let links = try #require(narrow.cluster.host(1).node?.peers.links)
+        let links = try #require(narrow.cluster.host(1).node?.peers.links.all)
         #expect(links.map(\.consensus.isPaced) == [true, false])
         #expect(links.map(\.bulk.isPaced) == [true, false])
     }

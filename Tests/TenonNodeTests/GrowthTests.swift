@@ -7,6 +7,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
+@testable import TenonRequestGate
 
 /// The counted work of a step, at one size and at ten times that size (Rule S9).
 @Suite struct GrowthTests {
@@ -42,8 +44,8 @@ import Testing
     func `the upkeep visits a silent watch only at the end of its wait`(count: Int) throws {
         let (_, node, _) = try formed()
         let connection = ClientConnection(
-            id: ConnectionID(1), as: .insecure, memory: node.clients.memory,
-            admission: node.admission, meter: node.monitor.requests, now: start)
+            id: ConnectionID(1), as: .insecure, memory: node.gate.memory,
+            admission: node.gate.admission, meter: node.gate.meter, now: start)
         var (watches, waiter) = (
             WaitingWatches(), RequestWaiter(connection: connection, request: RequestID(1))
         )

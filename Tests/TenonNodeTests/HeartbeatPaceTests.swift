@@ -4,6 +4,9 @@ import TenonSimulator
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonPeers
+@testable import TenonReplica
 
 /// The heartbeats of idle and of busy nodes (Rule C9).
 @Suite struct HeartbeatPaceTests {
@@ -23,7 +26,7 @@ import Testing
         while cluster.now < end {
             step()
             cluster.run(for: .milliseconds(10))
-            times.insert(cluster.host(node).node?.heartbeats.pace.last)
+            times.insert(cluster.host(node).node?.peers.heartbeats.pace.last)
         }
         return times.count - 1
     }

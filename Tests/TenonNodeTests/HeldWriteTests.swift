@@ -5,6 +5,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 @testable import TenonStore
 @testable import TenonSimulator
 
@@ -93,7 +94,7 @@ import Testing
         var peak = 0
         while writers.written < 8_000, writers.failures.isEmpty {
             cluster.run(for: .milliseconds(10))
-            peak = max(peak, leader.allowance.memory.bytes)
+            peak = max(peak, leader.space.allowance.memory.bytes)
         }
         #expect(writers.failures.isEmpty, "\(writers.failures.prefix(3))")
         return peak
@@ -115,7 +116,7 @@ import Testing
         // The flush of the first tablet never ends, so its entries stay.
         let process = try #require(cluster.host(1).process)
         cluster.holdWritingJobs(of: 1)
-        process.node.scheduleTablet(cluster.tablet(holding: "0"))?.storeWork.wantFlush()
+        process.node.tablets.prepare(cluster.tablet(holding: "0"))?.storeWork.wantFlush()
         #expect(cluster.put("0", "") != nil)
         #expect(cluster.run(within: .seconds(1)) { process.heldWritingJobs?.count == 1 })
         process.heldWritingJobs = nil
@@ -130,7 +131,7 @@ import Testing
         let leader = try #require(cluster.leader().flatMap { cluster.host($0).node })
         for node in 1...3 { cluster.holdWritingJobs(of: node) }
         let writers = Writers(cluster)
-        #expect(cluster.run(within: .seconds(20)) { leader.allowance.shortage.isLasting })
+        #expect(cluster.run(within: .seconds(20)) { leader.space.allowance.shortage.isLasting })
         cluster.run(for: .seconds(12))
         let reasons = writers.failures.compactMap { failure -> Refusal.Reason? in
             switch failure {

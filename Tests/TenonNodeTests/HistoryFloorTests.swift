@@ -4,6 +4,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// A version stays readable for the retention after the next version has replaced it (Rule S4).
 @Suite struct HistoryFloorTests {

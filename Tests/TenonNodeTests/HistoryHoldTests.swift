@@ -4,6 +4,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// The history that scans read stays while they go on (Rule S4).
 @Suite struct `The history under a scan` {
@@ -106,7 +107,7 @@ import Testing
         cluster.run(for: .milliseconds(200))
         #expect(cluster.status(successor)?.oldestScan == .zero)
 
-        cluster.host(server).node?.tell(
+        cluster.host(server).node?.peers.tell(
             .setLeader(TabletID(2), cluster.host(successor).nodeID),
             to: cluster.host(server).nodeID)
         #expect(cluster.run(within: .seconds(5)) { cluster.leader() == successor })
@@ -144,7 +145,7 @@ import Testing
             cluster.run(within: .seconds(60), every: .milliseconds(50)) {
                 cluster.directory?.node(named: "n1") == nil
             })
-        let newcomer = try #require(cluster.host(4).node?.scheduleTablet(TabletID(2)))
+        let newcomer = try #require(cluster.host(4).node?.tablets.prepare(TabletID(2)))
         #expect(newcomer.history.holds.oldest(now: cluster.now) == first.version)
     }
 

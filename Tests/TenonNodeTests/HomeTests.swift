@@ -5,6 +5,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// Keyspaces that say what they survive and where they are led, on nodes in several cities.
 struct Homes {
@@ -129,7 +130,7 @@ struct Homes {
     private func rule(_ cluster: SimulatedCluster) -> AcknowledgementRule? {
         let rules = tablets(cluster).map { tablet -> AcknowledgementRule? in
             guard let leader = cluster.leader(of: tablet.id),
-                let membership = cluster.host(leader).node?.scheduleTablet(tablet.id)?.raft
+                let membership = cluster.host(leader).node?.tablets.prepare(tablet.id)?.raft
                     .membership,
                 !membership.isJoint
             else { return nil }
@@ -194,14 +195,14 @@ struct Homes {
         let cluster = formed()
         let leader = try #require(cluster.leader(of: TabletID(2)))
         let node = try #require(cluster.host(leader).node)
-        let before = try #require(node.scheduleTablet(TabletID(2))).raft.membership
+        let before = try #require(node.tablets.prepare(TabletID(2))).raft.membership
         let rule = Acknowledgement(.city, places: ["sh", "sh", "sh", "sh", "bj"])
-        node.handle(
+        node.router.handle(
             .setMembers(TabletID(2), target: before.incoming, learners: [], rule), from: node.id,
             now: cluster.now)
         cluster.run(for: .seconds(1))
         #expect(node.members.targets.isEmpty)
-        #expect(node.scheduleTablet(TabletID(2))?.raft.membership == before)
+        #expect(node.tablets.prepare(TabletID(2))?.raft.membership == before)
     }
 
     /// Of a lost leader's four fellow voters only one stands at home, and it is elected.
@@ -214,7 +215,7 @@ struct Homes {
         let tablet = try #require(tablets(cluster).first { $0.lower == "sh/" }?.id)
         #expect(
             comes(cluster) {
-                (1...5).map { cluster.host($0).node?.scheduleTablet(tablet)?.raft.priority } == [
+                (1...5).map { cluster.host($0).node?.tablets.prepare(tablet)?.raft.priority } == [
                     .first, .first, .remote, .remote, .remote,
                 ]
             })
@@ -224,7 +225,7 @@ struct Homes {
             comes(cluster, within: .seconds(5)) { cluster.leader(of: tablet) == 3 - leader })
         #expect(
             (1...5).allSatisfy {
-                cluster.host($0).node?.scheduleTablet(tablet)?.tally.elections ?? 0 <= 1
+                cluster.host($0).node?.tablets.prepare(tablet)?.tally.elections ?? 0 <= 1
             })
     }
 }

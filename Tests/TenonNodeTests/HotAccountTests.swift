@@ -5,6 +5,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// Transactions that meet on one account, in a cluster (Rules S10, S14).
 @Suite struct HotAccountTests {
@@ -21,7 +22,7 @@ import Testing
         let hosts = cluster.hosts
         #expect(
             cluster.run(within: .seconds(5)) {
-                hosts.allSatisfy { $0.node?.logicInForce == .newest }
+                hosts.allSatisfy { $0.node?.cluster.logicInForce == .newest }
             })
         for key in keys { #expect(cluster.put(key, "100") != nil) }
         begin = Timestamp(cluster.wallTime)
@@ -185,7 +186,7 @@ import Testing
         case .partition: cluster.isolate(node)
         case .blackoutAfterFlush:
             for host in cluster.hosts {
-                host.node?.scheduleTablet(tablet.id)?.storeWork.wantFlush()
+                host.node?.tablets.prepare(tablet.id)?.storeWork.wantFlush()
             }
             cluster.run(for: .milliseconds(300))
             for node in 1...3 { cluster.cutPower(node) }

@@ -4,6 +4,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// The bytes of what a node keeps on disk and says to peers of itself.
 @Suite struct IdentityFormatTests {

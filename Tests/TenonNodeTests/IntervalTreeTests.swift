@@ -2,6 +2,7 @@ import TenonCore
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 struct IntervalTreeTests {
     private func key(_ number: UInt64) -> Bytes { [UInt8(number >> 8), UInt8(number & 255)] }

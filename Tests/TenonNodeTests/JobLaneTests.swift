@@ -4,6 +4,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 @Suite struct JobLaneTests {
     @Test(arguments: 1...4)
@@ -56,7 +58,7 @@ import Testing
         cluster.run(for: .milliseconds(5))
         cluster.host(3).diskStallsUntil = .zero
         for other in 1...2 { cluster.crash(other) }
-        node.remove(tablet.id, tablet.replica, provedBy: .last, now: cluster.now)
+        node.replicas.remove(tablet.id, tablet.replica, provedBy: .last, now: cluster.now)
         cluster.run(for: .seconds(1))
         #expect(try !cluster.host(3).disk.exists(folder))
     }

@@ -16,7 +16,7 @@ import Testing
 
     private func warns(_ bank: EncryptedCluster) -> Bool {
         bank.cluster.run(for: .milliseconds(300))
-        return bank.cluster.host(1).node?.keyWarnings.contains {
+        return bank.cluster.host(1).node?.keys.warnings.contains {
             $0.kind == .backupKey
         } == true
     }

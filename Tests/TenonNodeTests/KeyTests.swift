@@ -154,7 +154,7 @@ import Testing
         try bank.write()
         #expect(!bank.isSettled)
         #expect(
-            bank.cluster.host(1).node?.keyWarnings == [
+            bank.cluster.host(1).node?.keys.warnings == [
                 NodeWarning(.masterKey, "keys of n1: the key service is away")
             ])
         bank.cluster.keyService.isAway = false

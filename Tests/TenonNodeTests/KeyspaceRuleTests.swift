@@ -5,6 +5,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 
 /// The scenarios for Rules D1 to D3, which also find their planted faults.
 struct KeyspaceRuleTests {
@@ -77,13 +78,13 @@ struct KeyspaceRuleTests {
         try stage.drop()
         try stage.wait("the name is free") { cluster.directory?.keyspaces.isEmpty == true }
         #expect(cluster.direct(.createKeyspace(name: "default", KeyspaceSettings())) == nil)
-        #expect(cluster.host(1).node?.controller.state.leftovers.map(\.lower) == ["", ""])
+        #expect(cluster.host(1).node?.control.controller.state.leftovers.map(\.lower) == ["", ""])
         cluster.start(3)
         try stage.wait("nothing is left") {
             let folders = try? cluster.host(3).disk.list(
                 NodeFolder.tablets(in: SimulatedHost.directory))
             return folders?.map { $0.prefix(2) }.sorted() == ["1-", "4-"]
-                && cluster.host(1).node?.controller.state.leftovers.isEmpty == true
+                && cluster.host(1).node?.control.controller.state.leftovers.isEmpty == true
         }
     }
 

@@ -6,6 +6,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// Entries with large answers in several tablets of a node (Rule S9).
 @Suite struct LargeEntryTests {
@@ -20,14 +21,14 @@ import Testing
         let value = Bytes([UInt8](repeating: 7, count: 2_000))
         #expect(cluster.put("!a", value) != nil)
         let node = try #require(cluster.host(1).node)
-        let holder = try #require(node.scheduleTablet(cluster.tablet(holding: "~b")))
-        let other = try #require(node.scheduleTablet(cluster.tablet(holding: "!a")))
+        let holder = try #require(node.tablets.prepare(cluster.tablet(holding: "~b")))
+        let other = try #require(node.tablets.prepare(cluster.tablet(holding: "!a")))
         holder.applying.permit = .wanted
         _ = cluster.write(
             .put(key: "!a", value: "", condition: .absent), tablet: other.id,
             within: .milliseconds(200))
         #expect(holder.applying.permit == .granted && other.machine.isInsideEntry)
-        node.with(holder) { holder.quarantine("a test", into: &$0) }
+        node.visits.with(holder) { holder.quarantine("a test", into: &$0) }
         #expect(cluster.put("!a", "next") != nil)
     }
 }

@@ -8,6 +8,9 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
+@testable import TenonRequestGate
 
 /// The bounds of a leader's work in one turn. The tests call the tablet between two turns.
 @Suite struct `A leader's turn` {
@@ -26,7 +29,7 @@ import Testing
         let cluster = SimulatedCluster(options)
         #expect(cluster.form())
         let node = try #require(cluster.host(1).node)
-        let tablet = try #require(node.scheduleTablet(TabletID(2)))
+        let tablet = try #require(node.tablets.prepare(TabletID(2)))
         return (cluster, node, tablet)
     }
 
@@ -106,9 +109,9 @@ import Testing
             let write = ArrivingWrite(
                 command: command, keys: [], waiter: waiter(),
                 deadline: cluster.now + .seconds(5))
-            tablet.accept(write, into: &output)
+            tablet.awaitSpace(write, into: &output)
         }
-        node.noteUncommitted(of: tablet)
+        node.space.noteUncommitted(of: tablet)
         #expect(tablet.logShare.uncommittedBytes >= 4 * command.count)
         tablet.logShare.isShort = false
         tablet.releaseHeldWrites(into: &output)
@@ -123,13 +126,13 @@ import Testing
         let command = Bytes(
             Command(operation: .put(key: "a", value: value, condition: .none)).encoded())
         var output = TabletOutput()
-        tablet.write(
+        tablet.awaitBlocks(
             command, reading: keys.map { KeyRead($0, for: .version) }, for: waiter(), into: &output)
         #expect(output.jobs.count == 1)
-        node.noteUncommitted(of: tablet)
+        node.space.noteUncommitted(of: tablet)
         #expect(tablet.logShare.uncommittedBytes >= command.count)
-        tablet.write(command, reading: [], for: waiter(), into: &output)
-        node.noteUncommitted(of: tablet)
+        tablet.awaitBlocks(command, reading: [], for: waiter(), into: &output)
+        node.space.noteUncommitted(of: tablet)
         #expect(tablet.logShare.uncommittedBytes >= 2 * command.count)
         _ = tablet.pending.removeAll()
         #expect(tablet.pending.bytes == 0)
@@ -164,22 +167,21 @@ import Testing
         let last = tablet.raft.lastPosition.index
         var output = TabletOutput()
         for _ in 0..<20 {
-            tablet.write(command, reading: KeyRead.all(of: command), for: waiter(), into: &output)
+            tablet.awaitBlocks(
+                command, reading: KeyRead.all(of: command), for: waiter(), into: &output)
         }
         #expect(tablet.raft.lastPosition.index == last.next.next)
     }
 
     @Test func `a transfer that ended during its checkpoint stays ended`() throws {
         let (cluster, node, tablet) = try formed(ClusterOptions(seed: 5))
-        let key = SnapshotKey(tablet: tablet.id, peer: NodeID(2), transfer: 1)
-        var transfer = OutgoingSnapshot(
-            key: key, follower: ReplicaID(2), directory: "snapshot", applied: .zero,
-            now: cluster.now)
-        transfer.end()
-        node.snapshots.outgoing.append(transfer)
+        let outgoing = node.snapshots.outgoing
+        outgoing.wanted(tablet, by: tablet.raft.followers[0].member.replica, now: cluster.now)
+        let key = try #require(outgoing.transfers.first).key
+        outgoing.abandon(tablet.id)
         let flush = FlushRecord(index: LogIndex(1), term: Term(1), payload: Bytes())
-        node.checkpointMade(
+        outgoing.checkpointMade(
             SnapshotManifest(files: [], flush: flush), for: key, now: cluster.now)
-        #expect(node.snapshots.outgoing.map(\.phase) == [.over])
+        #expect(outgoing.transfers.map(\.phase) == [.over])
     }
 }

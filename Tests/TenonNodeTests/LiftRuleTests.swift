@@ -6,6 +6,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// Two cities with three datacenters, and `--ack city` (Rule C13). Nodes 4 and 5 are remote.
 struct LiftRuleTests {
@@ -120,7 +121,7 @@ struct LiftRuleTests {
     @Test func `an old copy of the directory does not lift a restored rule`() throws {
         try wait("the tablet has a leader") { leader != nil }
         let busy = try #require(cluster.leader().flatMap { cluster.host($0).node })
-        busy.members.nextRound = cluster.now + .seconds(3)
+        busy.members.scheduleRound(at: cluster.now + .seconds(3))
         try alter(.lift)
         let number = try #require(cluster.directory?.keyspace(.default)?.lift)
         try alter(city)

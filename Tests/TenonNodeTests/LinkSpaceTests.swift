@@ -8,6 +8,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonPeers
+@testable import TenonReplica
 
 /// Frames between nodes are short, whatever number of tablets has something to send.
 @Suite struct `Messages between nodes` {
@@ -102,7 +104,7 @@ import Testing
         cluster.pause(silent)
         let value = Bytes([UInt8](repeating: 7, count: 600_000))
         for number in 0..<8 { #expect(cluster.put(Bytes("a\(number)"), value) != nil) }
-        let tablet = try #require(node.scheduleTablet(cluster.tablet(holding: "a")))
+        let tablet = try #require(node.tablets.prepare(cluster.tablet(holding: "a")))
         #expect(cluster.run(within: .seconds(10)) { tablet.raft.isResting })
         #expect(node.peers.freeBytes(for: tablet.id, to: NodeID(UInt32(silent))) == 0)
         cluster.crash(silent)

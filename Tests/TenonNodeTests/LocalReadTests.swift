@@ -7,6 +7,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 // Clusters stay out of expectations that may fail: the report would print them whole.
 
@@ -49,7 +50,7 @@ struct `Local reads` {
     /// What is where, for the message of a test that fails.
     private func places(_ cluster: SimulatedCluster) -> String {
         tablets(cluster).map { tablet in
-            let here = (1...5).filter { cluster.host($0).node?.scheduleTablet(tablet.id) != nil }
+            let here = (1...5).filter { cluster.host($0).node?.tablets.prepare(tablet.id) != nil }
             return "\(tablet.id): voters \(tablet.voters.map(\.node)), learners "
                 + "\(tablet.learners.map(\.node)), to be \(tablet.target.map(\.node)) and "
                 + "\(tablet.targetLearners.map(\.node)), replicas on \(here)"
@@ -66,8 +67,8 @@ struct `Local reads` {
                 guard tablet.isSettled, tablet.voters.count == 3, tablet.learners.count == 1,
                     let learner = tablet.learners.first, nodes.contains(learner.node.rawValue),
                     let leader = cluster.leader(of: tablet.id),
-                    let own = cluster.host(leader).node?.scheduleTablet(tablet.id),
-                    let copy = cluster.host(Int(learner.node.rawValue)).node?.scheduleTablet(
+                    let own = cluster.host(leader).node?.tablets.prepare(tablet.id),
+                    let copy = cluster.host(Int(learner.node.rawValue)).node?.tablets.prepare(
                         tablet.id)
                 else { return false }
                 return copy.replica == learner.replica
@@ -136,7 +137,7 @@ struct `Local reads` {
         cluster.start(4)
         let all = tablets(cluster).map(\.id)
         #expect(
-            comes(cluster) { all.allSatisfy { cluster.host(4).node?.scheduleTablet($0) == nil } })
+            comes(cluster) { all.allSatisfy { cluster.host(4).node?.tablets.prepare($0) == nil } })
         #expect(hasLearners(cluster, on: [5]))
     }
 
@@ -160,7 +161,7 @@ struct `Local reads` {
             return all.allSatisfy { tablet in
                 tablet.learners.isEmpty && tablet.isSettled
                     && (4...5).allSatisfy {
-                        cluster.host($0).node?.scheduleTablet(tablet.id) == nil
+                        cluster.host($0).node?.tablets.prepare(tablet.id) == nil
                     }
             }
         }
@@ -178,7 +179,7 @@ struct `Local reads` {
         let learner = try #require(tablet.learners.first)
         let leader = try #require(cluster.leader(of: tablet.id))
         let node = try #require(cluster.host(leader).node)
-        node.handle(
+        node.router.handle(
             .setMembers(tablet.id, target: tablet.voters, learners: [], tablet.acknowledgement),
             from: node.id, now: cluster.now)
         let isAnew = comes(cluster) {

@@ -4,6 +4,7 @@ import TenonSimulator
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// What tablets may have proposed and not committed, so that no log fills up for good.
 @Suite struct `A node's share of the logs` {
@@ -14,16 +15,16 @@ import Testing
         let cluster = SimulatedCluster(options)
         #expect(cluster.form())
         let node = try #require(cluster.host(1).node)
-        let stuck = try #require(node.scheduleTablet(TabletID(2)))
-        let other = try #require(node.scheduleTablet(TabletID(3)))
+        let stuck = try #require(node.tablets.prepare(TabletID(2)))
+        let other = try #require(node.tablets.prepare(TabletID(3)))
         let write = 1 << 20
         var count = 0
-        while count < 1_000, node.hasShare(for: write, of: stuck) {
+        while count < 1_000, node.space.hasShare(for: write, of: stuck) {
             stuck.logShare.uncommittedBytes += write
-            node.allowance.noteUncommitted(write, before: 0)
+            node.space.allowance.noteUncommitted(write, before: 0)
             count += 1
         }
         #expect((8..<1_000).contains(count))
-        #expect(node.hasShare(for: Limits.commandBytesMax, of: other))
+        #expect(node.space.hasShare(for: Limits.commandBytesMax, of: other))
     }
 }

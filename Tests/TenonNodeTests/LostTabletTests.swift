@@ -6,6 +6,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// Tablets that a recovery cannot continue, or continues from an old copy (Rule C10).
 struct LostTabletTests {
@@ -42,7 +43,7 @@ struct LostTabletTests {
     private func lose(_ id: TabletID, _ cluster: SimulatedCluster) throws {
         let node = try #require(cluster.host(3).node)
         let replica = try #require(node.tablets.peek(id)).replica
-        node.remove(id, replica, provedBy: .last, now: cluster.now)
+        node.replicas.remove(id, replica, provedBy: .last, now: cluster.now)
         cluster.run(for: .seconds(1))
     }
 

@@ -5,6 +5,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// A transaction over three tablets, of which an operator abandons one (Rule C10).
 struct LostVoteTests {
@@ -36,7 +37,7 @@ struct LostVoteTests {
         }
         for other in 1...2 { cluster.crash(other) }
         let replica = try #require(node.tablets.peek(lost)).replica
-        node.remove(lost, replica, provedBy: .last, now: cluster.now)
+        node.replicas.remove(lost, replica, provedBy: .last, now: cluster.now)
         cluster.run(for: .seconds(1))
     }
 

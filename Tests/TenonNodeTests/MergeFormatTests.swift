@@ -3,6 +3,7 @@ import Testing
 
 @testable import TenonKV
 @testable import TenonNode
+@testable import TenonNodeBase
 
 /// The messages and log entries of merges.
 struct MergeFormatTests {

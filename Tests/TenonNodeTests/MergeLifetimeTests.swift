@@ -7,6 +7,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// Lifetimes, backups and recovery plans across merges and upgrades (Rules M9, S12, M6).
 struct MergeLifetimeTests {
@@ -149,7 +150,7 @@ struct MergeLifetimeTests {
         for next in [LogicVersion.aging, .combining] where next <= logic {
             try stage.check(stage.cluster.direct(.raiseLogic(to: next)) == nil, "the order runs")
             try stage.wait("the version is in force") {
-                stage.cluster.hosts.allSatisfy { $0.node?.logicInForce == next }
+                stage.cluster.hosts.allSatisfy { $0.node?.cluster.logicInForce == next }
             }
         }
         try stage.put("a", "")

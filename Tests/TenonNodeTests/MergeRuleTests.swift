@@ -7,6 +7,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// One scenario for each rule of merges, which also finds the rule's planted fault.
 struct MergeRuleTests {

@@ -7,6 +7,8 @@ import TenonStore
 import TenonWire
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// A broken promise in a scenario. The search for a planted fault compares the promise.
 struct BrokenPromise: Error, Equatable {
@@ -123,7 +125,9 @@ struct MergeStage {
     /// Kills all nodes after a flush, and starts them again.
     func restartAfterFlush() {
         for node in cluster.hosts.compactMap(\.node) {
-            for tablet in node.tablets.all { node.scheduleTablet(tablet.id)?.storeWork.wantFlush() }
+            for tablet in node.tablets.all {
+                node.tablets.prepare(tablet.id)?.storeWork.wantFlush()
+            }
         }
         cluster.run(for: .milliseconds(500))
         for node in 1...3 { cluster.crash(node) }

@@ -7,6 +7,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// Merges of tablets in clusters of whole nodes.
 struct MergeTests {

@@ -4,6 +4,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonRequestGate
 
 /// The figures with which a node observes itself.
 @Suite struct MonitorTests {

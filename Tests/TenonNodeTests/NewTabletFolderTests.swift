@@ -6,6 +6,8 @@ import Testing
 
 @testable import TenonKV
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 @testable import TenonStore
 
 extension SplitState.NewReplica {
@@ -43,7 +45,7 @@ struct `The folder of a newTablet` {
         let folder = try #require(try disk.list(Self.tablets).first { $0.hasPrefix("3-") })
         disk.flipBit(1, at: 20, of: "\(Self.tablets)/\(folder)/MANIFEST")
         let isWhole = comes(cluster) {
-            guard let newTablet = cluster.host(3).node?.scheduleTablet(Self.newTablet) else {
+            guard let newTablet = cluster.host(3).node?.tablets.prepare(Self.newTablet) else {
                 return false
             }
             return newTablet.machine.appliedIndex > newTablet.record.birth.index
@@ -65,12 +67,12 @@ struct `The folder of a newTablet` {
         #expect(comes(cluster) { cluster.host(1).node?.tablets.peek(Self.newTablet) != nil })
         let node = try #require(cluster.host(1).node)
         let tablet = try #require(node.tablets.peek(Self.newTablet))
-        let isSharedOnLoop = tablet.store.cache.shared === node.opening.cache
+        let isSharedOnLoop = tablet.store.cache.shared === node.replicas.opening.cache
         #expect(isSharedOnLoop)
         var record = tablet.record
         record.tablet = TabletID(99)
-        let opened = try node.opening.openNew(record)
-        let isSharedInJob = opened.store.cache.shared === node.opening.cache
+        let opened = try node.replicas.opening.openNew(record)
+        let isSharedInJob = opened.store.cache.shared === node.replicas.opening.cache
         #expect(!isSharedInJob)
     }
 
@@ -99,15 +101,16 @@ struct `The folder of a newTablet` {
     @Test func `one that is being filled goes with the tablet`() throws {
         let cluster = splitting(22)
         let isFilling = comes(cluster) {
-            cluster.host(3).node?.scheduleTablet(Self.whole)?.split.newReplica.folderUnderWay != nil
+            cluster.host(3).node?.tablets.prepare(Self.whole)?.split.newReplica.folderUnderWay
+                != nil
         }
         #expect(isFilling)
         let node = try #require(cluster.host(3).node)
-        let tablet = try #require(node.scheduleTablet(Self.whole))
+        let tablet = try #require(node.tablets.prepare(Self.whole))
         let folder = try #require(tablet.split.newReplica.folderUnderWay)
         // Nobody is there to tell it to make the half in another way.
         for other in 1...2 { cluster.crash(other) }
-        node.remove(Self.whole, tablet.replica, provedBy: .last, now: cluster.now)
+        node.replicas.remove(Self.whole, tablet.replica, provedBy: .last, now: cluster.now)
         cluster.run(for: .seconds(2))
         #expect(cluster.host(3).isRunning)
         let remains = try cluster.host(3).disk.exists(folder)

@@ -3,11 +3,12 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 
 struct NodeClockTests {
     @Test func `a step stops the time until an operator accepts it, with one notice each`() {
         let me = NodeID(1)
-        var clock = NodeClock(AgreedClock(me: me, members: [me], floor: WallTime(milliseconds: 0)))
+        let clock = NodeClock(AgreedClock(me: me, members: [me], floor: WallTime(milliseconds: 0)))
         func events(at wall: UInt64) -> [Notice.Event] {
             clock.observe(WallTime(milliseconds: wall), now: .zero)
             _ = clock.read(now: .zero)

@@ -3,13 +3,15 @@ import TenonRaft
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonPeers
 
 /// The heartbeats of node 1, without a node.
 struct NodeHeartbeatsTests {
     private let peer = NodeID(2)
     private var own = NodeHeartbeats(boot: BootNumber(1), others: [NodeID(2)], timers: .init())
     private var other = NodeHeartbeats(boot: BootNumber(5), others: [NodeID(1)], timers: .init())
-    private var waking = RestChecks()
+    private var waking = FIFO<TabletID>()
     private var now = Instant.zero + .seconds(1)
 
     /// Sends a heartbeat. Returns whether its answer counts.

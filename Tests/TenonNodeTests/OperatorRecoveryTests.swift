@@ -8,6 +8,9 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonPeers
+@testable import TenonReplica
 
 /// A majority is gone for good, and an operator recovers the cluster (Rule C10).
 struct OperatorRecovery {
@@ -234,8 +237,8 @@ struct OperatorRecovery {
     @Test func `a copy that differs from the majority is not chosen`() throws {
         let cluster = formed(9)
         let node = try #require(cluster.host(5).node)
-        let own = try #require(node.scheduleTablet(TabletID(2)))
-        node.diverged(own, at: own.machine.appliedIndex, .rebuild)
+        let own = try #require(node.tablets.prepare(TabletID(2)))
+        node.comparisons.diverged(own, at: own.machine.appliedIndex, .rebuild)
         for victim in [1, 3, 4] { cluster.cutPower(victim) }
         // The note reaches the disk, but no snapshot can repair the copy.
         cluster.isolate(5)
@@ -259,8 +262,8 @@ struct OperatorRecovery {
         ]
         for note in notes {
             let node = try #require(cluster.host(note.node).node)
-            let own = try #require(node.scheduleTablet(note.tablet))
-            node.diverged(own, at: own.machine.appliedIndex, note.remedy)
+            let own = try #require(node.tablets.prepare(note.tablet))
+            node.comparisons.diverged(own, at: own.machine.appliedIndex, note.remedy)
         }
         cluster.run(for: .milliseconds(100))
         for node in 1...5 { cluster.cutPower(node) }
@@ -300,7 +303,7 @@ struct OperatorRecovery {
         #expect(cluster.direct(.splitTablet(whole, at: "k5")) == nil)
         let isProposed = cluster.run(within: .seconds(10), every: .microseconds(100)) {
             (1...5).contains {
-                cluster.host($0).node?.scheduleTablet(whole)?.split.proposed != nil
+                cluster.host($0).node?.tablets.prepare(whole)?.split.proposed != nil
             }
         }
         #expect(isProposed)
@@ -308,7 +311,7 @@ struct OperatorRecovery {
         for node in OperatorRecovery.survivors { cluster.holdWritingJobs(of: node) }
         let isSplitting = cluster.run(within: .seconds(10), every: .milliseconds(1)) {
             OperatorRecovery.survivors.allSatisfy { node in
-                let tablet = cluster.host(node).node?.scheduleTablet(whole)
+                let tablet = cluster.host(node).node?.tablets.prepare(whole)
                 return tablet?.split.newReplica.committed != nil
             }
         }
@@ -320,7 +323,7 @@ struct OperatorRecovery {
         restart(cluster)
         let isCreated = cluster.run(within: .seconds(10), every: .milliseconds(5)) {
             OperatorRecovery.survivors.allSatisfy {
-                cluster.host($0).node?.scheduleTablet(newTablet) != nil
+                cluster.host($0).node?.tablets.prepare(newTablet) != nil
             }
         }
         #expect(isCreated)

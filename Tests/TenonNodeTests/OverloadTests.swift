@@ -6,6 +6,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonRequestGate
 
 /// Simulated clusters under more load than they, or their quotas, allow (Rules Q1 to Q4).
 @Suite struct OverloadTests {
@@ -249,7 +251,7 @@ import Testing
 
         let node = try #require(cluster.hosts[0].node)
         let record = try #require(node.cluster.directory.tablets.first { $0.id == first })
-        var (ledger, use) = (node.admission.quotas, QuotaUse())
+        var (ledger, use) = (node.gate.admission.quotas, QuotaUse())
         use.sizes = [.init(tablet: first, generation: record.generation, bytes: 65 << 20)]
         ledger.note(use, of: NodeID(2), now: .zero)
         #expect(!ledger.hasReserve(in: .default))
@@ -262,7 +264,7 @@ import Testing
             var highest: UInt64 = 0
             _ = cluster.run(within: .seconds(4), every: .milliseconds(20)) {
                 let uses = cluster.hosts.compactMap {
-                    $0.node?.admission.quotas.bytes(of: .default)
+                    $0.node?.gate.admission.quotas.bytes(of: .default)
                 }
                 highest = uses.reduce(highest, max)
                 return false
@@ -308,7 +310,9 @@ import Testing
         cluster.run(for: .milliseconds(500))
         cluster.start(follower)
         func isSending() -> Bool {
-            sender.snapshots.outgoing.contains { $0.key.tablet == first && $0.phase == .sending }
+            sender.snapshots.outgoing.transfers.contains {
+                $0.key.tablet == first && $0.phase == .sending
+            }
         }
         try #require(cluster.run(within: .seconds(10), until: isSending))
         if losesThird { cluster.crash(6 - follower - Int(sender.id.rawValue)) }

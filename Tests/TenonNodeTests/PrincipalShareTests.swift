@@ -6,6 +6,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonRequestGate
 
 /// No principal stalls the others, and a node at its bounds keeps a way out (Rules L6, Q1, Q6, Q7).
 @Suite struct PrincipalShareTests {
@@ -123,9 +124,9 @@ import Testing
     private func statusHasBudget() throws -> Bool {
         let cluster = try formed()
         let node = try #require(cluster.host(1).node)
-        let admin = try #require(node.clients.all { _ in true }.first).caller
+        let admin = try #require(node.gate.clients.all { _ in true }.first).caller
         let modest = try cluster.principal("modest", may: .read)
-        _ = node.admission.surveyRefusal(costing: .seconds(1), by: admin, now: cluster.now)
+        _ = node.gate.admission.surveyRefusal(costing: .seconds(1), by: admin, now: cluster.now)
         guard case .refusal(let refusal) = cluster.ask(1, .status) else { return false }
         let start = cluster.now
         return refusal.reason == .overloaded && cluster.call(.describe, as: modest).isAnswered

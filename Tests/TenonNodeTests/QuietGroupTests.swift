@@ -6,6 +6,8 @@ import TenonSimulator
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 // Clusters stay out of expectations that may fail: the report would print them whole.
 
@@ -43,19 +45,19 @@ import Testing
 
     @Test func `many groups whose voters seem absent stand only a few at a time`() {
         var options = ClusterOptions(seed: 1)
-        options.tabletCount = 4 * Node.electionsMax
+        options.tabletCount = 4 * Elections.countMax
         let cluster = SimulatedCluster(options)
         cluster.startAll()
         let isFormed = cluster.run(within: .seconds(1)) { cluster.host(1).node?.isFormed == true }
         cluster.isolate(1)
         cluster.run(for: .seconds(2))
         let candidates = tablets(cluster, 1).count { $0.raft.role == .preCandidate }
-        #expect(isFormed && (Node.electionsMax..<4 * Node.electionsMax).contains(candidates))
+        #expect(isFormed && (Elections.countMax..<4 * Elections.countMax).contains(candidates))
     }
 
     @Test func `a replica that waits for its election has no timer, and is elected in the end`() {
         var options = ClusterOptions(seed: 1)
-        options.tabletCount = 3 * Node.electionsMax
+        options.tabletCount = 3 * Elections.countMax
         // The first entry of the directory has a record for each tablet.
         (options.log.segmentBytes, options.log.batchBytesMax) = (1 << 20, 256 << 10)
         let cluster = SimulatedCluster(options)
@@ -79,9 +81,13 @@ import Testing
     @Test func `the election of the audit log does not wait for other elections`() throws {
         let cluster = try SimulatedCluster.secured()
         let node = try #require(cluster.host(1).node)
-        node.rests.countElections(Node.electionsMax)
+        node.elections.add(Elections.countMax)
         let admitted = [SimulatedCluster.auditTablet, TabletID(2)].map { id in
-            node.tablets.peek(id).map { node.admitElection(of: $0, now: cluster.now) }
+            node.tablets.peek(id).map { tablet in
+                node.elections.admit(tablet, now: cluster.now) {
+                    node.idle.isThere($0, now: cluster.now)
+                }
+            }
         }
         #expect(admitted == [true, false])
     }
@@ -95,7 +101,7 @@ import Testing
         let led = tablets(cluster, 1).filter { $0.raft.role == .leader }
         let visits = led.map(\.times.lastTurn)
         cluster.cut(from: 2, to: 1)
-        let isRelayed = cluster.run(within: .milliseconds(400)) { node.heartbeats.relaysAny }
+        let isRelayed = cluster.run(within: .milliseconds(400)) { node.peers.heartbeats.relaysAny }
         cluster.run(for: .milliseconds(20))
         #expect(isRelayed && !led.isEmpty)
         #expect(led.map(\.times.lastTurn) == visits)
@@ -139,7 +145,7 @@ import Testing
         // Their leaders' first entries count for nothing: no heartbeats while others are elected.
         let led = (1...3).flatMap { tablets(cluster, $0) }.filter { $0.raft.role == .leader }
         #expect(led.count == 24 && led.allSatisfy { $0.raft.idleSince == .zero })
-        #expect((1...3).allSatisfy { cluster.host($0).node?.rests.electionCount == 0 })
+        #expect((1...3).allSatisfy { cluster.host($0).node?.elections.count == 0 })
     }
 
     @Test func `groups without a quorum keep nobody else from electing`() {
@@ -152,7 +158,7 @@ import Testing
         }
         #expect(areStanding)
         cluster.run(for: .seconds(2))
-        #expect(cluster.host(1).node?.rests.electionCount == 0)
+        #expect(cluster.host(1).node?.elections.count == 0)
         cluster.start(2)
         let isQuiet = awaitRest(cluster, [1, 2])
         #expect(isQuiet)
@@ -174,7 +180,7 @@ import Testing
             guard let node = cluster.host(place).node,
                 let directory = node.tablets.peek(.directory)
             else { return false }
-            return node.isDirectoryRead(directory)
+            return node.directory.isRead(directory)
         }
         #expect(isRead)
     }
@@ -242,7 +248,7 @@ import Testing
         #expect(!led.isEmpty)
         cluster.host(1).diskStallsUntil = cluster.now + .seconds(4)
         // Something is to be written, for whichever group.
-        cluster.host(1).node?.log.append([.metadata(key: 99, value: Bytes("x"))])
+        cluster.host(1).node?.loop.log.append([.metadata(key: 99, value: Bytes("x"))])
         let isFree = cluster.run(within: .seconds(2), every: .milliseconds(20)) {
             cluster.host(1).node?.leadsNothing == true
         }

@@ -4,6 +4,9 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonPeers
+@testable import TenonReplica
 
 /// The two ends of a numbered set of quiet groups, without nodes around them (Rule C9).
 @Suite struct `Sets of quiet groups` {

@@ -6,6 +6,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// Scenarios in which the time, the copies or the members depend on a few nodes (Rules S2, C7,
 /// C10). Each scenario also finds the planted fault of its rule.
@@ -192,8 +194,9 @@ struct QuorumRuleTests {
                 let members = node.tablets.peek(tablet)?.raft.membership
             else { return false }
             let staying = members.incoming.filter { $0.node != NodeID(3) }
-            node.members.targets[tablet] = MemberWork.Target(
+            let target = MemberTarget(
                 voters: staying, learners: [], acknowledgement: .majority)
+            node.members.setTarget(target, of: tablet)
             return staying == members.incoming
         }
         let isRemoved = cluster.run(

@@ -5,6 +5,7 @@ import TenonSimulator
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 
 /// Operator recoveries (Rule C10) of clusters that were in trouble before: any three of five are
 /// lost at any moment, some were cut off or down, and the command itself dies in the middle.

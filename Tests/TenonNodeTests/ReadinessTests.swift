@@ -5,6 +5,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// A load balancer must lose a node that cannot serve, and never all nodes for a common cause.
 @Suite struct ReadinessTests {
@@ -210,7 +212,7 @@ import Testing
         let node = try #require(cluster.host(3).node)
         var record = try #require(node.tablets.peek(TabletID(2))).record
         record.tablet = TabletID(99)
-        node.awaitIfCatchingUp(record, now: cluster.now)
+        node.monitor.awaitIfCatchingUp(record, now: cluster.now)
         cluster.run(for: .seconds(1))
         #expect(cluster.unreadiness(of: 3).contains("catching up"))
         try cluster.awaitReady([3])

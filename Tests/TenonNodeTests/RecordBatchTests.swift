@@ -5,6 +5,7 @@ import TenonSimulator
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 
 @Suite struct `Records on their way to the log` {
     private let tablet = TabletID(2)

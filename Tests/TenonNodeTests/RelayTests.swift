@@ -5,6 +5,9 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonPeers
+@testable import TenonReplica
 
 // Clusters stay out of expectations that may fail: the report would print them whole.
 
@@ -150,10 +153,10 @@ import Testing
         let leader = try #require(cluster.leader())
         cutPair(leader, leader % 3 + 1, cluster)
         cluster.run(for: .seconds(3))
-        #expect(cluster.host(leader).node?.heartbeats.relaysAny == true)
+        #expect(cluster.host(leader).node?.peers.heartbeats.relaysAny == true)
         cluster.heal()
         let isDirect = cluster.run(within: .seconds(10), every: .milliseconds(50)) {
-            cluster.hosts.allSatisfy { $0.node?.heartbeats.relaysAny == false }
+            cluster.hosts.allSatisfy { $0.node?.peers.heartbeats.relaysAny == false }
         }
         #expect(isDirect)
         let passed = relayed(cluster)
@@ -171,13 +174,13 @@ import Testing
         #expect(cluster.form())
         #expect(cluster.join(4) == nil)
         let isKnown = cluster.run(within: .seconds(10), every: .milliseconds(50)) {
-            cluster.hosts.allSatisfy { $0.node?.heartbeats.peers.count == 3 }
+            cluster.hosts.allSatisfy { $0.node?.peers.heartbeats.peers.count == 3 }
         }
         #expect(isKnown)
         cutPair(1, 4, cluster)
         let isRelayed = cluster.run(within: .seconds(5), every: .milliseconds(50)) {
-            cluster.host(1).node?.heartbeats.via(NodeID(4)) != nil
-                && cluster.host(4).node?.heartbeats.via(NodeID(1)) != nil
+            cluster.host(1).node?.peers.heartbeats.via(NodeID(4)) != nil
+                && cluster.host(4).node?.peers.heartbeats.via(NodeID(1)) != nil
         }
         #expect(isRelayed)
         // Orders and reports are not consensus: they wait for the link.
@@ -185,10 +188,10 @@ import Testing
         cluster.run(for: .seconds(10))
         #expect(cluster.direct(.remove(node: "n4", replacement: nil)) == nil)
         let isGone = cluster.run(within: .seconds(60), every: .milliseconds(50)) {
-            (1...3).allSatisfy { cluster.host($0).node?.heartbeats.peers.count == 2 }
+            (1...3).allSatisfy { cluster.host($0).node?.peers.heartbeats.peers.count == 2 }
         }
         #expect(isGone)
-        #expect((1...3).allSatisfy { cluster.host($0).node?.heartbeats.relaysAny == false })
+        #expect((1...3).allSatisfy { cluster.host($0).node?.peers.heartbeats.relaysAny == false })
     }
 
     @Test func `a relayed message of a folder that is not the node's newest is not heard`() throws {
@@ -214,12 +217,12 @@ import Testing
         cutOff.identity.epoch = Epoch(0)
         let before = target.tablets.peek(TabletID(2))?.raft.term
         for hello in [wiped, older, cloned, elsewhere, cutOff] {
-            target.heard(
+            target.peers.heard(
                 RelayedMessages(origin: hello, messages: [raft]), from: NodeID(UInt32(other)),
                 now: cluster.now)
             #expect(target.tablets.peek(TabletID(2))?.raft.term == before)
         }
-        target.heard(
+        target.peers.heard(
             RelayedMessages(origin: genuine, messages: [raft]), from: NodeID(UInt32(other)),
             now: cluster.now)
         #expect(target.tablets.peek(TabletID(2))?.raft.term == Term(99))
@@ -234,9 +237,9 @@ import Testing
             term: Term(1), body: .newerTerm)
         let relayed = RelayedMessages(
             origin: sender.hello(to: NodeID(3), stream: .consensus), messages: [raft])
-        relay.heard(relayed, from: NodeID(3), now: cluster.now)
+        relay.peers.heard(relayed, from: NodeID(3), now: cluster.now)
         #expect(relay.counters.messagesRelayed == 0)
-        relay.heard(relayed, from: NodeID(2), now: cluster.now)
+        relay.peers.heard(relayed, from: NodeID(2), now: cluster.now)
         #expect(relay.counters.messagesRelayed == 1)
     }
 

@@ -8,6 +8,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// Replicas whose logs lost entries, in a running cluster (Rule L7).
 @Suite("Repair of logs")
@@ -230,7 +232,7 @@ struct RepairTests {
         #expect(cluster.form())
         for number in 0..<9 { #expect(cluster.put("a", Bytes("\(number)")) != nil) }
         let host = cluster.host(1)
-        var record = try #require(host.node?.scheduleTablet(TabletID(2))).record
+        var record = try #require(host.node?.tablets.prepare(TabletID(2))).record
         cluster.crash(1)
         host.disk.damageHeadersInLog()
         #expect(cluster.start(1))
@@ -276,23 +278,24 @@ struct RepairTests {
         #expect(cluster.form())
         for number in 0..<9 { #expect(cluster.put("a", Bytes("\(number)")) != nil) }
         let id = TabletID(2)
-        var record = try #require(cluster.host(1).node?.scheduleTablet(id)).record
+        var record = try #require(cluster.host(1).node?.tablets.prepare(id)).record
         cluster.crash(1)
         cluster.host(1).disk.damageHeadersInLog()
         #expect(cluster.start(1))
         let node = try #require(cluster.host(1).node)
         let newer = Generation(9)
-        node.create(record, provedBy: newer, now: cluster.now)
-        #expect(node.replicas.damaged[id] != nil)
+        node.replicas.create(record, provedBy: newer, now: cluster.now)
+        #expect(node.replicas.inventory.damaged[id] != nil)
         record.replica = ReplicaID(9)
-        node.create(record, provedBy: .none, now: cluster.now)
-        #expect(node.replicas.damaged[id] != nil)
-        node.create(record, provedBy: newer, now: cluster.now)
-        #expect(node.replicas.damaged[id] == nil && node.replicas.isUsedUp(record))
+        node.replicas.create(record, provedBy: .none, now: cluster.now)
+        #expect(node.replicas.inventory.damaged[id] != nil)
+        node.replicas.create(record, provedBy: newer, now: cluster.now)
+        #expect(
+            node.replicas.inventory.damaged[id] == nil && node.replicas.inventory.isUsedUp(record))
         record.replica = ReplicaID(10)
         let isCreated = cluster.run(within: .seconds(5), every: .milliseconds(10)) {
-            node.create(record, provedBy: newer, now: cluster.now)
-            return node.scheduleTablet(id)?.replica == record.replica
+            node.replicas.create(record, provedBy: newer, now: cluster.now)
+            return node.tablets.prepare(id)?.replica == record.replica
         }
         #expect(isCreated)
     }

@@ -8,6 +8,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
+@testable import TenonRequestGate
 
 /// A node counts the memory, the work and the garbage of its replicas.
 @Suite struct ReplicaAccountTests {
@@ -90,14 +92,14 @@ import Testing
         }
         fill(cluster, 40, keyBytes: 40_000)
         cluster.run(for: .seconds(1))
-        #expect(node.opening.cache.bytesMax == 64 << 10)
-        #expect(node.allowance.memory.bytesMax == 256 << 10)
+        #expect(node.replicas.opening.cache.bytesMax == 64 << 10)
+        #expect(node.space.allowance.memory.bytesMax == 256 << 10)
         #expect(warns())
         deleteAll(cluster)
         cluster.run(for: .seconds(4))
         cluster.send(.compact(.default), to: 1)
         cluster.run(for: .seconds(2))
-        #expect(node.opening.cache.bytesMax == 256 << 10 && !warns())
+        #expect(node.replicas.opening.cache.bytesMax == 256 << 10 && !warns())
     }
 
     @Test func `scans that pass much garbage are spread over turns`() throws {
@@ -134,13 +136,13 @@ import Testing
         pipeline.send(Array(repeating: read, count: 5))
         var most = 0
         let isAnswered = cluster.run(within: .seconds(4)) {
-            if node.clients.memory.requestCount == 5 {
-                most = max(most, node.clients.memory.answerBytes)
+            if node.gate.memory.requestCount == 5 {
+                most = max(most, node.gate.memory.answerBytes)
             }
             return pipeline.answers.count == 5
         }
         #expect(isAnswered && (500_000...2_500_000).contains(most), "\(most) B")
         for case .refusal(let refusal) in pipeline.answers.values { Issue.record("\(refusal)") }
-        #expect(node.clients.memory.answerBytes == 0)
+        #expect(node.gate.memory.answerBytes == 0)
     }
 }

@@ -8,6 +8,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// What replicas have in common: digests, the history floor, leaderships, and what happens to one
 /// that differs.
@@ -24,7 +25,7 @@ import Testing
     private func replica(
         _ node: Int, of cluster: SimulatedCluster, _ tablet: TabletID = TabletID(2)
     ) throws -> Tablet {
-        try #require(cluster.host(node).node?.scheduleTablet(tablet))
+        try #require(cluster.host(node).node?.tablets.prepare(tablet))
     }
 
     @Test func `eight tablets serve, each with a leader of its own, also after a restart`() {

@@ -3,6 +3,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonRequestGate
 
 struct RequestAdmissionTests {
     @Test func `a request waits for a free place, and the wait shortens its timeout`() throws {

@@ -103,7 +103,7 @@ struct ReusedKeyTests {
             stage.cluster.direct(.raiseLogic(to: .judging)) == nil
         }
         try stage.wait("the upgrade ends") {
-            stage.cluster.hosts.allSatisfy { $0.node?.logicInForce == .judging }
+            stage.cluster.hosts.allSatisfy { $0.node?.cluster.logicInForce == .judging }
         }
         #expect([new.pay(to: "a"), old.pay(to: "a")] == [otherForm, outcome])
         // A node that has not heard of the upgrade repeats a newer write.

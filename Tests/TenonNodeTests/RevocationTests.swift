@@ -5,6 +5,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// Rule P1. The scenario `revocations` adds splits and uninformed leaders.
 @Suite struct RevocationTests {
@@ -47,7 +48,7 @@ import Testing
         cluster.run(for: .seconds(1))
         let report = try cluster.accessReport()
         #expect(report.isInForce)
-        cluster.host(1).node?.scheduleTablet(TabletID(2))?.storeWork.wantFlush()
+        cluster.host(1).node?.tablets.prepare(TabletID(2))?.storeWork.wantFlush()
         cluster.run(for: .seconds(1))
         for node in 1...3 { cluster.crash(node) }
         cluster.start(1)
@@ -59,7 +60,7 @@ import Testing
     @Test func `a tablet that was split before its floor waits for the new tablet`() throws {
         let cluster = try SimulatedCluster.secured(nodes: 1)
         try cluster.change(.revoke(principal: "admin", role: "custodian"))
-        let state = try #require(cluster.host(1).node?.controller.state)
+        let state = try #require(cluster.host(1).node?.control.controller.state)
         var controller = AccessController()
         controller.take(
             FloorReport(tablet: TabletID(2), generation: Generation(2), floor: state.rules.floor))
@@ -117,7 +118,7 @@ import Testing
         var newer = try #require(cluster.host(3).node?.accessRules)
         newer.grants.removeAll { $0.principal == "p" }
         (newer.version, newer.floor) = (newer.version.next, newer.version.next)
-        cluster.host(3).node?.adopt(newer)
+        cluster.host(3).node?.rules.adopt(newer)
         cluster.run(for: .seconds(1))
         try cluster.change(.grant(Grant(principal: "other", role: "auditor", until: .never)))
         #expect(cluster.put("a", as: client).isDenied)

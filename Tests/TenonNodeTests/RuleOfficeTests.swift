@@ -7,6 +7,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// What clients are told of writes whose leader loses its office. Each client here asks once.
 @Suite struct `A leader that loses its office` {

@@ -6,6 +6,8 @@ import Testing
 
 @testable import TenonKV
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// A write that was checked against the key range of before a split, and reaches the log behind it.
 @Suite struct `A write behind a split` {

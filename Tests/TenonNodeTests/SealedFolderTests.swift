@@ -5,6 +5,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 
 /// Each byte of the small files in an encrypted data folder counts (Rule L8).
 @Suite struct SealedFolderTests {
@@ -80,7 +81,7 @@ import Testing
     }
 
     @Test func `every changed byte of the other small files is found`() throws {
-        let files = [DirectoryFile.file, RulesCopy.file] + NumberFile.all.map(\.file)
+        let files = [DirectoryFile.file, CheckedFile.rules] + NumberFile.all.map(\.file)
         let others = Set(try disk.list(folder)).subtracting(files.map(\.name) + ["LOCK"])
         #expect(others == ["cell-0", "keys", "node"])
         let keyring = try keys()?.logKeyring

@@ -6,6 +6,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// Simulated nodes that answer, but are stalled or slow (Rule R8).
 struct SickNodeTests {
@@ -63,7 +65,7 @@ struct SickNodeTests {
         /// The nodes that any judge takes for sick.
         var condemned: [Int] {
             cluster.hosts.filter { host in
-                cluster.hosts.contains { $0.node?.fitness(of: host.id) == .sick }
+                cluster.hosts.contains { $0.node?.health.fitness(of: host.id) == .sick }
             }.map { Int($0.id.rawValue) }
         }
 
@@ -105,7 +107,7 @@ struct SickNodeTests {
         #expect(!throttle(seconds: 15) { stage.leads(node) || stage.condemned != [node] })
         #expect(stage.unreadiness(of: node).contains("much slower"))
         #expect(stage.entry(node)?.troubles == .slow && stage.entry(node)?.phase == .unneeded)
-        #expect(stage.cluster.host(node).node?.leaderPriority == .drained)
+        #expect(stage.cluster.host(node).node?.leadership.priority == .drained)
         try stage.wait("the cured node leads again", seconds: 25) { stage.leads(node) }
         try stage.wait("the cured node is ready", seconds: 1) {
             stage.unreadiness(of: node) == "" && stage.entry(node) == nil

@@ -6,6 +6,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 // Clusters stay out of expectations that may fail: the report would print them whole.
 
@@ -52,7 +53,7 @@ struct `Growing tablets` {
     private func isSettled(_ cluster: SimulatedCluster) -> Bool {
         tablets(cluster).allSatisfy { tablet in
             guard let leader = cluster.leader(of: tablet.id),
-                let own = cluster.host(leader).node?.scheduleTablet(tablet.id)
+                let own = cluster.host(leader).node?.tablets.prepare(tablet.id)
             else { return false }
             return own.splitRequest().request == nil && tablet.isSettled
         } && cluster.hosts.allSatisfy { $0.node?.probeSplits.isEmpty ?? false }
@@ -91,7 +92,7 @@ struct `Growing tablets` {
             let value = `Growing tablets`.noise(&random)
             #expect(cluster.put("only", value, within: .seconds(20)) != nil)
         }
-        cluster.run(for: Node.sizeInterval * 3)
+        cluster.run(for: TenonNode.Splits.sizeInterval * 3)
         #expect(tablets(cluster).count == 1)
     }
 
@@ -100,7 +101,7 @@ struct `Growing tablets` {
         let never = KeyspaceSettings(splitAboveBytes: 0)
         #expect(cluster.direct(.alterKeyspace(name: "default", never)) == nil)
         #expect(fill(cluster, 0..<120, seed: 3))
-        cluster.run(for: Node.sizeInterval * 3)
+        cluster.run(for: TenonNode.Splits.sizeInterval * 3)
         #expect(tablets(cluster).count == 1)
         let tiny = KeyspaceSettings(splitAboveBytes: 100)
         let refusal = cluster.direct(.alterKeyspace(name: "default", tiny)) ?? ""

@@ -4,6 +4,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 @testable import TenonSimulator
 
 /// A snapshot continues after a cut (Rule C11).
@@ -37,7 +38,7 @@ struct SnapshotCutTests {
             cluster.start(follower)
             var incoming: IncomingSnapshot?
             let hasBegun = cluster.run(within: .seconds(20), every: .microseconds(100)) {
-                incoming = cluster.host(follower).node?.snapshots.incoming.first {
+                incoming = cluster.host(follower).node?.snapshots.incoming.transfers.first {
                     $0.key.tablet == TabletID(2)
                 }
                 return incoming?.written ?? 0 > 0
@@ -52,7 +53,7 @@ struct SnapshotCutTests {
         func finish() throws {
             cluster.heal()
             let isInstalled = cluster.run(within: .seconds(10)) {
-                let reports = cluster.host(follower).node?.snapshots.reports.messages(
+                let reports = cluster.host(follower).node?.snapshots.incoming.reports.messages(
                     to: cluster.host(leader).nodeID)
                 return reports?.contains { $0.transfer == transfer && $0.state == .installed }
                     == true

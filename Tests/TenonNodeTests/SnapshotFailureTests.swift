@@ -46,13 +46,13 @@ import Testing
         let sender = try #require(cluster.host(leader).node)
         cluster.start(follower)
         let isInPhase = cluster.run(within: .seconds(20), every: .microseconds(100)) {
-            cluster.host(follower).node?.snapshots.incoming.first?.phase == phase
+            cluster.host(follower).node?.snapshots.incoming.transfers.first?.phase == phase
         }
         try #require(isInPhase)
         cluster.cut(from: follower, to: leader)
         cluster.reset(from: follower, to: leader, .consensus)
         cluster.run(for: .milliseconds(300))
-        let waiting = sender.snapshots.outgoing.count
+        let waiting = sender.snapshots.outgoing.transfers.count
         #expect(waiting == 1)
 
         cluster.heal([(follower, leader)])
@@ -80,7 +80,9 @@ import Testing
         let cluster = try formedWithTwoAbsentNodes()
         let sender = try #require(cluster.host(1).node)
         cluster.start(2)
-        let hasBegun = cluster.run(within: .seconds(10)) { !sender.snapshots.outgoing.isEmpty }
+        let hasBegun = cluster.run(within: .seconds(10)) {
+            !sender.snapshots.outgoing.transfers.isEmpty
+        }
         try #require(hasBegun)
         cluster.cut(from: 2, to: 1)
         // The transfers from before the cut end, and new transfers begin.

@@ -3,6 +3,7 @@ import TenonSimulator
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 @testable import TenonStore
 
 /// The pauses of snapshots, and the sizes of their chunks (Rule Q4).
@@ -68,7 +69,7 @@ import Testing
     }
 
     @Test func `one failed snapshot delays only its tablet, and two delay all`() {
-        var transfers = SnapshotTransfers()
+        var transfers = SnapshotPauses()
         func paused(at time: Instant) -> [UInt64] {
             [2, 3, 4].filter { transfers.isPaused(TabletID($0), to: NodeID(1), now: time) }
         }

@@ -8,6 +8,7 @@ import Testing
 
 @testable import TenonKV
 @testable import TenonNode
+@testable import TenonReplica
 
 /// A replica is elected while its store installs a snapshot from after a split. Clients that have not
 /// heard of the split write to it by the old key range.

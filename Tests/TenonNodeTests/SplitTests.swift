@@ -9,6 +9,7 @@ import Testing
 
 @testable import TenonKV
 @testable import TenonNode
+@testable import TenonReplica
 
 /// A tablet becomes two, whatever crashes in between.
 struct Splits {
@@ -60,7 +61,7 @@ struct Splits {
     private func replica(
         _ node: Int, _ tablet: TabletID, _ cluster: SimulatedCluster
     ) -> Tablet? {
-        cluster.host(node).node?.scheduleTablet(tablet)
+        cluster.host(node).node?.tablets.prepare(tablet)
     }
 
     @Test func `a tablet becomes two, and every key is where it belongs`() throws {
@@ -221,9 +222,9 @@ struct Splits {
         let node = try #require(cluster.host(3).node)
         let record = try #require(node.splits.recording[Splits.whole])
         let parent = try #require(replica(3, Splits.whole, cluster)).replica
-        node.remove(Splits.whole, parent, provedBy: .last, now: cluster.now)
+        node.replicas.remove(Splits.whole, parent, provedBy: .last, now: cluster.now)
         // The half's leader does not know that there is one under way.
-        node.create(record, provedBy: .none, now: cluster.now)
+        node.replicas.create(record, provedBy: .none, now: cluster.now)
         let isOpen = comes(cluster) { self.replica(3, Splits.newTablet, cluster) != nil }
         #expect(isOpen && cluster.host(3).isRunning)
         let newTablet = replica(3, Splits.newTablet, cluster)
@@ -334,7 +335,7 @@ struct Splits {
         #expect(comes(cluster) { cluster.directory?.version ?? .zero > .zero })
         let follower = try #require(cluster.leader()) % 3 + 1
         let node = try #require(cluster.host(follower).node)
-        let tablet = try #require(node.scheduleTablet(Splits.whole))
+        let tablet = try #require(node.tablets.prepare(Splits.whole))
         cluster.client.start(
             .direct(.splitTablet(Splits.whole, at: "m")), tablet: .directory, within: .seconds(5)
         ) { _ in }
@@ -351,7 +352,9 @@ struct Splits {
         tablet.machine.lastSplit = CommittedSplit(split, at: entry.index, entry.term, upper: nil)
         let record = try tablet.machine.prepareFlush(configuration: Bytes())
         // The sender does not lead, so its snapshot does not show that the split is committed.
-        let isWaiting = node.applySplitFirst(tablet, record, from: node.id, now: cluster.now)
+        let isWaiting = tablet.mustApplySplit(
+            before: record, from: node.id, on: node.id, now: cluster.now,
+            wantTurn: node.loop.wantTurn)
         #expect(isWaiting && !node.wantsAnotherTurn)
     }
 

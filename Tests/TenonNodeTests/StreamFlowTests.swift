@@ -3,6 +3,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonPeers
 
 @Suite struct StreamFlowTests {
     private func decode(_ bytes: [UInt8]) -> FlowMessage? {

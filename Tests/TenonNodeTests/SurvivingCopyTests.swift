@@ -7,6 +7,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
 
 /// A recovery uses everything that any survivor has (Rule C10). In each scenario, the node n1 misses
 /// changes that only the other survivor knows.

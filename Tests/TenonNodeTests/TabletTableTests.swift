@@ -3,6 +3,8 @@ import TenonSimulator
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// Which tablets a turn looks at.
 @Suite struct `The tablets of a node` {
@@ -22,7 +24,7 @@ import Testing
 
     @Test func `stand in the order of their numbers, however they came`() throws {
         let all = try tablets(4)
-        var table = TabletTable()
+        let table = emptyTable()
         for place in [2, 0, 3, 1] { table.insert(all[place]) }
         #expect(ids(table.all) == [2, 3, 4, 5])
         table.remove(TabletID(3))
@@ -35,7 +37,7 @@ import Testing
     @Test func `are looked at when they are new, when they are looked up, and then no more`() throws
     {
         let all = try tablets(4)
-        var table = TabletTable()
+        let table = emptyTable()
         for tablet in all { table.insert(tablet) }
         #expect(ids(table.takeTouched(now: .zero)) == [2, 3, 4, 5])
         #expect(ids(table.takeTouched(now: .zero)) == [])
@@ -47,7 +49,7 @@ import Testing
 
     @Test func `come back at their next deadline, the earliest first`() throws {
         let all = try tablets(4)
-        var table = TabletTable()
+        let table = emptyTable()
         for tablet in all { table.insert(tablet) }
         _ = table.takeTouched(now: .zero)
         for tablet in all { table.setTimer(of: tablet) }
@@ -66,7 +68,7 @@ import Testing
 
     @Test func `are forgotten when they go, touched or with a moment to come`() throws {
         let all = try tablets(4)
-        var table = TabletTable()
+        let table = emptyTable()
         for tablet in all { table.insert(tablet) }
         for tablet in all { table.setTimer(of: tablet) }
         for tablet in all.prefix(3) { table.remove(tablet.id) }
@@ -91,5 +93,11 @@ import Testing
         }
         #expect(order == [4, 7, 5, 9, 8, 6])
         #expect(timers.first == Instant(nanoseconds: 70))
+    }
+
+    private func emptyTable() -> TabletTable {
+        let clock = AgreedClock(
+            me: NodeID(1), members: [NodeID(1)], floor: WallTime(milliseconds: 0))
+        return TabletTable(clock: NodeClock(clock))
     }
 }

@@ -4,6 +4,7 @@ import TenonSimulator
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 @Suite struct TimelyEntryTests {
     private func entry(_ index: LogIndex, at version: Timestamp) -> Entry {
@@ -19,7 +20,7 @@ import Testing
         let cluster = SimulatedCluster(options)
         #expect(cluster.form())
         let node = try #require(cluster.host(1).node)
-        let tablet = try #require(node.scheduleTablet(TabletID(2)))
+        let tablet = try #require(node.tablets.prepare(TabletID(2)))
         let previous = tablet.raft.lastPosition
         let committed = previous.index.next
         let append = RaftMessage.Append(

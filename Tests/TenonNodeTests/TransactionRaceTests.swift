@@ -6,6 +6,7 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 /// Failures and races of transactions over tablets, in a cluster (Rule S10).
 ///
@@ -231,10 +232,10 @@ import Testing
     @Test func `a tablet that does not answer keeps only its own transactions locked`() throws {
         // The replicas of the second tablet stop, although their nodes run.
         for host in cluster.hosts {
-            guard let node = host.node, let tablet = node.scheduleTablet(tablets[1]) else {
+            guard let node = host.node, let tablet = node.tablets.prepare(tablets[1]) else {
                 continue
             }
-            node.with(tablet) { tablet.quarantine("a test", into: &$0) }
+            node.visits.with(tablet) { tablet.quarantine("a test", into: &$0) }
         }
         #expect(prepare(attempt(1), 0).vote != nil)
         cluster.run(for: .seconds(60))

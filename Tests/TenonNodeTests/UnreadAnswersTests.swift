@@ -6,6 +6,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonRequestGate
 
 /// Clients that send requests and do not read the answers: they take a bounded amount of memory.
 @Suite struct UnreadAnswersTests {

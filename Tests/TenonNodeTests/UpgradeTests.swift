@@ -5,6 +5,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonPeers
+@testable import TenonReplica
 
 /// The logic version rises only by an order, and only after all folders name it (Rule U1).
 @Suite struct UpgradeTests {
@@ -33,7 +35,7 @@ import Testing
     }
 
     private func versions(_ cluster: SimulatedCluster) -> Set<LogicVersion> {
-        Set(cluster.hosts.compactMap { $0.node?.logicInForce })
+        Set(cluster.hosts.compactMap { $0.node?.cluster.logicInForce })
     }
 
     private func finish(_ cluster: SimulatedCluster) -> String {
@@ -51,7 +53,7 @@ import Testing
         claim.identity.epoch = Epoch(9)
         cluster.holdWritingJobs(of: 1)
         try #require(finish(cluster) == "accepted")
-        try #require(cluster.run(within: .seconds(5)) { node.jobs.isSavingIdentity })
+        try #require(cluster.run(within: .seconds(5)) { node.loop.jobs.isSavingIdentity })
         cluster.crash(2)
         cluster.run(for: .seconds(1))
         #expect(node.heard(claim, isAnswer: true, now: cluster.now) != nil)
@@ -241,7 +243,7 @@ import Testing
     @Test func `a directory that is behind a folder catches up`() {
         let cluster = oldCluster(seed: 8)
         for node in 1...3 { install(new, on: node, cluster) }
-        cluster.host(2).node?.identity.logicVersion = new
+        cluster.host(2).node?.peers.identity.logicVersion = new
         #expect(cluster.run(within: .seconds(10)) { versions(cluster) == [new] })
     }
 

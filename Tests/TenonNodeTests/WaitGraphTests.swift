@@ -3,6 +3,7 @@ import TenonKV
 import Testing
 
 @testable import TenonNode
+@testable import TenonReplica
 
 @Suite struct WaitGraphTests {
     private func age(_ time: UInt64) -> Seniority {

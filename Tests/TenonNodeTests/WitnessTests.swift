@@ -7,6 +7,8 @@ import TenonWire
 import Testing
 
 @testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
 
 /// Replicas that vote and keep the log, and have no data (Rule C7): two cities, and a third place.
 struct WitnessReplicas {
@@ -50,14 +52,15 @@ struct WitnessReplicas {
 
     private func voters(_ cluster: SimulatedCluster) -> [UInt32] {
         guard let leader = cluster.leader(of: WitnessReplicas.tablet),
-            let membership = cluster.host(leader).node?.scheduleTablet(WitnessReplicas.tablet)?.raft
+            let membership = cluster.host(leader).node?.tablets.prepare(WitnessReplicas.tablet)?
+                .raft
                 .membership, !membership.isJoint, membership.learners.isEmpty
         else { return [] }
         return membership.incoming.map(\.node.rawValue).sorted()
     }
 
     private func witness(_ cluster: SimulatedCluster) -> Tablet? {
-        cluster.host(WitnessReplicas.machine).node?.scheduleTablet(WitnessReplicas.tablet)
+        cluster.host(WitnessReplicas.machine).node?.tablets.prepare(WitnessReplicas.tablet)
     }
 
     /// Whether its store holds no key.
@@ -73,7 +76,7 @@ struct WitnessReplicas {
         let isLed = comes(cluster) {
             guard let leader = cluster.leader(of: WitnessReplicas.tablet) else { return false }
             if leader == machine { return true }
-            cluster.host(leader).node?.tell(
+            cluster.host(leader).node?.peers.tell(
                 .setLeader(WitnessReplicas.tablet, NodeID(UInt32(machine))),
                 to: NodeID(UInt32(leader)))
             return false
@@ -87,7 +90,7 @@ struct WitnessReplicas {
         #expect(
             comes(cluster) {
                 guard let own = witness(cluster), let leader = cluster.leader(of: own.id),
-                    let other = cluster.host(leader).node?.scheduleTablet(own.id)
+                    let other = cluster.host(leader).node?.tablets.prepare(own.id)
                 else { return false }
                 return own.machine.appliedIndex == other.machine.appliedIndex
             })
@@ -98,7 +101,7 @@ struct WitnessReplicas {
         #expect(own.machine.lastVersion > .zero)
         // The directory's replica here is one, too, and the node knows the directory all the same.
         let node = try #require(cluster.host(WitnessReplicas.machine).node)
-        #expect(node.scheduleTablet(.directory)?.isWitness == true)
+        #expect(node.tablets.prepare(.directory)?.isWitness == true)
         #expect(
             node.cluster.directory.nodes.map(\.isWitness) == [false, false, false, false, true])
     }
@@ -198,7 +201,7 @@ struct WitnessReplicas {
         fill(cluster, 80)
         let start = try #require(
             cluster.leader(of: WitnessReplicas.tablet).flatMap {
-                cluster.host($0).node?.scheduleTablet(WitnessReplicas.tablet)?.raft.basePosition
+                cluster.host($0).node?.tablets.prepare(WitnessReplicas.tablet)?.raft.basePosition
                     .index
             })
         cluster.start(WitnessReplicas.machine)

@@ -1,5 +1,5 @@
-package import TenonCore
-package import TenonWire
+import TenonCore
+import TenonWire
 
 /// Follows which nodes have the same keys of backups on disk as this node (Rule K4).
 ///
@@ -66,30 +66,5 @@ struct BackupKeyCopies {
         guard now >= nextAnnouncement else { return false }
         nextAnnouncement = now + Self.repeatInterval
         return true
-    }
-}
-
-/// A message between nodes about the keys of backups. Any message can be lost.
-package enum BackupKeyMessage: Sendable, WireValue {
-    case have(digest: UInt64)
-    case keys([KeyRecord])
-
-    /// Layout: has keys 1 · digest 8, or keys.
-    package func encode(to writer: inout ByteWriter) {
-        switch self {
-        case .have(let digest):
-            writer.flag(false)
-            writer.uint64(digest)
-        case .keys(let records):
-            writer.flag(true)
-            writer.list(records)
-        }
-    }
-
-    package init(from reader: inout ByteReader) throws(DecodingError) {
-        self =
-            try reader.flag("keys")
-            ? .keys(reader.list("keys", atMost: KeyRecord.listMax))
-            : .have(digest: reader.uint64())
     }
 }

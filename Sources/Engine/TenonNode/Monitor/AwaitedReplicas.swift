@@ -8,7 +8,7 @@ import TenonCore
 struct AwaitedReplicas {
     /// The time for which an entry stays. A leader repeats its order to create a replica twice
     /// within this time.
-    private static let patience = Node.spreadInterval * 3
+    private static let patience = MemberChanges.spreadInterval * 3
 
     private var deadlines: [TabletID: Instant] = [:]
 

@@ -1,5 +1,4 @@
 import TenonCore
-import TenonRaft
 import TenonStore
 
 /// A snapshot that this node sends, as a state machine.
@@ -200,4 +199,26 @@ struct IncomingSnapshot {
 
     /// The number of chunks that have arrived.
     var received: UInt64 { written + UInt64(waiting.count) + (isWriting ? 1 : 0) }
+}
+
+/// The pauses after failed transfers.
+struct SnapshotPauses {
+    /// Time without a new attempt after a transfer has failed. Each attempt costs a checkpoint and
+    /// a flush.
+    private static let pauseAfterFailure = TimeSpan.seconds(2)
+    /// The recent failures, each with the end of its pause.
+    private var pauses: [(key: SnapshotKey, end: Instant)] = []
+
+    /// Notes that a transfer has failed.
+    mutating func failed(_ key: SnapshotKey, now: Instant) {
+        pauses.removeAll { $0.key.peer == key.peer && $0.key.tablet == key.tablet || $0.end <= now }
+        pauses.append((key, now + Self.pauseAfterFailure))
+    }
+
+    /// Whether a transfer must wait after a failure. If two tablets have failed, all tablets wait,
+    /// because the peer's disk may be full.
+    func isPaused(_ tablet: TabletID, to peer: NodeID, now: Instant) -> Bool {
+        let recent = pauses.filter { $0.key.peer == peer && now < $0.end }
+        return recent.count > 1 || recent.first?.key.tablet == tablet
+    }
 }

@@ -1,5 +1,4 @@
 import TenonCore
-import TenonWire
 
 /// The last progress message that this node has sent for each recent incoming snapshot.
 ///

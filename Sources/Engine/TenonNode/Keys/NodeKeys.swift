@@ -1,0 +1,366 @@
+import TenonCore
+import TenonLog
+import TenonRaft
+import TenonStore
+import TenonWire
+
+/// Carries out the decisions of ``KeyVault``. A node without a master key has no vault.
+final class NodeKeys: NodeComponent {
+    /// Nil if the node has no master key.
+    private(set) var vault: KeyVault?
+    private var backupKeys: BackupKeyCopies
+
+    override init(_ parts: SharedParts) {
+        let found = parts.loop.folderKeys
+        vault = parts.loop.configuration.keyProvider.map { KeyVault($0, found: found) }
+        backupKeys = BackupKeyCopies(found?.ledger.backupKeys ?? [])
+        super.init(parts)
+    }
+
+    /// Starts the work on keys that is due.
+    func runRound(now: Instant) {
+        if cluster.directory.encryption != nil { endIfKeyless(isPeerEncrypted: false) }
+        guard let provider = configuration.keyProvider else { return }
+        if peers.identity.logicVersion >= .combining { loop.log.rekeying.maskNonces() }
+        if let plan = cluster.directory.encryption { vault?.adopt(plan) }
+        if vault?.isReviewDue(now: now) == true { reviewKeys(now: now) }
+        if let generation = vault?.beginWrapping(now: now) {
+            let cipher = vault?.plan?.wrappingCipher(at: peers.identity.logicVersion) ?? .aes256GCM
+            let former = loop.folderKeys?.root
+            loop.start(.keys(.wrap), lane: .service) {
+                .rootKey(
+                    Result { () throws(MasterKeyError) in
+                        try RootKey(generation: generation, provider, cipher: cipher, after: former)
+                    })
+            }
+        }
+        if let changed = vault?.beginSaving(now: now) {
+            let (folder, fileSystem) = (loop.dataFolder, loop.fileSystem)
+            loop.start(
+                .keys(.save), lane: .urgent,
+                perform: BackgroundJob.changingFiles { () throws(FileError) in
+                    try changed.write(in: folder, fileSystem)
+                })
+            if isPlanted(.keyUsedBeforeSaved) { handOutKeys() }
+        }
+        if let triesWrapping = vault?.watch.begin(now: now) {
+            let (hasKeys, fileSystem) = (loop.folderKeys != nil, loop.fileSystem)
+            loop.start(.keys(.check), lane: .service) { [dataFolder = loop.dataFolder] in
+                .masterKeyChecked(
+                    MasterKeyCheck(
+                        of: dataFolder, hasKeys: hasKeys, triesWrapping: triesWrapping, provider,
+                        fileSystem))
+            }
+        }
+        announceBackupKeys(now: now)
+    }
+
+    /// Answers ``SecurityRequest/checkMasterKey``.
+    func checkMasterKey() -> Answer {
+        var writer = ByteWriter()
+        writer.uint64(isFormed ? vault?.watch.request() ?? 0 : 0)
+        return .document(Bytes(writer.take()))
+    }
+
+    /// Tells a peer that this node is encrypted, before any entry uses the new link (Rule K6).
+    func tellOfEncryption(_ peer: NodeID) {
+        guard loop.folderKeys != nil else { return }
+        peers.tell(.backupKeys(.have(digest: backupKeys.digest)), to: peer)
+    }
+
+    /// Ends a node that could only write plain files in an encrypted cluster (Rule K6).
+    ///
+    /// - Parameter isPeerEncrypted: while no node has keys, a failing key service ends no node.
+    private func endIfKeyless(isPeerEncrypted: Bool) {
+        guard loop.folderKeys == nil, !isPlanted(.keylessNodeRuns) else { return }
+        do throws(MasterKeyError) {
+            guard let provider = configuration.keyProvider else { throw .missing }
+            try cluster.directory.encryption?.require(provider)
+            guard isPeerEncrypted, let problem = vault?.serviceProblem else { return }
+            loop.effects.halt = "the cluster is encrypted, but this node gets no key: \(problem)"
+        } catch {
+            loop.haltForGood("\(error)")
+        }
+    }
+
+    /// - Complexity: O(tables).
+    private func reviewKeys(now: Instant) {
+        var use = KeyUse(log: loop.log.status.keyUsage, logKey: loop.log.rekeying.keyInUse)
+        for tablet in tablets.all {
+            let usage = isPlanted(.rotationSkipsTables) ? KeyUsage() : tablet.keyUsage
+            use.stores[tablet.keyspace, default: KeyUsage()].add(usage)
+        }
+        for key in owner.snapshots.outgoing.transfers.map(\.key)
+            + owner.snapshots.incoming.transfers.map(\.key)
+        {
+            if let tablet = tablets.peek(key.tablet) {
+                use.travelling.insert(tablet.keyspace)
+            }
+        }
+        let (listed, isQuiet) = (cluster.directory.keyspaces.map(\.id), !loop.jobs.holdsKeyring)
+        guard vault?.review(use, listed: listed, maySurvey: isQuiet, now: now) == true else {
+            return
+        }
+        let known = Set(tablets.all.map(\.storeDirectory))
+        let keyring = loop.folderKeys?.logKeyring
+        loop.start(.keys(.survey), lane: .urgent) {
+            [fileSystem = loop.fileSystem, dataFolder = loop.dataFolder] in
+            do throws(FileError) {
+                return .surveyed(
+                    try FolderSurvey(of: dataFolder, known: known, keyring: keyring, fileSystem))
+            } catch {
+                return .fileFailure(error)
+            }
+        }
+    }
+
+    /// Takes the outcome of a job, and starts the next work.
+    func finished(_ job: KeyJob, _ outcome: JobOutcome, now: Instant) {
+        let time = clock.eventTime
+        let formerWarning = vault?.watch.last.warning
+        switch (job, outcome) {
+        case (.check, .masterKeyChecked(let check)): vault?.endCheck(check, now: now)
+        case (.wrap, .rootKey(let result)): vault?.endWrapping(result, now: now)
+        case (.save, .done): vault?.endSaving(hasFailed: false, now: now)
+        case (.save, .fileFailure(let error)):
+            vault?.endSaving(hasFailed: true, now: now)
+            notice(.warning, .fileFailed, "the keys cannot be written: \(error)")
+        case (.survey, .surveyed(let survey)):
+            vault?.endSurvey(survey, at: time)
+            if survey.hasOutdatedCopies { saveCopiesAgain() }
+        case (.survey, .fileFailure): vault?.endSurvey(nil, at: time)
+        // After a failure, the next survey finds the old file.
+        case (.sealIdentity, _): peers.followLogic()
+        default: preconditionFailure("job \(job) gave \(outcome)")
+        }
+        // Older programs refuse a list of events with a new kind.
+        if let warning = vault?.watch.last.warning {
+            if warning != formerWarning { notice(.warning, .certificateWarning, warning) }
+        } else if formerWarning != nil {
+            notice(.info, .certificateWarning, "the master key opens the node again")
+        }
+        handOutKeys()
+        runRound(now: now)
+    }
+
+    /// Gives changed keys to the log and to the stores, which then rewrite their files.
+    private func handOutKeys() {
+        guard let usable = vault?.usable, usable.ledger != loop.folderKeys?.ledger else {
+            return
+        }
+        let before = exchange(&loop.folderKeys, with: usable)
+        if usable.ledger.logKeys != before?.ledger.logKeys {
+            loop.log.rekeying.use(usable.logKeyring)
+        }
+        if usable.ledger.logKeys.last != before?.ledger.logKeys.last { saveCopiesAgain() }
+        backupKeys.saved(usable.ledger.backupKeys)
+        if before != nil, isPlanted(.rotationSkipsTables) { return }
+        for tablet in tablets.all {
+            let keyspace = tablet.keyspace
+            guard usable.records(of: keyspace) != before?.records(of: keyspace) else { continue }
+            tablet.use(keyring: usable.keyring(of: keyspace))
+            tablets.touch(tablet)
+        }
+        wantTurn()
+    }
+
+    private func saveCopiesAgain() {
+        if cluster.directory.version > .zero { cluster.saveAgain() }
+        access.copy.saveAgain()
+        if peers.identity.cluster != .none, !loop.jobs.isSavingIdentity {
+            peers.writeIdentity(peers.identity, for: .keys(.sealIdentity))
+        }
+    }
+
+    /// Whether a new replica would get a key, or needs none. Otherwise the node prepares the key.
+    func prepareKey(of keyspace: KeyspaceID) -> Bool {
+        guard let usable = loop.folderKeys else { return true }
+        let hasKey = !usable.records(of: keyspace).isEmpty
+        if hasKey { vault?.filesChanged() } else { vault?.reviewSoon() }
+        return hasKey
+    }
+
+    /// Gives a store the keys that have become usable while a job opened the store.
+    func updateKeys(of store: Store, in keyspace: KeyspaceID) {
+        if let keyring = loop.folderKeys?.keyring(of: keyspace) { store.use(keyring: keyring) }
+        vault?.filesChanged()
+    }
+
+    /// Takes the keys of an incoming snapshot. Returns false if this node cannot use them now.
+    func borrow(_ foreign: [KeyRecord], for tablet: Tablet) -> Bool {
+        vault?.filesChanged()
+        guard !foreign.isEmpty else { return true }
+        let ciphers = configuration.keyProvider?.ciphers ?? []
+        guard loop.folderKeys != nil, foreign.allSatisfy({ ciphers.contains($0.cipher) }) else {
+            return false
+        }
+        return vault?.change { $0.borrow(foreign, of: tablet.keyspace) } ?? false
+    }
+
+    /// Returns the durable receipt of a complete destruction; nil if there is none.
+    func receipt(ofDestroyed keyspace: KeyspaceID) -> DestructionReceipt? {
+        let receipt = loop.folderKeys?.ledger.receipts.last {
+            $0.destruction.keyspace == keyspace
+        }
+        return receipt?.completedAt == nil ? nil : receipt
+    }
+
+    /// Whether all keys of this node are on its disk.
+    var areSaved: Bool { vault?.isSaved == true }
+
+    /// The progress of encryption; nil if the node has no master key.
+    var encryptionStatus: EncryptionStatus? { vault?.status }
+
+    /// The problems with keys, for the status.
+    var warnings: [NodeWarning] {
+        var problems = [vault?.watch.last.warning, vault?.serviceProblem]
+        for exposure in vault?.watch.last.exposures ?? [] { problems.append(exposure) }
+        do throws(MasterKeyError) {
+            try cluster.directory.encryption?.require(configuration.keyProvider)
+        } catch {
+            problems.append("\(error)")
+        }
+        var warnings = problems.compactMap { $0 }.map {
+            NodeWarning(.masterKey, "keys of \(configuration.name): \($0)")
+        }
+        if loop.folderKeys != nil, cluster.directory.encryption == nil, owner.directory.led != nil {
+            let text = "keys: backups are no longer encrypted: run `tenon key enable`"
+            warnings.append(NodeWarning(.plainBackups, text))
+        }
+        if let warning = backupKeys.warning(in: cluster.directory) {
+            warnings.append(NodeWarning(.backupKey, warning))
+        }
+        return warnings
+    }
+
+    // MARK: Keys of backups
+    //
+    // The directory's leader creates them on demand, and all nodes keep them.
+
+    /// The time after an order to export within which its sender gets the keys.
+    private static let exportWindow = TimeSpan.seconds(60)
+    private static let keysSpread = Refusal(
+        .unavailable, "too few nodes have saved the keys of backups: see `tenon key status`",
+        retryAfterMilliseconds: 50)
+
+    private func announceBackupKeys(now: Instant) {
+        guard loop.folderKeys != nil, backupKeys.beginAnnouncement(now: now) else { return }
+        let message = BackupKeyMessage.have(digest: backupKeys.digest)
+        peers.sendToAll(.cluster(.backupKeys(message)))
+    }
+
+    /// Handles the message of another node.
+    func handle(_ message: BackupKeyMessage, from node: NodeID, now: Instant) {
+        endIfKeyless(isPeerEncrypted: true)
+        guard let saved = loop.folderKeys?.ledger.backupKeys else { return }
+        switch message {
+        case .have(let digest):
+            backupKeys.note(digest, of: node)
+            if digest != backupKeys.digest { peers.tell(.backupKeys(.keys(saved)), to: node) }
+        case .keys(let records): keep(backupKeys: records, now: now)
+        }
+    }
+
+    private func keep(backupKeys records: [KeyRecord], now: Instant) {
+        guard let plan = vault?.plan, let maker = vault?.maker else { return }
+        vault?.change {
+            $0.merge(backupKeys: records)
+            // A node that was away may still send the key of a destroyed keyspace.
+            $0.follow(plan, for: [], maker)
+        }
+        runRound(now: now)
+    }
+
+    /// Returns the answer of the directory's leader to a request for the keys of backups.
+    func answer(_ request: KeyRequest, of caller: Caller, on tablet: Tablet, now: Instant) -> Answer
+    {
+        do throws(Refusal) {
+            if let refusal = owner.control.refusalUnlessLed(tablet) { throw refusal }
+            guard let plan = cluster.directory.encryption else { return document([]) }
+            let isExport = request != .list && request != .forBackup
+            let order = isExport ? try exportOrder(of: caller, in: plan) : nil
+            // A certificate of destruction must not miss an agent.
+            guard request != .forBackup || plan.hasAgent(caller.credential.holder) else {
+                throw Refusal(.denied, "the agent is not enrolled: run `tenon backup run` again")
+            }
+            runRound(now: now)
+            var records = try durableBackupKeys(tablet)
+            if request == .list {
+                for place in records.indices { records[place].material = .empty }
+                return document(records)
+            }
+            try createBackupKeys(plan, besides: records, now: now)
+            records = try durableBackupKeys(tablet).filter {
+                $0.hasMaterial && !plan.isDestroyed($0.keyspace)
+            }
+            guard let order else { return document(records) }
+            if request == .beginExport {
+                backupKeys.noteOffer(of: records, for: order)
+                guard isPlanted(.exportCountsAtOnce) else { return document(records) }
+            } else if request == .confirmExport {
+                // After a change of the leader, the empty answer lets the sender begin again.
+                let offered = backupKeys.offer(for: order) ?? []
+                records.removeAll { !offered.contains($0.id) }
+            }
+            for place in records.indices { records[place].isExported = true }
+            keep(backupKeys: records, now: now)
+            // The mark must outlive this node, because it protects rounds from pruning.
+            _ = try durableBackupKeys(tablet)
+            return document(records)
+        } catch {
+            return .refusal(error)
+        }
+    }
+
+    private func document(_ records: [KeyRecord]) -> Answer {
+        .document(WireList(records).encoded())
+    }
+
+    private func exportOrder(of caller: Caller, in plan: EncryptionPlan) throws(Refusal)
+        -> EncryptionPlan.Deed
+    {
+        guard let order = plan.exports.last(where: { $0.name == "\(caller.credential.holder)" }),
+            let time = clock.time, time <= order.time.later(by: Self.exportWindow)
+        else {
+            throw Refusal(.denied, "no export of keys is ordered: run `tenon key export` again")
+        }
+        return order
+    }
+
+    /// Returns the keys, if a majority of the directory's voters has them on disk (Rule K4).
+    private func durableBackupKeys(_ directory: Tablet) throws(Refusal) -> [KeyRecord] {
+        guard let records = vault?.ledger.backupKeys,
+            records == loop.folderKeys?.ledger.backupKeys
+        else { throw Self.keysSpread }
+        let isSpread = directory.membership.hasQuorum { voter in
+            directory.node(of: voter).map { $0 == id || backupKeys.isEqual(on: $0) } ?? false
+        }
+        guard isSpread || isPlanted(.backupKeyOnOneNode) else { throw Self.keysSpread }
+        return records
+    }
+
+    private func createBackupKeys(_ plan: EncryptionPlan, besides known: [KeyRecord], now: Instant)
+        throws(Refusal)
+    {
+        let newest = Dictionary(
+            known.filter(\.hasMaterial).map { ($0.keyspace, $0.generation) }, uniquingKeysWith: max)
+        let subjects =
+            [(KeyspaceID.directory, "")]
+            + cluster.directory.keyspaces.map {
+                ($0.id, $0.name)
+            }
+        let due = subjects.filter { id, _ in
+            newest[id].map { $0 < plan.generation(of: id) } ?? true && !plan.isDestroyed(id)
+        }
+        guard !due.isEmpty, let maker = vault?.maker else { return }
+        guard known.count + due.count <= KeyRecord.listMax else {
+            throw Refusal(
+                .invalid,
+                "the cluster has \(known.count) keys of backups, and takes no more: restore it "
+                    + "into a new cluster")
+        }
+        var new = maker.keys(for: due.map(\.0), plan, besides: known)
+        for place in new.indices { new[place].name = due[place].1 }
+        keep(backupKeys: new, now: now)
+    }
+}

@@ -1,0 +1,183 @@
+package import TenonCore
+package import TenonWire
+
+/// The events that the server and the simulator report between two turns.
+extension Node {
+    // MARK: Clients
+
+    /// Adds a client connection. Answers the client's hello with a welcome, or with a goodbye if
+    /// this node refuses the client.
+    package func clientOpened(
+        _ connection: ConnectionID, hello: ClientHello, as credential: Credential, now: Instant
+    ) {
+        monitor.countConnection()
+        gate.open(
+            connection, hello: hello, as: credential, at: (formation.cluster, identity.epoch),
+            now: now)
+    }
+
+    /// Removes a client connection that was closed.
+    package func clientClosed(_ connection: ConnectionID) { gate.close(connection) }
+
+    /// Handles a request of a client. An unreadable request ends the connection.
+    package func received(
+        _ frame: Frame, from connection: ConnectionID, signature: SignatureVerdict = .unchecked,
+        now: Instant
+    ) {
+        guard let client = gate[connection], !client.isDismissed else { return }
+        requests.received(frame, from: client, signature, now: now)
+    }
+
+    /// Notes that the server still holds `bytes` of answers, because the client's socket takes no
+    /// more. The server reports this after the output of a turn, and again when the client has
+    /// read.
+    package func clientUnread(_ connection: ConnectionID, bytes: Int, now: Instant) {
+        gate[connection]?.unread(bytes, now: now)
+    }
+
+    // MARK: Peers
+
+    /// Returns the hello that this node sends to `receiver` on a new link.
+    package func hello(to receiver: NodeID, stream: PeerStream) -> PeerHello {
+        peers.hello(to: receiver, stream: stream)
+    }
+
+    /// Checks the identity of a peer. Returns the reason if this node refuses the peer.
+    ///
+    /// - Parameter isAnswer: whether this node has made the connection, to an address of the peer.
+    package func heard(_ hello: PeerHello, isAnswer: Bool = false, now: Instant) -> String? {
+        peers.heard(hello, isAnswer: isAnswer, now: now)
+    }
+
+    /// Whether the process with this nonce speaks for `node`. Otherwise, the caller closes the
+    /// connection of this process instead of passing on its frames (Rule I2).
+    package func isSpeaker(_ nonce: UInt64, of node: NodeID) -> Bool {
+        peers.isSpeaker(nonce, of: node)
+    }
+
+    /// Handles a frame of an accepted peer. An unreadable frame closes the link.
+    package func received(_ frame: Frame, from node: NodeID, _ stream: PeerStream, now: Instant) {
+        peers.received(frame, from: node, stream, now: now)
+    }
+
+    /// Notes that a link from this node to a peer is up. The peer may have restarted, so it learns
+    /// again what it must not miss.
+    package func linkUp(_ node: NodeID, _ stream: PeerStream, now: Instant) {
+        peers.linkUp(node, stream)
+        switch stream {
+        case .consensus:
+            keys.tellOfEncryption(node)
+            peers.tell(.haveDirectory(cluster.directory.version), to: node)
+            gate.access.copy.announceSoon()
+            holds.tellAll(to: node, now: now)
+            merges.tellBans(to: node, now: now)
+            comparisons.tellUndecided(to: node)
+            snapshots.incoming.tellProgress(to: node)
+            peers.askAboutPeers()
+        case .bulk: snapshots.outgoing.linkUp(node)
+        }
+        clock.askSoon()
+        loop.schedule.wantRounds()
+    }
+
+    /// Notes that a link from this node was closed, or could not be opened.
+    ///
+    /// - Parameter isReset: whether the peer refused or closed the connection. Its process has
+    ///   probably ended, so voters do not wait for their election timeouts (Rule C1).
+    package func linkDown(
+        _ node: NodeID, _ stream: PeerStream, problem: String, isReset: Bool, now: Instant
+    ) {
+        let hasEnded = peers.linkDown(node, stream, problem: problem, isReset: isReset)
+        if stream == .bulk {
+            snapshots.outgoing.linkDown(node)
+            snapshots.incoming.linkDown(node)
+        }
+        if hasEnded, isFormed { elections.processEnded(on: node, now: now) }
+    }
+
+    /// Notes how many bytes for a peer the server still holds, because the socket has not taken
+    /// them. The server reports this after each frame that it has taken, written or dropped.
+    package func linkHolds(_ node: NodeID, _ stream: PeerStream, unwrittenBytes: Int) {
+        if stream == .consensus { peers.linkHolds(node, unwrittenBytes: unwrittenBytes) }
+    }
+
+    // MARK: The log and jobs
+
+    /// Takes the result of a write that the log thread has ended.
+    package func logFinished(_ result: LogResult, now: Instant) {
+        monitor.observe(result, now: now)
+        let outcome = loop.log.finished(result, now: now)
+        space.noteLogDamage()
+        switch outcome {
+        case .written(let completions, let hasSpaceAgain):
+            if hasSpaceAgain { loop.notice(.info, .logFreed, "the log has room again") }
+            for completion in completions { recordsDurable(completion, now: now) }
+        case .full(let isFirst):
+            guard isFirst else { return }
+            reached(.logWasFull)
+            loop.notice(
+                .error, .logFull,
+                "the log is full: writes wait until its tablets have flushed and trimmed")
+        case .failed(let failure): loop.effects.halt = "the log cannot be written: \(failure)"
+        }
+    }
+
+    private func recordsDurable(_ completion: RecordBatch.Completion, now: Instant) {
+        switch completion.event {
+        case .persisted(let ticket): tablets.persisted(ticket, of: completion.tablet, now: now)
+        case .replicaRemoved: replicas.removeFolder(ofReplicaIn: completion.tablet)
+        case .newTabletRecorded: splits.newTabletRecorded(of: completion.tablet)
+        }
+    }
+
+    /// Takes the outcome of a background job that has ended.
+    package func jobFinished(_ job: JobID, _ outcome: JobOutcome, now: Instant) {
+        gate.meter.now = now
+        loop.schedule.wantRounds()
+        switch loop.finish(job) {
+        case .tablet(let id, let replica, let job):
+            guard let tablet = tablets.prepare(id), tablet.replica == replica else { return }
+            if job == .directoryBlocks { directory.resumeScan(after: outcome) }
+            if job == .mergeBlocks, case .blocks(let loaded) = outcome {
+                merges.resumeSender(of: id, with: loaded)
+            }
+            var output = TabletOutput()
+            tablet.finished(job, outcome, now: now, into: &output)
+            visits.take(output, of: tablet)
+        case .measureDisk: space.diskMeasured(outcome)
+        case .keys(let job): keys.finished(job, outcome, now: now)
+        case .saveDirectory: directory.saved(outcome)
+        case .saveRules: rules.saved(outcome, now: now)
+        case .openReplica(let record, let isRecorded):
+            replicas.opened(record, isRecorded: isRecorded, outcome, now: now)
+        case .saveIdentity(let identity):
+            if case .fileFailure(let error) = outcome {
+                loop.effects.halt = "the node's identity cannot be written: \(error)"
+            } else {
+                peers.identitySaved(identity, now: now)
+            }
+        case .snapshotSend(let key): snapshots.outgoing.jobFinished(key, outcome, now: now)
+        case .snapshotReceive(let key): snapshots.incoming.jobFinished(key, outcome, now: now)
+        case .slicesEnded(let folder, let id): replicas.removeFolderInBulkLane(folder, of: id)
+        case .cleanUp, .deleteFolder:
+            if case .fileFailure(let error) = outcome {
+                loop.notice(.warning, .fileFailed, "\(error)")
+            }
+        }
+    }
+
+    // MARK: Stopping
+
+    /// Hands over this node's leaderships, so that the cluster need not wait for elections. This is
+    /// the first step of a graceful stop. A later call asks again for the tablets that no other
+    /// node has taken.
+    package func prepareToStop(now: Instant) {
+        loop.isStopping = true
+        leadership.handOverAll(now: now)
+    }
+
+    /// Saves that the folder is outdated, or that a recovery has continued without this node. The
+    /// caller calls this method after the node has halted and its jobs have ended. Blocks the
+    /// thread.
+    package func recordFence() throws(FileError) { try peers.recordFence() }
+}

@@ -1,0 +1,34 @@
+import TenonCore
+import TenonRaft
+
+/// Tells other nodes the versions that unfinished scans hold (Rule S4).
+final class HoldSpread: NodeComponent {
+    /// Keeps the holds of a peer that has connected again, and so may have restarted.
+    func keep(of node: NodeID, now: Instant) {
+        for tablet in tablets.all where tablet.hasHolds { tablet.keepHold(of: node, now: now) }
+    }
+
+    /// Tells all holds to a peer that may have restarted. Without the holds, this peer could drop
+    /// the history of unfinished scans as soon as it leads.
+    func tellAll(to node: NodeID, now: Instant) {
+        for tablet in tablets.all { send(tablet.holds(for: node, now: now), to: node) }
+    }
+
+    /// Tells the holds to the members of a new configuration, which may include a new replica.
+    func tellNewMembers(of tablet: Tablet, now: Instant) {
+        guard tablet.beginTellingHolds() else { return }
+        for member in tablet.membership.members where member.node != id {
+            send(tablet.holds(for: member.node, now: now), to: member.node)
+        }
+    }
+
+    /// Tells the holds to a candidate that gets this replica's vote. The holds leave directly
+    /// before the vote, so the new leader knows them even if earlier messages were lost.
+    func tell(candidate node: NodeID, of tablet: Tablet) {
+        send(tablet.holds(for: node, now: nil), to: node)
+    }
+
+    private func send(_ messages: [NodeMessage], to node: NodeID) {
+        for message in messages { peers.send(message, to: node) }
+    }
+}

@@ -1,0 +1,229 @@
+import TenonCore
+import TenonRaft
+import TenonWire
+
+/// Takes the requests of clients through the checks, and into their tablets.
+///
+/// `RequestChecks.swift` has the list of checks, and `Tablet+WritePath.swift` the further way.
+final class ClientRequests: NodeComponent {
+    /// The load of the tablets that are led here, by which the directory balances (Rule D1).
+    var loads = LoadReporter()
+
+    /// Handles a frame of a client. An unreadable request ends the connection, because the
+    /// client's other requests may be wrong as well.
+    func received(
+        _ frame: Frame, from client: ClientConnection, _ signature: SignatureVerdict, now: Instant
+    ) {
+        gate.meter.now = now
+        do {
+            switch frame.kind {
+            case .request:
+                try begin(frame.id, bytes: frame.body.count, of: client, signature, now: now) {
+                    try Request(from: frame.body)
+                }
+            case .requestBatch:
+                let batch = try RequestBatch(from: frame.body)
+                if beginTogether(batch, of: client, now: now) { return }
+                for member in batch.members {
+                    begin(member.id, bytes: member.countedBytes, of: client, .unchecked, now: now) {
+                        batch.request(of: member)
+                    }
+                }
+            default:
+                throw DecodingError.unknownKind(
+                    field: "frame of a client", value: UInt64(frame.kind.rawValue))
+            }
+        } catch {
+            gate.dismiss(client, "malformed request: \(error)")
+        }
+    }
+
+    /// Starts all requests of a batch, or returns false and starts none.
+    private func beginTogether(_ batch: RequestBatch, of client: ClientConnection, now: Instant)
+        -> Bool
+    {
+        let (members, bytes) = (batch.members, batch.members.countedBytes)
+        var whole = WholeBatch(batch: batch, client: client)
+        guard gate.hasMemory(for: members.count, bytes: bytes, of: client),
+            let tablet = try? findTablet(for: &whole), (try? check(&whole, at: tablet)) != nil,
+            !whole.isWrite || tablet.makeRoom(for: batch),
+            let ticket = gate.admission.start(batch, of: client)
+        else { return false }
+        var waiter = client.began(members[0].id, count: members.count, bytes: bytes, now: now)
+        (waiter.members, waiter.ticket) = (members, ticket)
+        waiter.rulesVersion = access.copy.rules.version
+        gate.meter.began(batch.request(of: members[0]), &waiter)
+        loop.counters.requests += UInt64(members.count)
+        tablet.countRequests(members.count, now: now)
+        if configuration.balanceAboveRate > 0 { loads.count(batch, on: tablet, now: now) }
+        if whole.isWrite {
+            space.accept(members.payloadBytes)
+            tablet.submit(batch, for: waiter, now: now)
+        } else {
+            let timeout = members.reduce(TimeSpan.zero) { max($0, $1.timeout) }
+            tablet.submit(.batch(batch.body), .none, for: waiter, deadline: now + timeout, now: now)
+        }
+        return true
+    }
+
+    /// Starts or refuses a single request. `decode` runs only if the client has memory for it.
+    @inline(__always)
+    private func begin(
+        _ id: RequestID, bytes: Int, of client: ClientConnection, _ signature: SignatureVerdict,
+        now: Instant, decode: () throws -> Request
+    ) rethrows {
+        loop.counters.requests += 1
+        let hasMemory = gate.hasMemory(for: 1, bytes: bytes, of: client)
+        var waiter = client.began(id, bytes: hasMemory ? bytes : 0, now: now)
+        guard hasMemory else { return gate.answer(waiter, .refusal(Self.tooManyRequests)) }
+        let request = try decode()
+        gate.meter.began(request, &waiter)
+        var single = SingleRequest(request, waiter, signature: signature, now: now)
+        run(&single)
+    }
+
+    private static let tooManyRequests = Refusal(
+        .overloaded, "too many requests of this connection wait for an answer, or too many bytes",
+        retryAfterMilliseconds: 20)
+
+    /// Checks a single request, and passes it to its tablet.
+    private func run(_ single: inout SingleRequest) {
+        var found: Tablet?
+        do throws(Stop) {
+            let tablet = try findTablet(for: &single)
+            found = tablet
+            try check(&single, at: tablet)
+            submit(single, to: tablet)
+        } catch {
+            guard case .answer(let answer) = error else { return }
+            guard let found else { return gate.answer(single.waiter, answer) }
+            found.answer(single.waiter, answer)
+        }
+    }
+
+    private func submit(_ single: SingleRequest, to tablet: Tablet) {
+        let (waiter, now) = (single.waiter, single.now)
+        let deadline = now + .milliseconds(Int(single.header.timeoutMilliseconds))
+        if let (command, checked) = single.write {
+            space.accept(command.count)
+            return tablet.submit(command, checked, for: waiter, deadline: deadline, now: now)
+        }
+        func read(_ question: PendingRead.Question, _ staleness: Staleness) {
+            tablet.submit(question, staleness, for: waiter, deadline: deadline, now: now)
+        }
+        switch single.request.body {
+        case .get(let key, let at, let staleness): read(.get(key, at: at), staleness)
+        case .lifetime(let key, let staleness): read(.lifetime(key), staleness)
+        case .getMany(let keys, let at, let staleness): read(.getMany(keys, at: at), staleness)
+        case .scan(let scan): read(.scan(scan), scan.staleness)
+        case .watch(let watch): read(.watch(watch), watch.staleness)
+        case .backup(let backup): read(.backup(backup), single.request.body.staleness)
+        case .accessReport:
+            let refusal = owner.control.refusalUnlessLed(tablet)
+            tablet.answer(
+                waiter, refusal.map(Answer.refusal) ?? .document(owner.rules.report().encoded()))
+        case .keys(let asked):
+            tablet.answer(
+                waiter, owner.keys.answer(asked, of: waiter.connection.caller, on: tablet, now: now)
+            )
+        case .direct(let order): owner.control.direct(order, on: tablet, waiter)
+        case .transferLeadership(let node):
+            tablet.transferLeadership(to: node, for: waiter, now: now)
+        case .contentDigest: tablet.orderContentDigest(for: waiter)
+        case .write, .describe, .status, .injectFault, .clearFaults, .acceptClock, .security,
+            .monitor, .compact:
+            preconditionFailure("request \(waiter.request) has passed no check for a tablet")
+        }
+    }
+
+    // MARK: Requests for the node
+
+    /// Returns the answer to a request that needs no tablet; nil for all other requests.
+    func answerWithoutTablet(_ single: SingleRequest) throws(Stop) -> Answer? {
+        let (body, client, now) = (single.request.body, single.waiter.connection, single.now)
+        switch body {
+        case .describe, .status, .accessReport, .keys:
+            try Stop.ifRefused(surveyRefusal(of: body, for: client, now: now))
+        default: break
+        }
+        switch body {
+        case .describe:
+            return .directory(access.clip(owner.directory.describe(), for: client.caller))
+        case .status: return .status(owner.reporter.status(for: client.caller, now: now))
+        case .injectFault, .clearFaults: return .refusal(Self.faultsDenied)
+        case .security(.checkMasterKey): return owner.keys.checkMasterKey()
+        case .security: return .refusal(Self.noCertificates)
+        case .monitor: return .refusal(Refusal(.invalid, "only a server keeps observations"))
+        case .acceptClock: return owner.time.acceptClock(now: now)
+        case .compact(let keyspace):
+            try checkEpoch(of: single)
+            space.purgeFully(tablets.all.filter { $0.keyspace == keyspace })
+            return .done
+        default: return nil
+        }
+    }
+
+    /// The answer to an order that injects or clears faults. A server with fault injection carries
+    /// out such orders itself, and does not pass them to the node.
+    private static let faultsDenied = Refusal(
+        .denied,
+        "fault injection is disabled on this node; to enable it for tests, start it with "
+            + "`tenon serve --enable-fault-injection`")
+
+    private static let noCertificates = Refusal(
+        .invalid, "this node runs with --insecure, and has no certificates and no audit log")
+
+    /// Returns a refusal if a client may not get a status or a directory now.
+    private func surveyRefusal(of body: RequestBody, for client: ClientConnection, now: Instant)
+        -> Refusal?
+    {
+        guard client.takesAnswers else { return .answersUnread }
+        // The estimated work, in microseconds.
+        let work =
+            if case .describe = body { 10 + cluster.directory.tablets.count / 4 } else {
+                50 + tablets.count * 2
+            }
+        return gate.admission.surveyRefusal(
+            costing: .microseconds(work), by: client.caller, now: now)
+    }
+
+    // MARK: Requests that wait
+
+    /// Returns held reads to their tablets, if their clients have read other answers meanwhile.
+    /// Then starts the requests whose turn has come.
+    func resumeWaiting(now: Instant) {
+        for held in gate.memory.takeHeldReads() {
+            _ = tablets.prepare(held.waiter.tablet)
+            if let refusal = held.resume(now) { gate.answer(held.waiter, .refusal(refusal)) }
+        }
+        guard gate.admission.hasWaiting else { return }
+        gate.startQueued(now: now, refused: noteRefusal) {
+            var single = SingleRequest($0.request, $0.waiter, signature: nil, now: now)
+            run(&single)
+        }
+    }
+
+    /// Tells a tablet that the gate has refused a part of a transaction.
+    func noteRefusal(of request: Request) {
+        guard case .write(let command) = request.body, Command.isPrepare(command) else { return }
+        tablets.peek(request.header.tablet)?.noteRefusal(of: command)
+    }
+
+    /// Refuses late requests, and reports this node's use of the quotas.
+    func runUpkeep(now: Instant) {
+        let lag = peers.heartbeats.roundTrips.lag(toMajorityOf: peers.heartbeats.peers.count + 1)
+        gate.refuseLate(now: now, lag: lag, refused: noteRefusal)
+        let use = gate.admission.reportUse(now: now) {
+            tablets.peek($0)?.sizeForQuota
+        }
+        for piece in use.pieces {
+            peers.sendToAll(.cluster(.quotaUse(piece)))
+        }
+        for id in gate.admission.takeTabletsToFlush(now: now) {
+            guard let tablet = tablets.peek(id), tablet.servesAsLeader else { continue }
+            tablet.wantFlush()
+            tablets.touch(tablet)
+            wantTurn()
+        }
+    }
+}

@@ -1,0 +1,82 @@
+import TenonCore
+import TenonLog
+import TenonStore
+import TenonWire
+
+/// The snapshots that a node sends and receives, and their common pace.
+final class Snapshots: NodeComponent {
+    /// Requests of the tablets in this turn. The node acts on them after the turns of all tablets.
+    private struct Requests {
+        /// Followers that need a snapshot.
+        var wanted: [(tablet: TabletID, follower: ReplicaID)] = []
+        var checkpoints: [(key: SnapshotKey, manifest: SnapshotManifest)] = []
+        /// Tablets whose stores have installed a snapshot.
+        var installed: [TabletID] = []
+    }
+
+    let outgoing: OutgoingSnapshots
+    let incoming: IncomingSnapshots
+    var pace = SnapshotPace()
+    private var requests = Requests()
+
+    override init(_ parts: SharedParts) {
+        (outgoing, incoming) = (OutgoingSnapshots(parts), IncomingSnapshots(parts))
+        super.init(parts)
+    }
+
+    /// Whether no transfer is under way.
+    var isEmpty: Bool { outgoing.transfers.isEmpty && incoming.transfers.isEmpty }
+
+    /// Keeps the requests in the output of a tablet.
+    func take(_ output: TabletOutput, of tablet: TabletID) {
+        if !output.snapshotsWanted.isEmpty { requests.wanted += output.snapshotsWanted }
+        if let made = output.checkpoint, let manifest = made.manifest {
+            requests.checkpoints.append((made.key, manifest))
+        }
+        if output.isSnapshotInstalled { requests.installed.append(tablet) }
+    }
+
+    /// Acts on the requests of this turn, and continues every transfer as far as possible.
+    func update(now: Instant) {
+        let requests = exchange(&requests, with: Requests())
+        for id in requests.installed {
+            if let tablet = tablets.prepare(id) { incoming.installed(tablet, now: now) }
+        }
+        for (key, manifest) in requests.checkpoints {
+            outgoing.checkpointMade(manifest, for: key, now: now)
+        }
+        for (id, follower) in requests.wanted {
+            if let tablet = tablets.prepare(id) { outgoing.wanted(tablet, by: follower, now: now) }
+        }
+        guard outgoing.hasWork || incoming.hasWork else { return }
+        incoming.releaseStores()
+        pace.endPauses(now: now)
+        outgoing.continueAll(now: now)
+        incoming.continueAll(now: now)
+        outgoing.holdLogs()
+        noteHeldBytes()
+    }
+
+    private func noteHeldBytes() {
+        let sending = outgoing.transfers.reduce(0) { $0 + $1.heldBytes }
+        let receiving = incoming.transfers.reduce(0) {
+            $0 + ($1.waiting.count + ($1.isWriting ? 1 : 0)) * SnapshotChunk.bytesMax
+        }
+        loop.counters.snapshotBytesHeldMax = max(
+            loop.counters.snapshotBytesHeldMax, UInt64(sending + receiving))
+    }
+
+    /// Tells the pace how busy the node is. Runs at each upkeep.
+    func notePressure(now: Instant) {
+        let work = SnapshotPace.Work(
+            events: Int(gate.meter.operations) + loop.log.status.syncs,
+            logBytes: loop.log.status.bytesWritten)
+        pace.note(gate.admission.pressure, work, now: now)
+    }
+
+    /// Ends the transfers of a tablet whose replica is removed.
+    func forget(_ tablet: TabletID) {
+        incoming.abandon(tablet)
+        outgoing.abandon(tablet)
+    }
+}

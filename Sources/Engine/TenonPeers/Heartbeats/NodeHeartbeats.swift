@@ -1,0 +1,296 @@
+package import TenonCore
+package import TenonNodeBase
+package import TenonRaft
+
+/// The heartbeats between this node and its peers, the routes to the peers, and the idle groups
+/// that two nodes share.
+///
+/// A method with the parameter `waking` adds the idle groups that the node must check.
+package struct NodeHeartbeats {
+    /// The heartbeat state of a peer.
+    package struct Peer {
+        package let node: NodeID
+        package internal(set) var pulse = PeerPulse()
+        /// The idle groups that this node leads and the peer follows.
+        package internal(set) var leading = QuietSet()
+        /// The idle groups that the peer leads and this node follows.
+        package internal(set) var following = QuietFollowing()
+        /// The node that relays consensus messages to the peer (Rule C8); nil for the direct route.
+        package internal(set) var via: NodeID?
+        /// The bytes that this node may still relay for the peer.
+        var relayBudget = RelayBudget()
+    }
+
+    private let boot: BootNumber
+    package private(set) var peers: [Peer]
+    package private(set) var pace: HeartbeatPace
+    /// The round trips of the routes to the peers, as of the last heartbeat (Rule C1).
+    package private(set) var roundTrips = RoundTrips()
+    /// The silence after which a peer's distance lengthens no timer.
+    private static let distanceLife = TimeSpan.seconds(5)
+
+    init(boot: BootNumber, others: [NodeID], timers: NodeConfiguration.Timers) {
+        self.boot = boot
+        pace = HeartbeatPace(timers)
+        peers = others.sorted().map { Peer(node: $0) }
+    }
+
+    package subscript(node: NodeID) -> Peer? { index(of: node).map { peers[$0] } }
+
+    private func index(of node: NodeID) -> Int? { peers.indices.first { peers[$0].node == node } }
+
+    /// Whether every peer has answered the last heartbeat.
+    private var isAnswered: Bool {
+        peers.indices.allSatisfy { peers[$0].pulse.answeredAt == pace.last }
+    }
+
+    /// Whether all groups of this node are idle, and no peer owes an answer.
+    package var isIdle: Bool { pace.isSlow && isAnswered }
+
+    /// Updates the peers after nodes joined or left the cluster.
+    /// - Returns: the tablets whose groups may have to wake.
+    mutating func setOthers(_ others: [NodeID]) -> [TabletID] {
+        var affected: [TabletID] = []
+        for place in peers.indices where !others.contains(peers[place].node) {
+            affected += peers[place].following.giveUp() + peers[place].leading.tablets
+        }
+        peers.removeAll { !others.contains($0.node) }
+        for node in others where index(of: node) == nil { peers.append(Peer(node: node)) }
+        peers.sort { $0.node < $1.node }
+        return affected
+    }
+
+    // MARK: Heartbeats
+
+    /// Returns the time of the next heartbeat, or an earlier time at which a peer counts as silent.
+    package func nextDeadline(patience: TimeSpan) -> Instant {
+        var due = pace.next
+        for place in peers.indices {
+            due = min(due, peers[place].following.deadline(after: patience) ?? due)
+            if peers[place].pulse.wasFresh {
+                due = min(due, peers[place].pulse.expiry(bound: patience))
+            }
+        }
+        return due
+    }
+
+    /// Shortens the current pause to the normal interval, because the node is not idle.
+    package mutating func hurry() { pace.hurry() }
+    /// Makes a heartbeat due at once.
+    package mutating func sendSoon() { pace.sendSoon() }
+
+    /// Whether the node must send ``round(now:)``. A result of true begins the next pause.
+    package mutating func beginRoundIfDue(now: Instant, wallTime: WallTime) -> Bool {
+        let isMissingAnswer = pace.areAnswersDue(now: now) && !isAnswered
+        guard isMissingAnswer || now >= pace.next else { return false }
+        pace.sent(now: now, wallTime: wallTime)
+        if isMissingAnswer { pace.hurry() }
+        measureRoutes(now: now)
+        return true
+    }
+
+    private mutating func measureRoutes(now: Instant) {
+        roundTrips = RoundTrips()
+        for place in peers.indices {
+            var span = peers[place].pulse.distance.roundTrip
+            if let relay = peers[place].via.flatMap({ self[$0] }) {
+                // The relay's own way to the peer is hardly longer than a way through this node.
+                span = span + relay.pulse.distance.roundTrip * 2
+            } else if !peers[place].pulse.isFresh(now: now, bound: Self.distanceLife) {
+                continue
+            }
+            roundTrips.add(span, to: peers[place].node)
+        }
+    }
+
+    /// Whether `node` has missed several heartbeats, and no relay reaches it.
+    package func isSilent(_ node: NodeID, now: Instant) -> Bool {
+        !isFresh(node, now: now, bound: pace.relayAfter(now: now)) && via(node) == nil
+    }
+
+    /// Returns a heartbeat for each peer.
+    package func round(now: Instant) -> [(to: NodeID, heartbeat: NodeHeartbeat)] {
+        let reaches = fresh(now: now, bound: pace.relayAfter(now: now))
+        return peers.map { peer in
+            let heartbeat = NodeHeartbeat(
+                boot: boot, peerBoot: peer.pulse.boot, sentAt: now, set: peer.leading.number,
+                reaches: reaches)
+            return (peer.node, heartbeat)
+        }
+    }
+
+    /// Notes a heartbeat, and returns its answer; nil for a stranger or an earlier boot.
+    package mutating func answer(
+        _ heartbeat: NodeHeartbeat, from node: NodeID, now: Instant, waking: inout FIFO<TabletID>
+    ) -> NodeHeartbeatAnswer? {
+        guard let place = meet(heartbeat.boot, of: node, waking: &waking) else { return nil }
+        peers[place].pulse.told(heartbeat.reaches, now: now)
+        peers[place].pulse.isAiling = heartbeat.isAiling
+        peers[place].pulse.isClockDoubtful = heartbeat.isClockDoubtful
+        // After a restart of this node, the peer may still speak for groups that this boot does
+        // not know.
+        if heartbeat.peerBoot == boot { peers[place].following.heard(heartbeat, now: now) }
+        return NodeHeartbeatAnswer(
+            boot: boot, peerBoot: heartbeat.boot, sentAt: heartbeat.sentAt, namedSet: heartbeat.set,
+            heldSet: peers[place].following.number, left: peers[place].following.left)
+    }
+
+    /// Notes the answer to a heartbeat.
+    /// - Returns: the groups that may now become idle here, and the groups that the peer has left;
+    ///   nil if the answer is outdated.
+    package mutating func heard(
+        _ answer: NodeHeartbeatAnswer, from node: NodeID, now: Instant, waking: inout FIFO<TabletID>
+    ) -> (confirmed: [TabletID], left: [TabletID])? {
+        guard answer.peerBoot == boot, let place = meet(answer.boot, of: node, waking: &waking),
+            peers[place].pulse.answered(sentAt: answer.sentAt, now: now)
+        else { return nil }
+        let confirmed = peers[place].leading.answered(held: answer.heldSet, named: answer.namedSet)
+        return (confirmed, answer.left.filter { peers[place].leading.isHeld($0) })
+    }
+
+    /// Notes the boot of a peer. A new boot has forgotten all idle groups.
+    /// - Returns: the peer's place; nil for a stranger or an earlier boot.
+    private mutating func meet(
+        _ boot: BootNumber, of node: NodeID, waking: inout FIFO<TabletID>
+    ) -> Int? {
+        guard let place = index(of: node), boot >= peers[place].pulse.boot else { return nil }
+        peers[place].pulse.boot = boot
+        waking.append(contentsOf: peers[place].following.meet(boot))
+        waking.append(contentsOf: peers[place].leading.meet(boot))
+        return place
+    }
+
+    /// Whether a peer has found its own wall clock wrong, now or a short time ago.
+    package func isClockDoubtful(on node: NodeID) -> Bool {
+        self[node]?.pulse.isClockDoubtful ?? false
+    }
+
+    // MARK: Idle groups
+
+    /// Finds the peers that have fallen silent, or answer again.
+    /// - Parameter led: returns the idle groups that this node leads.
+    /// - Returns: the peers that have fallen silent.
+    package mutating func checkSilence(
+        patience: TimeSpan, now: Instant, waking: inout FIFO<TabletID>, led: () -> [TabletID]
+    ) -> [NodeID] {
+        var lost: [NodeID] = []
+        for place in peers.indices {
+            if let deadline = peers[place].following.deadline(after: patience), now >= deadline {
+                reached(.quietGroupsWokenBySilence)
+                waking.append(contentsOf: peers[place].following.giveUp())
+            }
+            let isFresh = peers[place].pulse.isFresh(now: now, bound: patience)
+            guard isFresh != peers[place].pulse.wasFresh else { continue }
+            peers[place].pulse.wasFresh = isFresh
+            // Groups that became idle while the peer was unreachable must wake, so that the peer
+            // gets the entries that it lacks.
+            let set = peers[place].leading
+            waking.append(contentsOf: isFresh ? led().filter { !set.contains($0) } : set.tablets)
+            if !isFresh { lost.append(peers[place].node) }
+        }
+        return lost
+    }
+
+    /// Sends the changes of the sets that this node leads.
+    mutating func sendChanges(epoch: Epoch, over links: inout PeerLinks) {
+        for place in peers.indices where peers[place].leading.hasUnsentChanges {
+            guard links[peers[place].node]?.isUp == true,
+                let change = peers[place].leading.takeChange(boot: boot, epoch: epoch)
+            else { continue }
+            links.send(.quietChange(change), to: peers[place].node)
+        }
+    }
+
+    /// Applies a change of the set that a peer leads.
+    package mutating func apply(
+        _ change: QuietChange, from node: NodeID, now: Instant, waking: inout FIFO<TabletID>
+    ) -> QuietFollowing.Action {
+        guard change.peerBoot == boot, let place = meet(change.boot, of: node, waking: &waking)
+        else { return .none }
+        return peers[place].following.apply(change, now: now)
+    }
+
+    /// Adds a group that is led here to the set for `node`, or renews its position.
+    package mutating func announce(_ group: QuietGroup, to node: NodeID) {
+        guard let place = index(of: node) else { return }
+        if let told = peers[place].leading.point(of: group.tablet) {
+            guard told != group.point else { return }
+            peers[place].leading.leave(group.tablet)
+        }
+        peers[place].leading.join(group)
+    }
+
+    /// Removes a group from all sets that this node leads.
+    package mutating func withdraw(_ tablet: TabletID) {
+        for place in peers.indices { peers[place].leading.leave(tablet) }
+    }
+
+    /// Notes that a group of `node` is not idle here.
+    package mutating func stopFollowing(_ tablet: TabletID, under node: NodeID) {
+        if let place = index(of: node) { peers[place].following.leave(tablet) }
+    }
+
+    /// Removes a group from all sets.
+    package mutating func forget(_ tablet: TabletID) {
+        withdraw(tablet)
+        for place in peers.indices { peers[place].following.leave(tablet) }
+    }
+
+    // MARK: Routes
+
+    /// Takes bytes from the budget for the messages of `node`. Returns false if it is too small.
+    mutating func takeRelayBudget(_ bytes: Int, of node: NodeID, now: Instant) -> Bool {
+        index(of: node).map { peers[$0].relayBudget.take(bytes, now: now) } ?? false
+    }
+
+    /// Whether a round trip to `node` began less than `bound` and its lag ago.
+    package func isFresh(_ node: NodeID, now: Instant, bound: TimeSpan) -> Bool {
+        index(of: node).map { peers[$0].pulse.isFresh(now: now, bound: bound) } ?? false
+    }
+
+    /// Whether the last heartbeat of `peer` reported a direct route to `node`.
+    func isLinked(_ peer: NodeID, to node: NodeID) -> Bool {
+        index(of: peer).map { peers[$0].pulse.reaches.contains(node) } ?? false
+    }
+
+    /// Returns the node that relays messages to `node`; nil for the direct route.
+    package func via(_ node: NodeID) -> NodeID? { index(of: node).flatMap { peers[$0].via } }
+    /// Whether messages to any peer are relayed.
+    package var relaysAny: Bool { peers.contains { $0.via != nil } }
+
+    /// Chooses the route to each peer.
+    ///
+    /// The route is direct while the peer has recent round trips. Otherwise, the relay is the node
+    /// with the lowest number that has recent round trips with both ends. Without such a node, the
+    /// route is direct as well.
+    ///
+    /// - Returns: whether any route has changed.
+    mutating func findWays(now: Instant, bound: TimeSpan) -> Bool {
+        var isNew = false
+        for place in peers.indices {
+            let target = peers[place].node
+            let isDirect = peers[place].pulse.isFresh(now: now, bound: bound)
+            let relay =
+                isDirect
+                ? nil
+                : peers.first {
+                    $0.node != target && $0.pulse.isFresh(now: now, bound: bound)
+                        && $0.pulse.reaches(target, now: now, bound: bound)
+                }?.node
+            if relay != nil, peers[place].via == nil { reached(.messagesRelayed) }
+            if relay != peers[place].via { isNew = true }
+            peers[place].via = relay
+        }
+        return isNew
+    }
+
+    /// Returns the peers with recent round trips, in ascending order.
+    package func fresh(now: Instant, bound: TimeSpan) -> [NodeID] {
+        var nodes: [NodeID] = []
+        nodes.reserveCapacity(peers.count)
+        for place in peers.indices where peers[place].pulse.isFresh(now: now, bound: bound) {
+            nodes.append(peers[place].node)
+        }
+        return nodes
+    }
+}

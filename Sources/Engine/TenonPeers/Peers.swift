@@ -1,0 +1,245 @@
+package import TenonCore
+package import TenonNodeBase
+import TenonStore
+package import TenonWire
+
+/// The part of a node that acts on what ``Peers`` has accepted.
+package protocol PeerListener: AnyObject {
+    /// Handles a message that is not about identities, relays or flow control.
+    func received(_ message: NodeMessage, from node: NodeID, now: Instant)
+    /// Handles a part of a snapshot. An error closes the link.
+    func receivedBulk(_ body: Bytes, from node: NodeID, now: Instant) throws(DecodingError)
+    /// Notes that a peer, which may have restarted, is accepted. Its messages follow.
+    func welcomed(_ node: NodeID, now: Instant)
+    /// Notes that the cluster is formed, so that replicas may vote (Rule I1).
+    func clusterFormed(now: Instant)
+}
+
+/// The other nodes of the cluster: who they are, whether they answer, and the ways to them.
+///
+///     hello ─▶ handshake ─▶ inquiry ─▶ frames ─▶ listener
+///     send ──▶ the direct link, or a relay ─▶ endTurn ─▶ frames for the server
+///
+/// No message reaches the ``listener`` before the identity of its sender is checked (Rule I2).
+package final class Peers {
+    /// The bytes that may wait for a link before entries stay in their tablets.
+    package static var linkBytesMax: Int { PeerLinks.linkBytesMax }
+
+    let loop: NodeLoop
+    let cluster: ClusterView
+    let configuration: NodeConfiguration
+    let id: NodeID
+    /// Nil only until the node has created its parts.
+    package unowned var listener: (any PeerListener)?
+
+    /// The identity in this node's folder.
+    package internal(set) var identity: FolderIdentity
+    package internal(set) var formation: Formation
+    var registry: PeerRegistry
+    /// Inquiries about peers. Until an inquiry ends, this node does not handle the peer's messages.
+    var inquiries = PeerInquiries()
+    /// The history of this node's folder, which peers compare with their memories.
+    var standing: FolderStanding
+
+    var links: PeerLinks
+    /// Heartbeats with other nodes, the routes to them, and the idle groups (Rule C9).
+    package var heartbeats: NodeHeartbeats
+    /// Consensus messages of this turn that pass through a third node (Rule C8).
+    var relays = RelayOutbox()
+    /// Messages about the cluster that this node sends to itself.
+    var ownMessages: [ClusterMessage] = []
+
+    /// Creates the peers of the directory's first copy.
+    ///
+    /// - Parameter memories: the log's records about peers.
+    package init(
+        _ loop: NodeLoop, identity: FolderIdentity, standing: FolderStanding,
+        formation: Formation, memories: [(key: UInt64, memory: PeerMemory)]
+    ) {
+        (self.loop, cluster, configuration, id) = (loop, loop.cluster, loop.configuration, loop.id)
+        (self.identity, self.standing, self.formation) = (identity, standing, formation)
+        let members = identity.withoutLost(cluster.directory.nodes).map(\.id)
+        let others = members.filter { $0 != loop.id }
+        registry = PeerRegistry(
+            me: id, members: members, memberListDigest: identity.memberListDigest)
+        for (key, memory) in memories { registry.restore(memory, underKey: key) }
+        links = PeerLinks(
+            others: others, nonce: identity.nonce, compresses: configuration.compressesLinks)
+        heartbeats = NodeHeartbeats(
+            boot: identity.boot, others: others, timers: configuration.timers)
+    }
+
+    /// Whether the cluster is formed, so that this node votes and serves.
+    package var isFormed: Bool { formation.cluster != nil }
+
+    /// Whether `node` is this node, or has accepted this node's link.
+    package func isAnswering(_ node: NodeID) -> Bool { node == id || links[node]?.isUp ?? false }
+
+    /// Whether `node` answers, or a third node relays messages to it.
+    package func isReachable(_ node: NodeID) -> Bool {
+        isAnswering(node) || heartbeats.via(node) != nil
+    }
+
+    /// Whether a recent round trip proves that `node` is alive (Rule C1).
+    package func isFresh(_ node: NodeID, now: Instant) -> Bool {
+        heartbeats.isFresh(node, now: now, bound: configuration.timers.electionMin)
+    }
+
+    /// Whether no process listens at the address of `node`; nil unless `node` is a peer.
+    package func isGone(_ node: NodeID) -> Bool? { links[node]?.isGone }
+
+    /// Whether the bulk stream to `node` takes messages.
+    package func isBulkUp(_ node: NodeID) -> Bool { links[node]?.isBulkUp ?? false }
+
+    /// Returns the state of each link, for the node's status.
+    package func status(now: Instant) -> [NodeStatus.Peer] {
+        links.all.map { link in
+            let roundTrip = heartbeats[link.node]?.pulse.roundTrip ?? .zero
+            var peer = NodeStatus.Peer(
+                node: link.node, isConnected: link.isUp,
+                roundTripMicroseconds: roundTrip.nanoseconds / 1_000, problem: link.problem)
+            peer.isAnswering = isFresh(link.node, now: now)
+            peer.relay = heartbeats.via(link.node) ?? NodeID(0)
+            peer.bytesPerSecond = UInt64(clamping: link.rate)
+            (peer.queuedBytes, peer.isFull) = (UInt64(clamping: link.queuedBytes), link.isFull)
+            return peer
+        }
+    }
+
+    /// Follows a change of the directory's nodes. Returns the idle groups that may have to wake.
+    package func adopt(_ all: [Directory.Node]) -> [TabletID] {
+        let nodes = identity.withoutLost(all)
+        guard nodes.contains(where: { $0.id == id }) else {
+            endAsRemoved()
+            return []
+        }
+        for link in links.all where !nodes.contains(where: { $0.id == link.node }) {
+            // The removed node is told at once, because this cluster will not answer that node any
+            // more.
+            if let frame = links.lastFrame(
+                .cluster(.removedNode(cluster.directory.version)), to: link.node,
+                logPosition: loop.log.promisedPosition)
+            {
+                loop.effects.peerOutput.append((link.node, .consensus, frame))
+            }
+            loop.effects.peersToClose.append((link.node, "it was removed from the cluster"))
+        }
+        registry.setMembers(nodes.map(\.id))
+        let others = nodes.filter { $0.id != id }
+        links.setOthers(others.map(\.id))
+        inquiries.setOthers(others.map(\.id))
+
+        cluster.addresses.setNodes(nodes)
+        loop.effects.peersWanted = cluster.addresses.wanted
+        return heartbeats.setOthers(others.map(\.id))
+    }
+
+    // MARK: Links
+
+    /// Notes that a link from this node to a peer is up. Both nodes have accepted each other.
+    package func linkUp(_ node: NodeID, _ stream: PeerStream) {
+        let logic = min(
+            registry.program(of: node) ?? .first, configuration.logicVersions.upperBound)
+        links.up(node, stream, logic: logic)
+        if stream == .consensus { cluster.addresses.linkUp(node) }
+    }
+
+    /// Notes that a link from this node was closed, or could not be opened.
+    ///
+    /// - Parameter isReset: whether the peer refused or closed the connection.
+    /// - Returns: whether the peer's process has probably ended.
+    package func linkDown(_ node: NodeID, _ stream: PeerStream, problem: String, isReset: Bool)
+        -> Bool
+    {
+        // A refusal at one of two addresses does not show that the peer has ended.
+        let isReset = isReset && !cluster.addresses.isInDoubt(node)
+        if stream == .consensus { updateAddress(of: node) { $0.linkDown(node) } }
+        links.down(node, stream, problem: problem, isReset: isReset)
+        if links[node]?.isGone == true, !inquiries.isEmpty {
+            inquiries.gone(node)
+            loop.wantTurn()
+        }
+        formation.lost(node)
+        saveMemory(of: node)
+        return isReset && stream == .consensus
+    }
+
+    /// Notes how many bytes of the consensus stream the server still holds for a peer.
+    package func linkHolds(_ node: NodeID, unwrittenBytes: Int) {
+        if links.holds(unwrittenBytes, for: node) { loop.wantTurn() }
+    }
+
+    /// Returns the bytes of a tablet's entries that the link to `node` takes in this turn; nil if
+    /// the link sets no bound.
+    package func freeBytes(for tablet: TabletID, to node: NodeID) -> Int? {
+        links.freeBytes(for: tablet, to: node)
+    }
+
+    /// Lets a tablet wait until the way to `node` takes entries again.
+    package func wait(_ tablet: TabletID, for node: NodeID) {
+        reached(.entriesAwaitedLink)
+        links.wait(tablet, for: entryRelay(to: node) ?? node)
+    }
+
+    /// Removes and returns the tablets whose links take entries again.
+    package func takeResumed() -> [TabletID] { links.takeResumed() }
+
+    /// Lets the flow control of all links make its regular step, before a round of heartbeats.
+    package func beat(now: Instant) { links.beat(now: now, wallTime: loop.clock.ownTime) }
+
+    /// Sends the changes of the sets of idle groups that this node leads (Rule C9).
+    package func sendIdleChanges() { heartbeats.sendChanges(epoch: identity.epoch, over: &links) }
+
+    /// Tells the flow control of a link the round trip of a heartbeat.
+    package func note(roundTrip: TimeSpan, to node: NodeID) {
+        links.note(roundTrip: roundTrip, to: node)
+    }
+
+    // MARK: Sending
+
+    /// Sends a message on the direct link. The message is lost if the link is down.
+    package func send(_ message: NodeMessage, to node: NodeID) { links.send(message, to: node) }
+
+    /// Sends a message to all other nodes.
+    package func sendToAll(_ message: NodeMessage) {
+        for link in links.all { links.send(message, to: link.node) }
+    }
+
+    /// Sends a message about the cluster to a node, which may be this one.
+    package func tell(_ message: ClusterMessage, to node: NodeID) {
+        guard node == id else { return links.send(.cluster(message), to: node) }
+        ownMessages.append(message)
+        loop.schedule.wantRounds()
+    }
+
+    /// Removes and returns the messages that this node has sent to itself; nil if there are none.
+    package func takeOwnMessages() -> [ClusterMessage]? {
+        ownMessages.isEmpty ? nil : exchange(&ownMessages, with: [])
+    }
+
+    /// Sends a part of a snapshot on the bulk stream.
+    package func sendBulk(_ message: SnapshotMessage, _ key: SnapshotKey) {
+        let bytes = if case .chunk(_, let chunk) = message { chunk.bytes.count } else { 0 }
+        var writer = ByteWriter(capacity: bytes + 256)
+        if let flow = links.flow(of: key.peer, .bulk), flow.isPaced {
+            message.encode(tablet: key.tablet, transfer: key.transfer, to: &writer)
+            return flow.enqueue(Bytes(writer.take()), from: .snapshots)
+        }
+        writer.frame(.peerBulk) {
+            message.encode(tablet: key.tablet, transfer: key.transfer, to: &$0)
+        }
+        loop.effects.peerOutput.append((key.peer, .bulk, writer.take()))
+    }
+
+    /// Passes the messages of this turn to the server, as frames.
+    package func endTurn(now: Instant) {
+        links.takeFrames(logPosition: loop.log.promisedPosition, now: now, into: &loop.effects)
+        if links.canResume { loop.wantTurn() }
+        let dropped = links.takeDroppedAsTooLong()
+        guard dropped > 0 else { return }
+        reached(.messageTooLongDropped)
+        loop.notice(
+            .error, .messageDropped,
+            "\(dropped) messages to other nodes were too long to be sent: please report")
+    }
+}

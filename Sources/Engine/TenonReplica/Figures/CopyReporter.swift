@@ -1,0 +1,97 @@
+package import TenonCore
+package import TenonPlacement
+import TenonRaft
+import TenonStore
+
+/// Makes this node's ``CopyReport`` for the directory's leader. An idle node sends one report in
+/// ten seconds.
+package struct CopyReporter {
+    private static let interval = TimeSpan.milliseconds(500)
+    /// The time after which the receiver gets everything again, because messages can be lost.
+    private static let repeatInterval = TimeSpan.seconds(10)
+    /// A number is reported again when it has changed by this part.
+    private static let precision = 8
+
+    private var nextLook = Instant.zero
+    private var lastLook = Instant.zero
+    private var nextRepeat = Instant.zero
+    private var receiver = NodeID(0)
+    /// The numbers that the ``receiver`` has.
+    private var told: (space: Int?, sizes: [TabletID: Int]) = (nil, [:])
+    /// For each moving tablet, the last entries of its slowest new voter and of its leader, as of the
+    /// last look.
+    private var matches: [TabletID: (voter: LogIndex, leader: LogIndex)] = [:]
+
+    package init() {}
+
+    /// Whether ``report(to:space:of:targets:now:copied:reaches:)`` should be called.
+    package func isDue(for node: NodeID, now: Instant) -> Bool {
+        node != NodeID(0) && (now >= nextLook || node != receiver)
+    }
+
+    /// Returns the report for `node`; nil if it has no news.
+    ///
+    /// - Parameter copied: the tablets whose snapshots have advanced since a time.
+    /// - Complexity: O(tablets).
+    package mutating func report(
+        to node: NodeID, space: Int?, of tablets: TabletTable,
+        targets: [TabletID: MemberTarget], now: Instant,
+        copied: (_ since: Instant) -> [TabletID],
+        reaches: (NodeID) -> Bool
+    ) -> CopyReport? {
+        if node != receiver || now >= nextRepeat {
+            (receiver, told, nextRepeat) = (node, (nil, [:]), now + Self.repeatInterval)
+        }
+        var report = CopyReport()
+        report.spaceBytes = space
+        for tablet in tablets.all where tablet.raft.role == .leader {
+            var needs = SpaceNeeds()
+            needs.add(tablet.store)
+            let bytes = needs.largestStore
+            guard report.sizes.count < CopyReport.tabletsMax,
+                Self.differs(bytes, from: told.sizes[tablet.id])
+            else { continue }
+            told.sizes[tablet.id] = bytes
+            report.sizes.append(CopyReport.Size(tablet: tablet.id, bytes: bytes))
+        }
+        report.advancing = copied(lastLook)
+        watch(targets, of: tablets, reaches, &report)
+        (lastLook, nextLook) = (now, now + Self.interval)
+        let isSpaceNew = space.map { Self.differs($0, from: told.space) } ?? false
+        guard
+            isSpaceNew || !report.sizes.isEmpty || !report.advancing.isEmpty
+                || !report.unreached.isEmpty
+        else { return nil }
+        told.space = space
+        return report
+    }
+
+    /// Adds the state of the new voters that the tablets wait for.
+    private mutating func watch(
+        _ targets: [TabletID: MemberTarget], of tablets: TabletTable,
+        _ reaches: (NodeID) -> Bool, _ report: inout CopyReport
+    ) {
+        let earlier = exchange(&matches, with: [:])
+        for id in targets.keys.sorted().prefix(CopyReport.tabletsMax / 2) {
+            guard let tablet = tablets.peek(id), tablet.raft.role == .leader else { continue }
+            let coming = targets[id]?.voters.filter {
+                !tablet.raft.membership.incoming.contains($0)
+            }
+            guard let coming, !coming.isEmpty else { continue }
+            let match =
+                tablet.raft.followers.filter { coming.contains($0.member) }.map(\.match).min()
+                ?? .zero
+            matches[id] = (match, tablet.raft.lastPosition.index)
+            // A relay carries entries, but no snapshot.
+            if !coming.allSatisfy({ reaches($0.node) }) { report.unreached.append(id) }
+            // A voter that only follows the newest writes has nothing left to copy.
+            if let before = earlier[id], match > before.voter, match < before.leader {
+                report.advancing.append(id)
+            }
+        }
+    }
+
+    private static func differs(_ number: Int, from told: Int?) -> Bool {
+        told.map { abs(number - $0) > $0 / precision } ?? true
+    }
+}

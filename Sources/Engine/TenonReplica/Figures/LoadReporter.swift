@@ -1,0 +1,101 @@
+package import TenonCore
+import TenonKV
+import TenonNodeBase
+package import TenonPlacement
+import TenonRaft
+package import TenonWire
+
+/// Measures the load of the tablets that a node leads, for the directory's leader.
+///
+/// Only tablets with recent requests have a ``LoadMeter``, so idle tablets cost nothing.
+package struct LoadReporter {
+    /// The number of tablets whose keys a node samples, busiest first.
+    private static let sampledMax = 8
+
+    /// The tablets that have a meter.
+    private var metered: Set<TabletID> = []
+    private var nextReport = Instant.zero
+    /// The last report and its receiver; nil if the node had no requests.
+    private var last: (report: LoadReport, receiver: NodeID)?
+
+    package init() {}
+
+    /// Counts a request that only the tablet's leader can serve.
+    package mutating func count(_ body: RequestBody, on tablet: Tablet, now: Instant) {
+        guard let isSampleDue = tablet.load?.count() else { return begin(tablet, now: now) }
+        guard isSampleDue else { return }
+        tablet.load?.sample(body, keyBytesMax: tablet.configuration.sampledKeyBytesMax)
+    }
+
+    /// Counts each request of a batch.
+    package mutating func count(_ batch: RequestBatch, on tablet: Tablet, now: Instant) {
+        guard var meter = tablet.load.take() else { return begin(tablet, now: now) }
+        for member in batch.members where meter.count() {
+            meter.sample(
+                batch.request(of: member).body, keyBytesMax: tablet.configuration.sampledKeyBytesMax
+            )
+        }
+        tablet.load = meter
+    }
+
+    private mutating func begin(_ tablet: Tablet, now: Instant) {
+        guard !tablet.record.keyspace.isSystem else { return }
+        metered.insert(tablet.id)
+        tablet.load = LoadMeter(
+            generation: tablet.generation, term: tablet.raft.term, now: now)
+    }
+
+    /// Returns the report to send now. A new leader of the directory gets the last report at once.
+    package mutating func takeReport(for receiver: NodeID, of tablets: TabletTable, now: Instant)
+        -> LoadReport?
+    {
+        if now >= nextReport {
+            nextReport = now + LoadReport.interval
+            last = measure(tablets, now: now).map { ($0, NodeID(0)) }
+        }
+        guard receiver != NodeID(0), last?.receiver != receiver else { return nil }
+        last?.receiver = receiver
+        return last?.report
+    }
+
+    private mutating func measure(_ tablets: TabletTable, now: Instant) -> LoadReport? {
+        var rates: [(tablet: Tablet, rate: Int)] = []
+        for id in exchange(&metered, with: []).sorted() {
+            guard let tablet = tablets.peek(id), var meter = tablet.load.take(),
+                tablet.raft.role == .leader, meter.term == tablet.raft.term,
+                meter.generation == tablet.generation
+            else { continue }
+            let rate = meter.endWindow(now: now)
+            if let rate { rates.append((tablet, rate)) }
+            guard rate != 0 else { continue }
+            tablet.load = meter
+            metered.insert(id)
+        }
+        guard !rates.isEmpty else { return nil }
+        rates.sort { $0.rate > $1.rate }
+        let loads = rates.enumerated().map { rank, measured in
+            LoadReporter.load(of: measured.tablet, rate: measured.rate, rank: rank)
+        }
+        return LoadReport(
+            tablets: Array(loads.prefix(LoadReport.tabletsMax)),
+            otherRate: loads.dropFirst(LoadReport.tabletsMax).reduce(0) { $0 + $1.rate })
+    }
+
+    /// Returns the load of a tablet, and decides whether its meter takes samples from now on.
+    private static func load(of tablet: Tablet, rate: Int, rank: Int) -> LoadReport.Tablet {
+        var load = LoadReport.Tablet(id: tablet.id, generation: tablet.generation, rate: rate)
+        let partRateMin = LoadBook.partRateMin(threshold: tablet.configuration.balanceAboveRate)
+        // While the store cannot write its files, the tablet cannot be split (Rule L6).
+        guard rank < sampledMax, rate >= 2 * partRateMin, tablet.settings.splitsByLoad,
+            !tablet.storeWork.isFailing
+        else {
+            tablet.load?.endSampling()
+            return load
+        }
+        tablet.load?.beginSampling(rate: rate)
+        let bounds = tablet.machine.bounds
+        let cuts = tablet.load?.samples.cuts() ?? []
+        load.cuts = cuts.filter { $0.key > bounds.lower && bounds.contains($0.key) }
+        return load
+    }
+}

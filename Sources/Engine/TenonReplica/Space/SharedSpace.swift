@@ -1,0 +1,365 @@
+package import TenonCore
+import TenonLog
+package import TenonNodeBase
+import TenonRaft
+import TenonStore
+package import TenonWire
+
+/// The space that the replicas of a node share: the log, the memory for writes, and the disk
+/// (Rule L6).
+///
+/// This type sums up what the replicas use, tells each replica whether it may write, and asks
+/// replicas to flush, trim and purge.
+package final class SharedSpace {
+    private let loop: NodeLoop
+    private let configuration: NodeConfiguration
+    private let tablets: TabletTable
+    private let census: ReplicaCensus
+    var allowance: LogAllowance
+    package private(set) var reserve: DiskReserve
+    private var reclaiming: ReclaimQueue
+
+    /// Begins with the whole budget of the configuration.
+    package init(of tablets: TabletTable, _ census: ReplicaCensus, _ loop: NodeLoop, now: Instant) {
+        (self.tablets, self.census, self.loop) = (tablets, census, loop)
+        configuration = loop.configuration
+        allowance = LogAllowance(memoryBytesMax: configuration.writeMemoryBytesMax)
+        reserve = DiskReserve(configuration.store)
+        reclaiming = ReclaimQueue(configuration, now: now)
+    }
+
+    /// Whether the log takes only records that free space.
+    package var isLogShort: Bool { allowance.shortage.isShort }
+    /// Whether a node has no space for writes, and more than a backlog of flushes is the cause.
+    package var isFull: Bool {
+        reserve.isShort || allowance.shortage.isLasting && !allowance.shortage.isBacklog
+    }
+    /// The bytes of all memtables, and of all log entries in memory.
+    package var writeMemoryBytes: Int { allowance.memory.bytes }
+
+    /// Divides the log space for absent followers, and the scrubber's rate, equally among all
+    /// tablets. The node calls this method when their number has changed.
+    package func divideBudgets() {
+        let count = max(1, tablets.count)
+        let watched = min(WatchWork.tabletBytesMax, configuration.writeMemoryBytesMax / 4 / count)
+        for tablet in tablets.all {
+            tablet.trimmer.retainedBytes = configuration.retainedLogBytes / count
+            tablet.scrub.bytesPerSecond = configuration.scrubBytesPerSecond / count
+            tablet.reads.watches.recentBytesMax = watched
+        }
+    }
+
+    /// Sets the memory for writes, and whether the node exceeds its budget anyway (Rule Q7).
+    package func limitMemory(to bytes: Int, isOverBudget: Bool) {
+        (allowance.memory.bytesMax, allowance.memory.isOverBudget) = (bytes, isOverBudget)
+    }
+
+    /// Updates the sums after the visit of a tablet, and tells the tablet whether it may write.
+    package func note(_ tablet: Tablet) {
+        noteUncommitted(of: tablet)
+        noteMemory(of: tablet)
+        noteSpace(of: tablet)
+    }
+
+    /// Takes a removed replica out of the sums.
+    package func forget(_ tablet: Tablet) {
+        allowance.noteUncommitted(0, before: tablet.logShare.uncommittedBytes)
+        allowance.memory.note(0, before: tablet.logShare.memoryBytes)
+    }
+
+    /// Looks at the log's space again, after all visits of a turn.
+    package func endVisits(now: Instant) {
+        allowance.endTurn()
+        noteLogSpace(now: now)
+    }
+
+    /// Looks for a stalled disk, asks for flushes, and measures the disk.
+    package func runUpkeep(now: Instant) {
+        noteStall(now: now)
+        wantFlushesForLogSpace(now: now)
+        wantFlushesForMemory()
+        runDiskUpkeep(now: now)
+    }
+
+    /// Begins to remove all garbage of `tablets` that lies below their history floors.
+    package func purgeFully(_ tablets: [Tablet]) { reclaiming.purgeFully(tablets) }
+
+    /// Stops the process if a sum differs from the parts that the tablets know.
+    ///
+    /// Runs after every turn in debug builds, and under the package trait `InvariantChecks`.
+    package func checkSums() {
+        #if INVARIANT_CHECKS || DEBUG
+            allowance.checkUncommitted(of: tablets.all)
+            let sum = tablets.all.reduce(0) { $0 + $1.logShare.memoryBytes }
+            precondition(
+                writeMemoryBytes == sum,
+                "\(writeMemoryBytes) B for writes, but tablets have \(sum) B")
+        #endif
+    }
+
+    // MARK: The log
+
+    /// Flushes tablets in whose logs damage was found.
+    ///
+    /// The log copies old entries forward, and marks damaged entries as lost on the disk. The next
+    /// start would repair them from other nodes (Rules L2 and L7). Until then, this process still
+    /// has the entries in memory. After a flush, no replica needs them any more.
+    ///
+    /// Without the flush, the entries would occupy the oldest segments until the log is full for
+    /// all tablets.
+    package func noteLogDamage() {
+        for id in loop.log.takeNewDamage() {
+            guard let tablet = tablets.prepare(id) else { continue }
+            reached(.logForwardingFoundDamage)
+            tablet.trimmer.mode = .everything
+            tablet.storeWork.wantFlush()
+            loop.notice(
+                .error, .logDamaged, tablet: id,
+                "tablet \(id): its log is damaged on the disk: flushing what is in memory")
+        }
+    }
+
+    /// Asks the tablets with entries in the oldest segment to flush and trim, if space gets short.
+    ///
+    /// Uncommitted entries can hold the oldest segment, and their commit needs log space. So if the
+    /// shortage continues, the node asks all tablets that have entries.
+    private func wantFlushesForLogSpace(now: Instant) {
+        let status = loop.log.status
+        guard status.wantsTrimming else { return }
+        let mode = status.isNearlyFull ? LogTrimmer.Mode.everything : .forSpace
+        var asked = status.oldestSegmentTablets.compactMap { tablets.peek($0) }
+        if allowance.shortage.needsAllTablets(now: now) {
+            asked += tablets.all.filter { $0.raft.payloadBytes > 0 }
+        }
+        for tablet in asked {
+            // A flush frees nothing while a follower lacks the flushed entries.
+            if tablet.trimmer.isHeldForFollowers, !status.isNearlyFull { continue }
+            // The request is repeated until the log is trimmed, because a snapshot can come between
+            // a flush and its trim.
+            let isUnderWay = tablet.storeWork.isFlushWanted || !tablet.store.canFreeze
+            if tablet.trimmer.mode == mode, isUnderWay { continue }
+            tablet.trimmer.mode = mode
+            tablet.storeWork.wantFlush()
+            tablets.touch(tablet)
+        }
+    }
+
+    // MARK: Memory for writes
+
+    /// Updates the node's sum of memtables and entries, and tells the tablet whether to hold
+    /// writes.
+    private func noteMemory(of tablet: Tablet) {
+        let bytes = tablet.store.memtableBytes + tablet.raft.payloadBytes
+        allowance.memory.note(bytes, before: tablet.logShare.memoryBytes)
+        tablet.logShare.memoryBytes = bytes
+        tablet.logShare.isMemoryFull =
+            allowance.memory.isFull && allowance.memory.isLarge(bytes, among: tablets.count)
+    }
+
+    /// Asks the large tablets to flush and to trim, if all tablets together use too much memory.
+    private func wantFlushesForMemory() {
+        let memory = allowance.memory
+        guard memory.wantsFlushes else { return }
+        for tablet in tablets.all
+        where memory.isLarge(tablet.logShare.memoryBytes, among: tablets.count) {
+            // A witness has no memtable, and Rule C7 decides which entries it keeps.
+            guard !tablet.isWitness, tablet.store.canFreeze else { continue }
+            if tablet.trimmer.mode == .usual { tablet.trimmer.mode = .forSpace }
+            if memory.isFull { tablet.trimmer.mode = .everything }
+            tablet.storeWork.wantFlush()
+            tablets.touch(tablet)
+        }
+    }
+
+    // MARK: Space for writes
+
+    /// Returns a refusal if this replica leads and the logs lack space for a write; nil otherwise.
+    /// Deletes skip this check, because they free space (Rule L6).
+    package func refusal(
+        of command: Bytes, on tablet: Tablet, now: Instant
+    ) -> Refusal? {
+        guard tablet.raft.role == .leader, !Command.isDelete(command) else { return nil }
+        // `noteLogSpace` visits all tablets, which takes too long for each write. So it runs only
+        // after a change.
+        if allowance.isShort(loop.log) != allowance.shortage.isShort { noteLogSpace(now: now) }
+        var space = tablet.raft.logSpace
+        if space != .here || allowance.memory.isOverBudget {
+            if Command.isTransactionWithoutValues(command) {
+                space = .here
+            } else if space == .here, let refusal = memoryRefusal(on: tablet, now: now) {
+                return refusal
+            }
+        }
+        switch space {
+        case .here: return hasShare(for: command.count, of: tablet) ? nil : Tablet.overloaded
+        case .elsewhere: return Self.spaceElsewhere
+        case .nowhere: return tablet.noLogSpace
+        }
+    }
+
+    private static let spaceElsewhere = Refusal(
+        .unavailable, "the log of this node is full: a node that has room is about to lead",
+        retryAfterMilliseconds: 50)
+
+    /// Returns a refusal for a tablet that has over an equal part of the exceeded replica memory
+    /// (Rule Q7). A write per second passes, because only writes end sessions.
+    private func memoryRefusal(on tablet: Tablet, now: Instant) -> Refusal? {
+        let bytes = census.figures(of: tablet.id)?.replicaMemoryBytes ?? 0
+        guard bytes > configuration.replicaMemoryBytes / tablets.count,
+            !tablet.record.keyspace.isSystem, !isPlanted(.memoryExcessIgnored)
+        else { return nil }
+        guard now < tablet.logShare.nextWriteOverBudget else {
+            tablet.logShare.nextWriteOverBudget = now + .seconds(1)
+            return nil
+        }
+        return Refusal(
+            .overloaded,
+            "\(configuration.name) has used its memory budget: delete data, raise --memory-bytes, "
+                + "or add nodes", retryAfterMilliseconds: 500)
+    }
+
+    /// Whether ``refusal(of:on:now:)`` would pass writes of `bytes` without a closer look.
+    package func isAmple(for bytes: Int, on tablet: Tablet) -> Bool {
+        !allowance.isShort(loop.log) && !allowance.shortage.isShort
+            && !allowance.memory.isOverBudget
+            && tablet.raft.logSpace == .here && hasShare(for: bytes, of: tablet)
+    }
+
+    /// Counts writes that have passed all checks, until the turn ends.
+    package func accept(_ bytes: Int) { allowance.accept(bytes) }
+
+    /// Whether a write of `bytes` to `tablet` fits into the log beside all uncommitted entries and
+    /// pending writes.
+    func hasShare(for bytes: Int, of tablet: Tablet) -> Bool {
+        allowance.admits(
+            bytes, of: tablet.logShare.uncommittedBytes, loop.log.status,
+            nodeCount: loop.cluster.directory.nodes.count)
+    }
+
+    /// Updates the node's sum of uncommitted entries and pending writes.
+    func noteUncommitted(of tablet: Tablet) {
+        let bytes = tablet.raft.proposedBytes + tablet.pending.bytes
+        guard bytes != tablet.logShare.uncommittedBytes else { return }
+        allowance.noteUncommitted(bytes, before: tablet.logShare.uncommittedBytes)
+        tablet.logShare.uncommittedBytes = bytes
+    }
+
+    /// Tells the tablets whether the log has space. If the shortage lasts, followers tell their
+    /// leaders, and leaders hand over to a node whose log has space (Rule L6).
+    private func noteLogSpace(now: Instant) {
+        let before = allowance.shortage
+        let canFlush =
+            !loop.log.isDiskFull
+            && !(allowance.isShort(loop.log) && tablets.all.contains { $0.storeWork.isFailing })
+        guard allowance.update(loop.log, canFlush: canFlush, now: now) else { return }
+        let shortage = allowance.shortage
+        if shortage.isLasting, !before.isLasting {
+            loop.notice(
+                .error, .logFull,
+                "the log is nearly full, and gets no room: only what frees space is taken until "
+                    + "its tablets have flushed and trimmed")
+        } else if before.isLasting, !shortage.isLasting {
+            loop.notice(.info, .logFreed, "the log has room for writes again")
+        }
+        for tablet in tablets.all {
+            tablet.logShare.isShort = shortage.isShort
+            tablet.logShare.isBacklog = shortage.isBacklog
+            noteSpace(of: tablet)
+        }
+        tablets.touchAll()
+        tablets.checkLedRests()
+    }
+
+    /// Tells the tablet's Raft group whether this node lacks space for the tablet's writes.
+    ///
+    /// A full memtable that cannot be flushed counts as a full log. Otherwise, a large log would
+    /// let the memtable grow beyond its arena (Rule L6).
+    private func noteSpace(of tablet: Tablet) {
+        // The directory may use the reserve, so that an operator can drop keyspaces and add nodes.
+        let isDiskShort = reserve.isShort && tablet.id != .directory && !tablet.isWitness
+        tablet.raft.isLogFull =
+            allowance.shortage.isLasting || isDiskShort
+            || tablet.storeWork.isFailing && tablet.store.isMemtableFull
+        // A program of release 0.1.0 cannot read this report (Rule U1).
+        tablet.raft.reportsLogBacklog =
+            allowance.shortage.isBacklog && !isDiskShort && loop.cluster.logicInForce >= .backups
+    }
+
+    /// Tells all tablets whether a write of the log has taken longer than the stall bound. Leaders
+    /// then hand over, even if their groups wait for no write yet (Rule C1).
+    private func noteStall(now: Instant) {
+        guard loop.log.updateStall(now: now, bound: configuration.timers.stallBound) else { return }
+        reached(.diskStallNoted)
+        for tablet in tablets.all { tablet.raft.isDiskStalled = loop.log.isStalled }
+        tablets.touchAll()
+        tablets.checkLedRests()
+    }
+
+    // MARK: The disk
+
+    private func runDiskUpkeep(now: Instant) {
+        reclaiming.beginRoundIfDue(of: tablets.all, now: now)
+        guard reserve.beginMeasurementIfDue(logBytes: loop.log.status.bytesWritten, now: now) else {
+            return
+        }
+        loop.start(.measureDisk, lane: .read) {
+            [fileSystem = loop.fileSystem, dataFolder = loop.dataFolder] in
+            do throws(FileError) {
+                return .freeSpace(bytes: try fileSystem.freeBytes(at: dataFolder))
+            } catch {
+                return .fileFailure(error)
+            }
+        }
+    }
+
+    /// Takes the free space of the disk from a job.
+    package func diskMeasured(_ outcome: JobOutcome) {
+        var needs = SpaceNeeds()
+        for tablet in tablets.all {
+            needs.add(tablet.store)
+            tablet.store.space = reserve.space
+            if tablet.store.awaitsSpace { tablets.touch(tablet) }
+        }
+        let wasShort = reserve.isShort
+        let free: Int? = if case .freeSpace(let bytes) = outcome { bytes } else { nil }
+        reserve.measured(freeBytes: free, needs)
+        guard reserve.isShort != wasShort else { return }
+        if wasShort {
+            loop.notice(.info, .logFreed, "the disk has space for writes again")
+        } else {
+            loop.notice(
+                .error, .logFull,
+                "the disk has less than its reserve of \(reserve.bytes >> 20) MiB, so this "
+                    + "node takes only reads and deletes: delete data, or enlarge the disk")
+        }
+        for tablet in tablets.all { noteSpace(of: tablet) }
+        tablets.touchAll()
+        tablets.checkLedRests()
+    }
+
+    /// Starts the next flushes, surveys and purges. A flush that fails for lack of space delays
+    /// none of them, because a purge may be its way out.
+    package func continueReclaiming(take: (TabletOutput, Tablet) -> Void) {
+        guard !reclaiming.isIdle else { return }
+        reclaiming.noteEnds(in: tablets)
+        for _ in 0..<ReclaimQueue.reviewsPerTurn {
+            guard let id = reclaiming.takeNext() else { return }
+            guard let tablet = tablets.peek(id) else { continue }
+            // A review changes the figures of the garbage, also if no work follows.
+            census.enqueue(tablet)
+            guard tablet.problem == nil, !tablet.applying.isPaused,
+                !tablet.storeWork.isReserved, let step = tablet.store.nextReclaimStep()
+            else { continue }
+            switch step {
+            case .flush:
+                tablet.storeWork.wantFlush()
+                tablets.touch(tablet)
+            case .run(let job):
+                reclaiming.jobBegan(of: id)
+                take(tablet.output(running: job), tablet)
+            }
+            loop.wantTurn()
+        }
+        if reclaiming.hasNext { loop.wantTurn() }
+    }
+}

@@ -1,0 +1,75 @@
+import TenonCore
+import TenonKV
+import TenonRequestGate
+import TenonStore
+import TenonWire
+
+/// The work on the requests of a batch that share a waiter (Rule Q8).
+///
+/// Their common answer is an ``AnswerBatch``, which reaches the connection as a document.
+extension Tablet {
+    /// The size of an answer from which the remaining gets continue alone, in bytes. Each of them
+    /// then respects the memory of its client.
+    private static let batchAnswerBytesMax = 64 << 10
+
+    /// The number of gets that may leave a batch before the rest follows without a look-up. With a
+    /// cold cache, each of these look-ups would be in vain.
+    private static let batchMissesMax = 8
+
+    /// Returns the common answer of applied puts; nil if they need single answers.
+    ///
+    /// - Parameter first: the version of the first put's command.
+    func commonAnswer(to waiter: RequestWaiter, _ outcomes: ArraySlice<Outcome>, first: Timestamp)
+        -> Answer?
+    {
+        guard let members = waiter.members, !waiter.meter.wantsDetails(of: waiter) else {
+            return nil
+        }
+        var writer = AnswerBatch.begin(.puts, of: id, at: first, capacity: 8 * members.count)
+        for place in members.indices {
+            // A repeated put has the version of its first run.
+            guard case .written(let version) = outcomes[outcomes.startIndex + place],
+                version.rawValue == first.rawValue + UInt64(place) || isPlanted(.batchSharesOutcome)
+            else { return nil }
+            writer.identifier(members[place].id)
+        }
+        return .document(Bytes(writer.take()))
+    }
+
+    /// Looks up confirmed gets, whose keys are in `body`. A get that fails or must wait leaves the
+    /// batch, and continues as a single read.
+    ///
+    /// - Returns: the answer to the gets that remain in `read`; nil if none remains.
+    func lookUpBatch(_ read: inout PendingRead, keysIn body: Bytes) -> Answer? {
+        let (members, blocks) = (read.waiter.members ?? [], noBlocks)
+        let isSlow = read.waiter.meter.wantsDetails(of: read.waiter)
+        let hasLocks = machine.hasOpenTransactions
+        var writer = AnswerBatch.begin(
+            .gets, of: id, at: machine.lastVersion, capacity: 128 * members.count)
+        // Nil while all gets remain.
+        var kept: [RequestBatch.Member]?
+        for (place, member) in members.enumerated() {
+            let key = body[member.payload]
+            let misses = place - (kept?.count ?? place)
+            if !isSlow, misses < Tablet.batchMissesMax, writer.count < Tablet.batchAnswerBytesMax,
+                !hasLocks || machine.lowestVote(writing: [key]) == nil,
+                case .ready(.success(let found)) = machine.get(key, at: nil, blocks: blocks)
+            {
+                writer.identifier(member.id)
+                found.value.encode(to: &writer)
+                kept?.append(member)
+                continue
+            }
+            kept = kept ?? Array(members[..<place])
+            var single = read
+            (single.waiter, single.question) = (read.waiter.single(member), .get(key, at: nil))
+            single.deadline = read.waiter.arrivedAt + member.timeout
+            reads.enqueue(single)
+        }
+        if let kept {
+            guard !kept.isEmpty else { return nil }
+            read.waiter.keep(kept)
+        }
+        return .document(Bytes(writer.take()))
+    }
+}

@@ -1,0 +1,77 @@
+package import TenonCore
+package import TenonNodeBase
+package import TenonRaft
+
+/// The messages of the Raft group, and the links that carry them.
+extension Tablet {
+    /// Takes a message from the replica on `node`.
+    ///
+    /// - Parameter wake: ends the rest of an idle group.
+    /// - Returns: the number of a configuration that proves the sender's removal, if the sender
+    ///   must be told of it.
+    package func step(
+        _ message: RaftMessage, from node: NodeID, in loop: NodeLoop, now: Instant, wake: () -> Void
+    ) -> Generation? {
+        precondition(message.tablet == id, "tablet \(id) got a message for \(message.tablet)")
+        guard takesMessages, message.to == replica else { return nil }
+        if raft.node(of: message.from) == nil {
+            if let proof = removalProof(forSenderOf: message, on: node) { return proof }
+            contacts.note(message.from, on: node)
+        }
+        // A replica that serves no request must not lead. Without its store, it may also know only
+        // old members, and could be elected by a majority of these (Rule C4).
+        if case .timeoutNow = message.body, problem != nil {
+            reached(.electionOfDamagedRefused)
+            return nil
+        }
+        if raft.isResting, raft.endsRest(message) { wake() }
+        raft.diskWaitsSince = loop.log.busySince
+        guard case .append(let append) = message.body, !append.entries.isEmpty else {
+            raft.step(message, now: now)
+            return nil
+        }
+        // A replica that is being rebuilt cannot trim new entries. So it accepts none while the log
+        // is short of space.
+        if health.isRebuilding, logShare.isShort { return nil }
+        var checked = message
+        checked.body = .append(
+            timely(append, notAfter: loop.clock.agreed.newestAcceptable(at: now), now: now))
+        raft.step(checked, now: now)
+        return nil
+    }
+
+    /// Returns the proof that a replica which asks for a vote was removed; nil if there is none.
+    private func removalProof(forSenderOf message: RaftMessage, on node: NodeID) -> Generation? {
+        switch message.body {
+        case .preVoteRequest, .voteRequest: break
+        default: return nil
+        }
+        let proof = configurationNumber(without: Member(replica: message.from, node: node))
+        if proof != nil { reached(.strangerReplicaAsked) }
+        return proof
+    }
+
+    /// Notes that a heartbeat to a follower can arrive before earlier entries.
+    package func noteHeartbeatPassed(to follower: ReplicaID) {
+        raft.noteHeartbeatPassed(to: follower)
+    }
+
+    /// Tells a leader how its followers are reached in this turn.
+    ///
+    /// - Parameters:
+    ///   - relaysAny: whether the node reaches any peer through a relay (Rule C8).
+    ///   - isRelayed: whether entries for a node pass through a relay.
+    ///   - freeBytes: the bytes of entries that the way to a node takes.
+    package func noteLinks(relaysAny: Bool, isRelayed: (NodeID) -> Bool, freeBytes: (NodeID) -> Int)
+    {
+        guard raft.role == .leader, !raft.isResting else { return }
+        if relaysAny || quiet.hasRelays {
+            quiet.hasRelays = relaysAny
+            raft.noteRelays(isRelayed)
+        }
+        raft.noteLinkSpace(freeBytes)
+    }
+
+    /// The nodes whose links did not take all entries of this leader.
+    package var nodesBehindBusyLinks: [NodeID] { raft.nodesBehindBusyLinks }
+}

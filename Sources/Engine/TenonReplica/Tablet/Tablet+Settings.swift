@@ -1,0 +1,65 @@
+package import TenonCore
+import TenonDirectory
+import TenonKV
+package import TenonNodeBase
+package import TenonRaft
+import TenonRequestGate
+import TenonWire
+
+/// Settings from the directory that this replica follows.
+struct TabletSettings {
+    /// Bytes of data above which the leader asks for a split; 0 for never.
+    var splitAboveBytes: UInt64 = 0
+    /// Whether the leader looks for keys at which a split would divide its load (Rule D1).
+    var splitsByLoad = false
+    var gate = KeyspaceGate.open
+    /// Whether another voter is in a more preferred city.
+    var isRemote = false
+    /// The logic version of the entries that this replica proposes (Rule S6).
+    var logicVersion = LogicVersion.first
+}
+
+/// The settings that a replica takes from its node.
+extension Tablet {
+    /// Takes the settings of the keyspace from the directory of `node`.
+    ///
+    /// - Returns: whether the replica needs a turn.
+    /// - Complexity: O(keyspaces + log nodes).
+    package func follow(_ cluster: ClusterView, on node: NodeID) -> Bool {
+        settings.isRemote = cluster.homes.isRemote(node, id)
+        let logic = isPlanted(.newestLogicAtOnce) ? .newest : cluster.logicInForce
+        if proposalLogic < .aging, logic >= .aging { expiry.lastOlderEntry = raft.lastPosition }
+        // A new logic version can start the review of the tablet's expiries.
+        let hasReview =
+            exchange(&settings.logicVersion, with: logic) != logic && machine.expiries.needsReview
+        raft.dataSites = cluster.sites.sites(of: keyspace)
+        guard keyspace != .directory else {
+            history.retention = configuration.retention
+            return hasReview
+        }
+        let listed = cluster.directory.keyspace(keyspace)
+        history.retention = listed.map {
+            $0.retention > .zero ? $0.retention : configuration.retention
+        }
+        history.backups = keyspace.isSystem ? [] : cluster.directory.backups
+        raft.usesLeases = listed?.policy.reads == .lease
+        settings.splitAboveBytes = listed?.splitAboveBytes ?? 0
+        settings.splitsByLoad = listed?.allowsLoadSplits == true || isPlanted(.loadSplitsUnasked)
+        settings.gate = keyspace.isSystem ? .open : KeyspaceGate(listed?.state)
+        return hasReview
+    }
+
+    /// Takes the election priority of the node. It is lower if the tablet has another voter in a
+    /// more preferred city.
+    ///
+    /// - Returns: whether the priority has changed, so that the replica needs a turn.
+    package func follow(_ own: LeaderPriority) -> Bool {
+        let priority = own == .first && settings.isRemote ? .remote : own
+        guard raft.priority != priority else { return false }
+        raft.priority = priority
+        return true
+    }
+
+    /// Whether the keyspace is under a legal hold, by the rules of the replica's last visit.
+    package var isUnderHold: Bool { expiry.isHeld }
+}

@@ -1,0 +1,76 @@
+package import TenonCore
+package import TenonLog
+package import TenonNodeBase
+package import TenonRaft
+package import TenonRequestGate
+package import TenonStore
+package import TenonWire
+
+/// The work that a tablet returns to its node after an event or a turn.
+package struct TabletOutput {
+    package internal(set) var records: [LogRecord] = []
+    /// Events to report to the tablet when the log batch with ``records`` is durable (Rule L4).
+    package internal(set) var tickets: [(tablet: TabletID, event: DurableEvent)] = []
+    package internal(set) var messages: [RaftMessage] = []
+    package typealias Job = (
+        purpose: TabletJob, lane: BackgroundJob.Lane, perform: @Sendable () -> JobOutcome
+    )
+    package internal(set) var jobs: [Job] = []
+    /// Connections that got their first output of this turn.
+    package internal(set) var touched: [ClientConnection] = []
+    package internal(set) var nodeMessages: [(to: NodeID, message: NodeMessage)] = []
+    package internal(set) var transactionMessages: [TransactionMessage] = []
+    package internal(set) var snapshotsWanted: [(tablet: TabletID, follower: ReplicaID)] = []
+    /// The checkpoint that a job has made, and the snapshot transfer that needs the checkpoint. Nil
+    /// if no checkpoint has ended, or if the job has failed.
+    package internal(set) var checkpoint: (key: SnapshotKey, manifest: SnapshotManifest?)?
+    package internal(set) var isContentDigestDone = false
+    /// Whether the members, the key range, the rules floor or the leader have changed, so that the
+    /// directory needs a report.
+    package var isReportDue = false
+    /// Removed members, each with the number of a committed configuration that no longer contains
+    /// the member.
+    package internal(set) var departed: [(member: Member, by: Generation)] = []
+    /// Whether the node must continue a split: the split is the next entry to apply, or a step of
+    /// the split has ended (``SplitState/NewReplica``).
+    package internal(set) var isNewTabletDue = false
+    /// Whether the tablet has applied a split, and now has only the lower keys.
+    package internal(set) var isSplitDone = false
+    package internal(set) var isSnapshotInstalled = false
+    package internal(set) var isSnapshotInstallFailed = false
+    package internal(set) var notices: [Notice] = []
+    /// Whether work is left, so that the node should run another turn at once.
+    package internal(set) var wantsTurn = false
+    /// The reason why the process must end; nil if there is none.
+    package internal(set) var halt: String?
+
+    /// The commands and the look-ups of this turn so far, which count towards its bounds (Rule S9).
+    var commands = 0
+    var lookUps = 0
+    /// Takes the answers while a worker runs the tablet; nil on the event loop. A worker may read
+    /// connections and the meter, but must not change them.
+    var deferred: DeferredAnswers?
+
+    /// Creates an empty output.
+    package init() {}
+
+    /// Stops the process if this output could not be the work of `tablet`. ``Tablet`` checks the
+    /// same border from the other side, for each message and each request.
+    ///
+    /// Runs in debug builds, and under the package trait `InvariantChecks`.
+    package func check(isOf tablet: Tablet) {
+        #if INVARIANT_CHECKS || DEBUG
+            precondition(deferred == nil, "a worker still has the output of tablet \(tablet.id)")
+            for message in messages {
+                precondition(
+                    message.tablet == tablet.id && message.from == tablet.replica,
+                    "replica \(tablet.replica) of tablet \(tablet.id) sends \(message)")
+            }
+            // Without a ticket, Raft would never learn that its records are durable (Rule L4).
+            let needsTicket = records.contains { if case .trim = $0 { false } else { true } }
+            precondition(
+                tickets.allSatisfy { $0.tablet == tablet.id } && (!needsTicket || !tickets.isEmpty),
+                "tablet \(tablet.id) has \(records.count) records and the tickets \(tickets)")
+        #endif
+    }
+}

@@ -1,0 +1,139 @@
+package import TenonCore
+import TenonKV
+package import TenonNodeBase
+import TenonRaft
+
+/// The leader's part in the commit protocol (Rule S10).
+extension Tablet {
+    /// The largest number of steps in one entry. The entry then stays below
+    /// ``Limits/entryBytesMax``.
+    private static let stepsPerEntryMax = 1_024
+
+    /// Takes a message from the leader of another participant. This replica serves as the leader.
+    package func receive(_ message: TransactionMessage, now: Instant) {
+        followLeadership(now: now)
+        let machine = machine
+        transactions.lead?.votes.receive(
+            message, lastVersion: machine.lastVersion,
+            isPastVoting: machine.isPastVoting(for: message.header))
+    }
+
+    /// Starts the exchange when this replica begins to serve as the leader, and drops the exchange
+    /// when the leadership ends.
+    private func followLeadership(now: Instant) {
+        let term = servesAsLeader ? raft.term : nil
+        guard transactions.lead?.term != term else { return }
+        transactions.ending = SlotTable()
+        transactions.proposed = ProposedLocks()
+        transactions.closing = ClosingPools()
+        transactions.due = DueValues()
+        transactions.splitPause.end()
+        transactions.queue.locksChanged()
+        transactions.lead = term.map { term in
+            var votes = VoteExchange(tablet: id)
+            for event in machine.standingEvents { votes.note(event, now: now) }
+            return (term, votes)
+        }
+    }
+
+    /// Takes the events of the entry that was just applied.
+    func noteTransactionEvents(into output: inout TabletOutput) {
+        guard !machine.events.isEmpty else { return }
+        var declined: Set<TransactionID> = []
+        var hasEnded = false
+        let (leads, now) = (transactions.lead?.term == machine.appliedTerm, times.lastTurn)
+        for event in machine.events {
+            if leads { transactions.lead?.votes.note(event, now: now) }
+            switch event {
+            case .voted: break
+            case .declined(let header): declined.insert(header.id)
+            case .committed(let header, _), .aborted(let header):
+                transactions.ending.remove(header.id)
+                hasEnded = true
+            }
+        }
+        transactions.queue.locksChanged()
+        if hasEnded {
+            transactions.closing.removeEnded(in: machine)
+            reads.retryLocked()
+        }
+        if !declined.isEmpty { releasePrepares(of: declined, into: &output) }
+    }
+
+    /// Proposes the steps that end transactions, releases waiting writes, and sends the messages of
+    /// this turn.
+    func continueTransactions(now: Instant, into output: inout TabletOutput) {
+        followLeadership(now: now)
+        guard transactions.hasLeaderWork else { return }
+        transactions.lead?.votes.runRound(now: now, lag: raft.roundTrips.longestLag)
+        proposeSteps()
+        continueSplitPause(now: now, into: &output)
+        releaseLockedWrites(into: &output)
+        if transactions.lead?.votes.hasMessages == true {
+            output.transactionMessages += transactions.lead?.votes.takeMessages() ?? []
+        }
+    }
+
+    /// Proposes the decided steps. A commit gets a version above its decision, so no later write of
+    /// the tablet comes before the transaction.
+    private func proposeSteps() {
+        // Voters accept only versions that are near their clocks (Rule S2).
+        let latest = max(clock.last, times.newestAcceptable.earlier(by: .milliseconds(1)))
+        let countMax = Tablet.stepsPerEntryMax
+        while let steps = transactions.lead?.votes.takeSteps(notAfter: latest, countMax: countMax),
+            !steps.isEmpty
+        {
+            let highest = steps.lazy.compactMap(\.version).max()
+            var batch = CommandBatchBuilder(logicVersion: proposalLogic)
+            batch.append(steps: steps)
+            guard proposeUpkeep(batch: batch, above: highest ?? .zero) != nil else {
+                transactions.lead?.votes.putBack(steps)
+                return
+            }
+            if highest != nil { history.noteWrite(clock.last) }
+            for step in steps {
+                switch step {
+                case .commit(let id, _), .abort(let id): transactions.ending.findOrAdd(id, ())
+                case .prepare, .refuse, .forget: continue
+                }
+                transactions.queue.locksChanged()
+            }
+        }
+    }
+
+    // MARK: Splits
+
+    /// Whether no transaction is open at the end of the log. Otherwise, holds new prepares back.
+    ///
+    /// The new tablet of a split has no transactions, so it would miss the locks on its keys.
+    func isFreeOfTransactions() -> Bool {
+        guard hasTransactionInLog, !isPlanted(.splitWhileOpen) else { return true }
+        reached(.splitWaitsForTransactions)
+        transactions.splitPause.begin(now: times.lastTurn, lag: raft.roundTrips.longestLag)
+        return false
+    }
+
+    private var hasTransactionInLog: Bool {
+        let applied = LogPosition(index: machine.appliedIndex, term: raft.term)
+        return machine.hasOpenTransactions || transactions.splitPause.hasPrepare(after: applied)
+    }
+
+    private func continueSplitPause(now: Instant, into output: inout TabletOutput) {
+        guard let until = transactions.splitPause.until else { return }
+        if !hasTransactionInLog, let order = split.waiting?.order, beginSplit(order, into: &output)
+        {
+            output.isReportDue = true
+        }
+        guard split.proposed != nil || now >= until else { return }
+        transactions.splitPause.end()
+        transactions.queue.locksChanged()
+    }
+
+    /// The time of the next work for transactions that no event starts; nil if there is none.
+    var transactionDeadline: Instant? {
+        guard let until = transactions.splitPause.until else {
+            return transactions.lead?.votes.nextRound
+        }
+        return min(until, transactions.lead?.votes.nextRound ?? until)
+    }
+}

@@ -1,0 +1,82 @@
+import TenonCore
+import TenonKV
+import TenonNodeBase
+import TenonRequestGate
+import TenonStore
+
+/// The watches that a replica serves (Rule S11).
+struct WatchWork {
+    /// The scan of the store for a watch that is behind the recent changes.
+    struct CatchUp {
+        var read: PendingRead
+        var scan: ChangeScan
+        var blocks = PinnedBlocks()
+        var isLoading = false
+
+        /// Counts the scan's growth as memory for the client's answers, because a watch can have a
+        /// scan in each of many tablets. Returns false if this memory is used up.
+        mutating func countMemory() -> Bool {
+            let (connection, bytes) = (read.waiter.connection, scan.bytes + blocks.bytes)
+            guard bytes > read.waiter.loadingBytes else { return true }
+            guard connection.takesAnswer(to: read.waiter) else { return false }
+            connection.countLoading(upTo: bytes, for: &read.waiter)
+            return true
+        }
+    }
+
+    /// The time without a request after which the replica drops its recent changes.
+    private static let idleMax = TimeSpan.seconds(30)
+    /// The largest size of the recent changes of a tablet, in bytes.
+    static let tabletBytesMax = 16 << 20
+
+    var waiting = WaitingWatches()
+    /// The latest changes; nil while no client watches this replica.
+    var recent: RecentChanges?
+    var recentBytesMax = WatchWork.tabletBytesMax
+    /// The scan under way. A tablet runs one scan at a time, because each scan takes megabytes.
+    var catchUp: CatchUp?
+    var maps = BacklogMaps()
+    /// Requests that wait for their scan.
+    var behind = FIFO<PendingRead>()
+    /// The principals that have had their turn in this round over ``behind``.
+    private var served: [String] = []
+    /// The bounds of the search for the next principal, and of a round (Rule S9).
+    private static let searchMax = 2_048
+    private static let roundMax = 8
+    /// The number of recent changes that requests have visited.
+    var visits = 0
+    private var lastRequest = Instant.zero
+
+    /// Notes a request, and begins to keep the changes after `version`.
+    mutating func requested(at now: Instant, lastVersion version: Timestamp) {
+        lastRequest = now
+        if recent == nil { recent = RecentChanges(after: version) }
+    }
+
+    /// The time at which the recent changes are dropped; nil if there are none.
+    var idleDeadline: Instant? { recent == nil ? nil : lastRequest + WatchWork.idleMax }
+
+    /// The memory of the recent changes and the maps.
+    var bytes: Int { (recent?.bytes ?? 0) + maps.bytes }
+
+    /// Removes and returns the requests that read the store, or wait to do so.
+    mutating func removeLagging() -> [PendingRead] {
+        (exchange(&catchUp, with: nil).map { [$0.read] } ?? []) + behind.removeAll()
+    }
+}
+
+extension WatchWork {
+    /// Removes the next request of ``behind``, in which principals take turns (Rule Q6).
+    mutating func takeNextBehind() -> PendingRead {
+        let other = (0..<min(behind.count, Self.searchMax)).first {
+            !served.contains(behind[$0].waiter.principal)
+        }
+        if other == nil || served.count == Self.roundMax { served = [] }
+        let next = other ?? 0
+        let read = behind[next]
+        for place in (0..<next).reversed() { behind[place + 1] = behind[place] }
+        _ = behind.removeFirst()
+        served.append(read.waiter.principal)
+        return read
+    }
+}

@@ -1,0 +1,124 @@
+import TenonCore
+import TenonKV
+import TenonRequestGate
+import TenonStore
+
+/// The keys that entries will read when they are applied, and the facts about these keys.
+///
+/// The replica loads the blocks while Raft still replicates the entries. So a committed entry
+/// rarely waits for the disk (Rule S9).
+struct FetchedAhead {
+    /// The reads of an entry.
+    struct Element {
+        let term: Term
+        let reads: ReadSet
+        /// Whether a job is loading missing blocks.
+        var isLoading = false
+        /// The bytes of ``reads`` that count towards the sum of all entries.
+        fileprivate var bytes = 0
+
+        init(term: Term, reads: ReadSet) {
+            self.term = term
+            self.reads = reads
+        }
+
+        init(_ entry: Entry) { self.init(term: entry.term, reads: ReadSet(KeyRead.all(of: entry))) }
+    }
+
+    /// Bytes of facts that are kept for later entries. Above this bound, the replica looks for the
+    /// blocks of an entry only when the entry is next to apply.
+    private static let bytesMax = 4 << 20
+    /// The largest number of entries for which blocks are loaded early.
+    private static let entriesMax = 8_192
+
+    /// The elements by index. If another leader replaces an entry, the new element replaces the old
+    /// element.
+    private var elements: [LogIndex: Element] = [:]
+    private var bytes = 0
+
+    /// Returns the element of an entry; nil if there is none for this index and term.
+    func element(_ index: LogIndex, _ term: Term) -> Element? {
+        guard let element = elements[index], element.term == term else { return nil }
+        return element
+    }
+
+    /// Whether blocks may be loaded early for another entry.
+    var hasRoom: Bool {
+        elements.count < FetchedAhead.entriesMax && bytes < FetchedAhead.bytesMax
+    }
+
+    mutating func set(_ element: Element, at index: LogIndex) {
+        remove(index)
+        var element = element
+        element.bytes = element.reads.bytes
+        bytes += element.bytes
+        elements[index] = element
+    }
+
+    /// Removes the element at `index`, for example when its entry is applied.
+    mutating func remove(_ index: LogIndex) {
+        bytes -= elements.removeValue(forKey: index)?.bytes ?? 0
+        precondition(
+            bytes == 0 || bytes > 0 && !elements.isEmpty,
+            "\(bytes) B of facts are counted for \(elements.count) entries")
+    }
+
+    mutating func removeAll() { self = FetchedAhead() }
+}
+
+/// Writes that are not proposed yet, because blocks of the keys that they read are missing.
+struct FetchingWrites {
+    struct Write {
+        var command: Bytes
+        var reads: ReadSet
+        var waiter: RequestWaiter
+    }
+
+    /// The largest number of waiting writes. Further writes are refused as `overloaded`, because
+    /// the disk is too slow for them.
+    private static let writesMax = 4_096
+    /// The largest sum of the bytes of commands, facts and missing blocks. A single write may
+    /// exceed this bound.
+    private static let bytesMax = 64 << 20
+
+    private var writes: [UInt64: (write: Write, bytes: Int)] = [:]
+    private var bytes = 0
+    /// Bytes of the commands of all waiting writes, without their blocks.
+    private(set) var commandBytes = 0
+    private var nextNumber: UInt64 = 1
+
+    /// Keeps a write until `read` has loaded the missing blocks.
+    ///
+    /// - Returns: the number of the write; nil if too many writes wait already.
+    mutating func add(_ write: Write, for read: BlockRead) -> UInt64? {
+        let size = write.command.count + read.bytes + write.reads.bytes
+        guard writes.isEmpty || bytes + size <= FetchingWrites.bytesMax,
+            writes.count < FetchingWrites.writesMax
+        else { return nil }
+        let number = nextNumber
+        nextNumber += 1
+        writes[number] = (write, size)
+        bytes += size
+        commandBytes += write.command.count
+        return number
+    }
+
+    mutating func take(_ number: UInt64) -> Write? {
+        guard let found = writes.removeValue(forKey: number) else { return nil }
+        bytes -= found.bytes
+        commandBytes -= found.write.command.count
+        precondition(
+            bytes == 0 || bytes > 0 && !writes.isEmpty,
+            "\(bytes) B are counted for \(writes.count) writes that wait for blocks")
+        return found.write
+    }
+
+    /// Removes all writes, and returns them in the order in which they were added.
+    mutating func removeAll() -> [Write] {
+        let all = writes.sorted { $0.key < $1.key }.map(\.value.write)
+        writes = [:]
+        bytes = 0
+        commandBytes = 0
+        return all
+    }
+}

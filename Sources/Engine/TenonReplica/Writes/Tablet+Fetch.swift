@@ -1,0 +1,96 @@
+import TenonCore
+import TenonKV
+import TenonNodeBase
+import TenonRaft
+import TenonRequestGate
+import TenonStore
+import TenonWire
+
+/// Loads blocks before they are needed (Rule S9): on the leader before a write is proposed, and on
+/// a follower when the entry arrives.
+///
+/// So a write that waits for the disk does not delay other writes, and committed entries can be
+/// applied at once.
+extension Tablet {
+    // MARK: Before the proposal
+
+    /// Accepts a write that reads keys. If all blocks of these keys are in memory, the write joins
+    /// the next entry. Otherwise, a job loads the missing blocks first.
+    func fetch(_ write: FetchingWrites.Write, into output: inout TabletOutput) {
+        guard let read = write.reads.lookUp(in: machine) else {
+            return awaitEntry(write.command, reading: write.reads, write.waiter, into: &output)
+        }
+        guard write.reads.tableBytes <= Tablet.writeTableBytesMax else {
+            return answer(write.waiter, .refusal(Tablet.readsTooMuch), into: &output)
+        }
+        var write = write
+        write.waiter.beginFetch()
+        guard let number = pending.fetching.add(write, for: read) else {
+            return answer(write.waiter, .refusal(Tablet.overloaded), into: &output)
+        }
+        output.jobs.append((.blocksForWrite(number), .read, BackgroundJob.loading(read)))
+    }
+
+    /// The largest size of the values that a write may have found in tables while further blocks
+    /// are missing, in bytes. A larger write is refused.
+    ///
+    /// A transaction can name thousands of values of 4 MiB. The later entries of each follower
+    /// would wait until its disk has delivered them.
+    private static let writeTableBytesMax = 128 << 20
+
+    private static let readsTooMuch = Refusal(
+        .tooLarge,
+        "the transaction reads values of more than \(writeTableBytesMax >> 20) MiB: split it")
+
+    /// Continues a write after a job has loaded its missing blocks.
+    func resumeWrite(
+        _ number: UInt64, with loaded: LoadedBlocks, into output: inout TabletOutput
+    ) {
+        guard let write = pending.fetching.take(number) else { return }
+        write.waiter.endFetch()
+        write.reads.add(loaded)
+        guard problem == nil, raft.role == .leader else {
+            return answer(write.waiter, .refusal(notServing), into: &output)
+        }
+        fetch(write, into: &output)
+    }
+
+    // MARK: Before the apply
+
+    /// Requests the missing blocks that new or recovered entries will read.
+    func fetchAhead(_ entries: [Entry], into output: inout TabletOutput) {
+        guard problem == nil, !applying.isPaused, !isWitness else { return }
+        for entry in entries
+        where applying.fetched.hasRoom && applying.fetched.element(entry.index, entry.term) == nil {
+            let element = FetchedAhead.Element(entry)
+            load(element.reads.lookUp(in: machine), for: element, at: entry.index, into: &output)
+        }
+    }
+
+    /// Keeps the reads of an entry, and starts a job if blocks are `missing`.
+    func load(
+        _ missing: BlockRead?, for element: FetchedAhead.Element, at index: LogIndex,
+        into output: inout TabletOutput
+    ) {
+        var element = element
+        element.isLoading = missing != nil
+        applying.fetched.set(element, at: index)
+        guard let missing else { return }
+        output.jobs.append(
+            (.blocksForEntry(index, element.term), .read, BackgroundJob.loading(missing)))
+    }
+
+    /// Continues after a job has loaded blocks that an entry will read.
+    func resumeEntry(
+        _ index: LogIndex, _ term: Term, with loaded: LoadedBlocks,
+        into output: inout TabletOutput
+    ) {
+        guard let element = applying.fetched.element(index, term) else { return }
+        // Many entries may have begun to load while there was room.
+        guard applying.fetched.hasRoom || index == machine.appliedIndex.next else {
+            return load(nil, for: element, at: index, into: &output)
+        }
+        element.reads.add(loaded)
+        load(element.reads.lookUp(in: machine), for: element, at: index, into: &output)
+    }
+}

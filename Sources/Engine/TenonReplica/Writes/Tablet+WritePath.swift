@@ -1,0 +1,166 @@
+package import TenonCore
+package import TenonKV
+import TenonNodeBase
+import TenonRaft
+package import TenonRequestGate
+import TenonStore
+package import TenonWire
+
+/// The way of a client's write through its leader. Each stage is named for what the write waits
+/// for.
+///
+///     stage        waits in            until                              continued by
+///     awaitLinks   pending.gate        the links to a quorum take it      releaseGatedWrites
+///     awaitLocks   transactions.queue  no open transaction has its keys   releaseLockedWrites
+///     awaitSpace   pending.held        the store and the log have space   releaseHeldWrites
+///     awaitBlocks  pending.fetching    the keys that it reads are loaded  resumeWrite
+///     awaitEntry   pending.draft       the turn ends                      closeEntry
+///                  proposals           its entry is committed             applyCommitted
+///
+/// Most writes pass all stages at once. The order puts the waits that can be refused without harm
+/// first: a write that is refused before `closeEntry` has not run, and a later refusal leaves its
+/// outcome unknown. Blocks come last, so that no write keeps them in memory during another wait.
+///
+/// The puts of a batch enter the last stage together, but only if none of them would wait.
+extension Tablet {
+    /// Takes a write that has passed the checks of the node.
+    package func submit(
+        _ command: Bytes, _ checked: CheckedCommand, for waiter: RequestWaiter, deadline: Instant,
+        now: Instant
+    ) {
+        precondition(waiter.tablet == id, "tablet \(id) got a write for \(waiter.tablet)")
+        let write = ArrivingWrite(
+            command: command, keys: checked.keysRead, waiter: waiter, deadline: deadline)
+        awaitLinks(write, now: now, into: &requestOutput)
+    }
+
+    /// Takes an operator's change of the directory. It skips the first three waits, because it may
+    /// be the way out of a full disk.
+    package func submit(order command: Bytes, reading keys: [KeyRead], for waiter: RequestWaiter) {
+        precondition(id == .directory, "tablet \(id) got a change of the directory")
+        awaitBlocks(command, reading: keys, for: waiter, into: &requestOutput)
+    }
+
+    /// Passes a write on, or lets it wait or refuses it while the links are full (Rule Q5).
+    func awaitLinks(_ write: ArrivingWrite, now: Instant, into output: inout TabletOutput) {
+        let connection = write.waiter.connection.id
+        guard !pending.gate.admits(write.command.count, of: connection, now: now),
+            servesAsLeader, !record.keyspace.isSystem,
+            !isPlanted(.writesIgnoreLines), !isPlanted(.flowControlOff)
+        else { return awaitLocks(write, into: &output) }
+        let wait = pending.gate.wait(of: connection, now: now)
+        guard wait > configuration.queueWait else { return pending.gate.append(write) }
+        answer(write.waiter, .refusal(LineGate.refusal(after: wait)), into: &output)
+    }
+
+    /// Passes a write on, or keeps it until its keys are free (Rule S10).
+    func awaitLocks(_ write: ArrivingWrite, into output: inout TabletOutput) {
+        let mayWait = mayMeetLocks || Command.isPrepare(write.command)
+        guard mayWait, servesAsLeader else { return awaitSpace(write, into: &output) }
+        let locked = LockedWrite(write)
+        if locked.header != nil {
+            transactions.queue.noteLocker(write.waiter.principal, now: write.waiter.arrivedAt)
+            transactions.lead?.votes.note(partOf: locked.seniority.id, isRefused: false)
+        }
+        if let silent = silentParticipant(of: locked) {
+            let text = "tablet \(silent) does not answer, and the transaction needs its vote"
+            let refusal = Refusal(.locked, text, retryAfterMilliseconds: 200)
+            return answer(write.waiter, .refusal(refusal), into: &output)
+        }
+        guard transactions.queue.isClaimed(locked.request) || obstacle(to: locked) != nil
+        else { return proceed(locked, into: &output) }
+        wait(locked, into: &output)
+    }
+
+    /// Passes a write on, or holds it until the store and the log have space. Deletes
+    /// are not held, because they free space.
+    func awaitSpace(_ write: ArrivingWrite, into output: inout TabletOutput) {
+        guard problem == nil, raft.role == .leader, !isWitness else {
+            return answer(write.waiter, .refusal(notServing), into: &output)
+        }
+        if Command.isDelete(write.command) || pending.held.isEmpty && mayWrite {
+            return awaitBlocks(write, into: &output)
+        }
+        // A transaction can be large, so it waits as long as waiting helps.
+        if raft.logSpace != .here, Command.isTransactionWithoutValues(write.command) {
+            return awaitBlocks(write, into: &output)
+        }
+        if let wait = pending.held.excessiveWait(now: write.waiter.arrivedAt) {
+            reached(.writeRefusedBehindHeldOnes)
+            var refusal = Tablet.overloaded
+            refusal.retryAfterMilliseconds = UInt32(clamping: wait.wholeMilliseconds)
+            return answer(write.waiter, .refusal(refusal), into: &output)
+        }
+        reached(.writeHeldForStore)
+        pending.held.append(write)
+    }
+
+    /// Counts a write for the pace of the store, and lets it wait for its blocks.
+    func awaitBlocks(_ write: ArrivingWrite, into output: inout TabletOutput) {
+        store.noteWrite(bytes: write.command.count)
+        awaitBlocks(write.command, reading: write.keys, for: write.waiter, into: &output)
+    }
+
+    /// Passes a write on, after a job has loaded the blocks that it will read (Rule S9).
+    ///
+    /// - Parameter keys: the keys that the command reads when it is applied; empty for a plain put.
+    func awaitBlocks(
+        _ command: Bytes, reading keys: [KeyRead], for waiter: RequestWaiter,
+        into output: inout TabletOutput
+    ) {
+        guard problem == nil, raft.role == .leader, !isWitness else {
+            return answer(waiter, .refusal(notServing), into: &output)
+        }
+        if keys.isEmpty {
+            awaitEntry(command, reading: nil, waiter, into: &output)
+        } else {
+            fetch(
+                FetchingWrites.Write(command: command, reads: ReadSet(keys), waiter: waiter),
+                into: &output)
+        }
+    }
+
+    /// Adds a write to the next entry.
+    ///
+    /// A new leader accepts writes before it has applied its no-op, up to one entry. The wait is
+    /// short, and a refusal would only make clients repeat their requests.
+    ///
+    /// - Parameter reads: the reads of the command; nil for a plain put.
+    func awaitEntry(
+        _ command: Bytes, reading reads: ReadSet?,
+        _ waiter: RequestWaiter, into output: inout TabletOutput
+    ) {
+        if pending.draft.isFull(for: command.count, readsKeys: reads != nil) {
+            closeEntry(at: times.agreed, into: &output)
+        }
+        guard pending.draft.accepts(bytes: command.count) else {
+            return answer(waiter, .refusal(Tablet.overloaded), into: &output)
+        }
+        pending.draft.append(command, for: waiter, checkedFor: generation)
+        transactions.splitPause.drafted(command)
+        if let reads { pending.draft.append(reads) }
+    }
+
+    // MARK: Batches
+
+    /// Whether a write would wait neither for the links, nor for a lock, nor for the store.
+    package var takesWritesAtOnce: Bool {
+        !isWitness && pending.gate.isOpen && !mayMeetLocks && pending.held.isEmpty && mayWrite
+    }
+
+    /// Adds the puts of a batch to the next entry. ``makeRoom(for:)`` has accepted them.
+    package func submit(_ batch: RequestBatch, for waiter: RequestWaiter, now: Instant) {
+        let bytes = batch.members.payloadBytes
+        let hasPassed = pending.gate.admits(bytes, of: waiter.connection.id, now: now)
+        precondition(hasPassed, "\(bytes) B of puts pass the closed gate of tablet \(id)")
+        store.noteWrite(bytes: bytes)
+        pending.draft.append(batch, for: waiter, checkedFor: generation)
+    }
+
+    /// Closes the next entry if a batch does not fit into it. Returns whether the batch fits now.
+    package func makeRoom(for batch: RequestBatch) -> Bool {
+        if pending.draft.accepts(batch) { return true }
+        closeEntry(at: times.agreed, into: &requestOutput)
+        return pending.draft.accepts(batch)
+    }
+}
