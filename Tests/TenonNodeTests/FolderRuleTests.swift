@@ -119,6 +119,23 @@ struct FolderRuleTests {
         try check(cluster.text(of: "a") == "new", "writes stay")
     }
 
+    /// Node 4 has no replica of the tablet, so its refusal alone would not keep the image from
+    /// forming a majority with node 2.
+    @Test func `an image that hearsay has exposed forms no majority later`() throws {
+        try check(cluster.join(4) == nil, "a node joins")
+        cluster.run(for: .seconds(2))
+        cluster.crash(4)
+        try rollBack()
+        part(1, 3)
+        for node in [3, 4] { cluster.start(node) }
+        cluster.run(for: .seconds(1))
+        cluster.crash(1)
+        cluster.start(2)
+        try check(cluster.text(of: "a") != "old", "writes stay")
+        cluster.start(1)
+        #expect(cluster.text(of: "a") == "new" && !cluster.host(3).isRunning)
+    }
+
     @Test func `a machine that resumes from a snapshot of its memory ends`() throws {
         let node = try #require(cluster.host(3).node)
         var hello = try #require(cluster.host(1).node).hello(to: node.id, stream: .consensus)
@@ -267,6 +284,33 @@ struct FolderRuleTests {
         try check(original == .running ? running == [3] : running.count == 1, "one process ends")
     }
 
+    @Test func `a copy does not displace a process that answers`() throws {
+        let (node, original) = try (#require(cluster.host(1).node), #require(cluster.host(3).node))
+        var copy = original.hello(to: node.id, stream: .consensus)
+        copy.identity.boot = copy.identity.boot.next
+        copy.identity.nonce += 1
+        #expect(node.heard(copy, now: cluster.now)?.contains("still answers") == true)
+        #expect(node.isSpeaker(original.identity.nonce, of: original.id))
+    }
+
+    /// Node 2 has missed a write, and reaches only the older copy on machine 4.
+    @Test func `hearsay ends an older copy, and not its paused original`() throws {
+        cluster.crash(2)
+        let old = image(of: 3)
+        try check(cluster.put("a", "new") != nil, "two nodes commit")
+        cluster.run(for: .milliseconds(60))
+        cluster.pause(3)
+        cluster.run(for: .seconds(1))
+        cluster.double(3, on: 4, for: 2)
+        cluster.host(4).disk = old
+        cluster.startAll()
+        try checkEndsForGood(4)
+        cluster.resume(3)
+        cluster.run(for: .seconds(2))
+        cluster.crash(2)
+        #expect(cluster.put("a", "newer", if: .value("new")) != nil)
+    }
+
     // MARK: Empty folders
 
     private func wipeFounders(waiting wait: TimeSpan?) {
@@ -317,6 +361,9 @@ struct FolderRuleTests {
             }
             find(.newLifeUnasked, breaking: "the image is never accepted") {
                 try $0.`a node that was away asks a slow node, and passes its memory on`(pause: 0)
+            }
+            find(.objectionConcealed, breaking: "writes stay") {
+                try $0.`an image that hearsay has exposed forms no majority later`()
             }
             find(.frozenNodeUnawaited, breaking: "the newest folder serves") {
                 try $0.`the newest folder serves again after an image met a frozen node`()

@@ -56,6 +56,7 @@
             case .liftEndsEarly, .liftRepeated, .unseenVoterIgnored: true
             case .watchWaitsBeyondRetention: true
             case .freeSpaceTrusted: true
+            case .objectionConcealed: true
             case .firstWelcomeTrusted, .endedEpochKept: true
             case .snapshotStartsAgain, .snapshotSkipsLostChunks, .assignedReplicasIgnored: true
             case .newLifeUnasked, .outdatedFolderRuns, .bootsForgotten, .refusalNotSaved,

@@ -472,6 +472,8 @@ package enum PlantedFault: Sendable {
     case endedEpochKept
     /// A tablet runs a second write with the idempotency key of the first (Rule S3).
     case keyRunsOtherWrite
+    /// A node refuses a peer for another node's memory, and does not tell the peer (Rule I2).
+    case objectionConcealed
 }
 
 #if PLANTED_FAULTS

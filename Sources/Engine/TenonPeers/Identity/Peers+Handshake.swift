@@ -22,6 +22,9 @@ extension Peers {
         hello.identity.logPosition = loop.log.promisedPosition
         hello.boots = standing.history.starts
         hello.remembered = registry.evidence(about: receiver).map(\.point)
+        if isPlanted(.objectionConcealed) {
+            hello.remembered = registry.memory(of: receiver).map { [$0.point] } ?? []
+        }
         return hello
     }
 
