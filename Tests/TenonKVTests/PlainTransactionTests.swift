@@ -23,42 +23,6 @@ struct PlainTransactionTests {
         return Transaction(conditions: conditions, then: steps)
     }
 
-    private func isPlain(_ transaction: Transaction) throws -> Bool {
-        var reader = ByteReader(Command(operation: .transaction(transaction)).encoded())
-        _ = try CommandHeader(from: &reader)
-        return PlainTransaction(reader) != nil
-    }
-
-    @Test func `outcomes and values equal those of a planned transaction`() throws {
-        let bounds = KeyInterval(lower: "a", upper: "y")
-        let (short, long) = try (TabletHarness(bounds: bounds), TabletHarness(bounds: bounds))
-        let padding = repeatElement(KeyCondition(key: "b", condition: .none), count: 9)
-        let expiring = Operation.putExpiring(key: "k7", value: "1", lifetime: .seconds(1))
-        var (draws, plainCount) = (SeededGenerator(seed: 1), 0)
-        for round in 1...100 {
-            let drawn = (0..<4).map { _ in draw(&draws) }
-            let padded = drawn.map {
-                Transaction(conditions: $0.conditions + padding, then: $0.then)
-            }
-            plainCount += try drawn.count(where: isPlain)
-            #expect(try !isPlain(padded[0]))
-            let outcomes = try short.apply(drawn.map { Command(operation: .transaction($0)) })
-            #expect(try outcomes == long.apply(padded.map { Command(operation: .transaction($0)) }))
-            #expect(try short.contentDigest() == long.contentDigest())
-            for tablet in [short, long] {
-                tablet.wallMilliseconds += 100
-                if round % 7 == 0 {
-                    try tablet.apply(.delete("k1"), .deleteRange(from: "k3", to: "k6"))
-                }
-                if round % 20 == 0 { try tablet.flush() }
-                if round == 60 {
-                    try tablet.apply(.transaction(Transaction(conditions: [], then: [expiring])))
-                }
-            }
-        }
-        #expect(plainCount > 300)
-    }
-
     @Test func `reads equal those of the decoded command`() throws {
         var draws = SeededGenerator(seed: 2)
         let participants = [TabletID(2), TabletID(3)].map {

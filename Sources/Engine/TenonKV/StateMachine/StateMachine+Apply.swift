@@ -215,14 +215,15 @@ extension StateMachine {
             outcome = try runStep(step, of: header.session, at: version, run)
             run.workBytes += store.memtableBytes - before + locks.leastWorkBytes
         case .prepare:
-            guard run.hasRoom(), let prepare = AdjustingPrepare.read(reader, after: header),
+            guard run.hasRoom(), takesShortcuts,
+                let prepare = AdjustingPrepare.read(reader, after: header),
                 let voted = vote(for: prepare, at: version, run)
             else { fallthrough }
             run.workBytes += locks.leastWorkBytes
             return voted
         default:
             guard run.hasRoom() else { return nil }
-            if header.kind == .transaction, allowsPlainTransaction(run),
+            if header.kind == .transaction, takesShortcuts, allowsPlainTransaction(run),
                 let done = PlainTransaction(reader)?.apply(to: self, at: version, &run)
             {
                 return done

@@ -115,6 +115,9 @@ package final class StateMachine {
     var flushedBounds: KeyInterval?
     /// The error that stopped the tablet; nil while the tablet works.
     var failure: KVError?
+    /// Whether ``PlainTransaction`` and ``AdjustingPrepare`` may run. They have no influence on the
+    /// state, which a test checks by turning them off.
+    var takesShortcuts = true
 
     /// Restores the state machine from the last flush of `store`, or creates an empty one. Waits
     /// for the disk, so only a node's start and background jobs use it. ``StateMachineRestore``
