@@ -10,8 +10,7 @@ struct RelayBudget {
     /// The full budget in bytes, which may be spent at once.
     static let bytesMax = 4 << 20
 
-    private var bytes = RelayBudget.bytesMax
-    private var filledAt: Instant?
+    private var bucket = TokenBucket(burst: RelayBudget.cost(of: RelayBudget.bytesMax))
 
     /// Takes `count` bytes from the budget.
     ///
@@ -21,17 +20,15 @@ struct RelayBudget {
     /// - Returns: false if the budget is too small. The caller then drops the messages, and their
     ///   sender repeats them.
     mutating func take(_ count: Int, now: Instant) -> Bool {
-        if let filledAt, now > filledAt {
-            let microseconds = Int(min(now.since(filledAt).nanoseconds / 1_000, 1_000_000))
-            let gained = microseconds * RelayBudget.bytesPerSecond / 1_000_000
-            bytes = min(RelayBudget.bytesMax, bytes + gained)
+        let cost = Self.cost(of: count)
+        guard bucket.isFull(now: now) || bucket.wait(behind: cost, now: now) == .zero else {
+            return false
         }
-        filledAt = now
-        guard count <= bytes || bytes == RelayBudget.bytesMax else { return false }
-        bytes -= count
-        precondition(
-            bytes <= RelayBudget.bytesMax,
-            "a budget of \(bytes) B after a message of \(count) B, over \(RelayBudget.bytesMax) B")
+        bucket.take(cost, now: now)
         return true
+    }
+
+    private static func cost(of bytes: Int) -> TimeSpan {
+        TokenBucket.cost(of: UInt64(bytes), perSecond: UInt64(bytesPerSecond))
     }
 }

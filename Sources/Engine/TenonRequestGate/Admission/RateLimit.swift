@@ -9,13 +9,10 @@ struct RateLimit {
 
     /// The mean time between two events; nil without a limit.
     private(set) var interval: TimeSpan?
-    /// The time until which the earlier events have used the rate.
-    private var usedUntil = Instant.zero
+    private var bucket = TokenBucket(burst: RateLimit.burst)
 
     /// The earliest time of the next event.
-    var nextStart: Instant {
-        Instant(nanoseconds: usedUntil.since(.zero + Self.burst).nanoseconds)
-    }
+    var nextStart: Instant { bucket.nextStart }
 
     /// Returns the time at which several events can come together. No part of the rate is lost.
     func nextGroup(delayMax: TimeSpan) -> Instant {
@@ -27,17 +24,17 @@ struct RateLimit {
     /// Changes the rate. A long wait from a lower rate does not remain.
     mutating func set(interval new: TimeSpan?, now: Instant) {
         interval = new
-        usedUntil = new.map { min(usedUntil, now + Self.burst + $0) } ?? .zero
+        guard let new else { return bucket = TokenBucket(burst: Self.burst) }
+        bucket.forgive(beyond: new, now: now)
     }
 
     /// Counts an event.
     mutating func use(now: Instant) {
-        if let interval { usedUntil = max(usedUntil, now) + interval }
+        if let interval { bucket.take(interval, now: now) }
     }
 
     /// Returns the wait of an event that follows `count` other waiting events.
     func wait(behind count: Int, now: Instant) -> TimeSpan {
-        guard let interval else { return .zero }
-        return (max(usedUntil, now) + interval * count).since(now + Self.burst)
+        interval.map { bucket.wait(behind: $0 * count, now: now) } ?? .zero
     }
 }

@@ -11,19 +11,17 @@ struct SurveyBudgets {
     /// The number of principals from which further ones share a budget.
     private static let namedMax = 4_096
 
-    /// The time until which each principal has used its part.
-    private var usedUntil: [String: Instant] = [:]
+    private var buckets: [String: TokenBucket] = [:]
 
     /// Counts the estimated work of a request. Returns the wait if the budget is spent.
     mutating func take(_ work: TimeSpan, for principal: String, now: Instant) -> TimeSpan? {
-        let name = usedUntil.count < Self.namedMax || usedUntil[principal] != nil ? principal : ""
-        let start = max(usedUntil[name] ?? now, now)
-        guard start <= now + Self.burst else { return start.since(now + Self.burst) }
-        usedUntil[name] = start + work * Self.parts
+        let name = buckets.count < Self.namedMax || buckets[principal] != nil ? principal : ""
+        if let wait = buckets[name]?.wait(now: now), wait > .zero { return wait }
+        buckets[name, default: TokenBucket(burst: Self.burst)].take(work * Self.parts, now: now)
         return nil
     }
 
     mutating func forgetIdle(now: Instant) {
-        if !usedUntil.isEmpty { usedUntil = usedUntil.filter { $0.value > now } }
+        if !buckets.isEmpty { buckets = buckets.filter { !$0.value.isFull(now: now) } }
     }
 }

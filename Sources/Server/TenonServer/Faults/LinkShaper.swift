@@ -32,8 +32,7 @@ package struct LinkShaper: Sendable {
     /// already sent.
     private var waiting: [Delivery] = []
     private var first = 0
-    /// The time at which a link with limited bandwidth has transmitted all pieces so far.
-    private var busyUntil = Instant.zero
+    private var bandwidth = TokenBucket(burst: .zero)
     private var random: SeededGenerator
 
     package init(seed: UInt64) { random = SeededGenerator(seed: seed) }
@@ -43,7 +42,7 @@ package struct LinkShaper: Sendable {
     package mutating func change(to fault: LinkDisorder?, now: Instant) {
         guard fault != self.fault else { return }
         self.fault = fault
-        busyUntil = now
+        bandwidth.forgive(beyond: .zero, now: now)
         for place in waiting.indices where waiting[place].due > now { waiting[place].due = now }
     }
 
@@ -97,7 +96,7 @@ package struct LinkShaper: Sendable {
         waiting = []
         first = 0
         waitingBytes = 0
-        busyUntil = .zero
+        bandwidth = TokenBucket(burst: .zero)
     }
 
     private mutating func isLost(_ fault: LinkDisorder) -> Bool {
@@ -107,12 +106,9 @@ package struct LinkShaper: Sendable {
     /// Returns the time at which a link with limited bandwidth has transmitted the piece.
     private mutating func passed(_ count: Int, _ fault: LinkDisorder, now: Instant) -> Instant {
         guard fault.bytesPerSecond > 0 else { return now }
-        let nanoseconds = UInt64(count).multipliedFullWidth(by: 1_000_000_000)
-        let span =
-            nanoseconds.high < fault.bytesPerSecond
-            ? fault.bytesPerSecond.dividingFullWidth(nanoseconds).quotient : UInt64.max
-        busyUntil = max(busyUntil, now) + TimeSpan(nanoseconds: span)
-        return busyUntil
+        let cost = TokenBucket.cost(of: UInt64(count), perSecond: fault.bytesPerSecond)
+        bandwidth.take(cost, now: now)
+        return bandwidth.nextStart
     }
 
     private mutating func delay(_ fault: LinkDisorder) -> TimeSpan {

@@ -1,10 +1,12 @@
 import TenonCore
+import TenonText
 
 /// Spreads the reads of a round over time, so that they leave the replicas free for their clients.
 final class Pace: Sendable {
     private let bytesPerSecond: UInt64
-    /// The time at which the bytes so far are paid for.
-    private let paidAt = Locked(ContinuousClock.now)
+    private let start = ContinuousClock.now
+    /// The bucket counts its time from ``start``.
+    private let bucket = Locked(TokenBucket(burst: .milliseconds(50)))
 
     /// - Parameter bytesPerSecond: the rate; 0 for no limit.
     init(bytesPerSecond: UInt64) { self.bytesPerSecond = bytesPerSecond }
@@ -12,11 +14,11 @@ final class Pace: Sendable {
     /// Waits until `bytes` more are within the rate. A pause earns only a little credit.
     func pay(_ bytes: UInt64) async throws {
         guard bytesPerSecond > 0, bytes > 0 else { return }
-        let due = paidAt.withLock { paidAt in
-            paidAt = max(paidAt, .now - .milliseconds(50))
-            paidAt += .seconds(Double(bytes) / Double(bytesPerSecond))
-            return paidAt
+        let wait = bucket.withLock { bucket in
+            let now = Instant.zero + TimeSpan(ContinuousClock.now - start)
+            bucket.take(TokenBucket.cost(of: bytes, perSecond: bytesPerSecond), now: now)
+            return bucket.wait(now: now)
         }
-        try await Task.sleep(until: due)
+        try await Task.sleep(for: wait.duration)
     }
 }
