@@ -52,7 +52,7 @@
             case .lostRulesGuessed: true
             case .scanRestartsTablet, .oldReadersIgnored: true
             case .timeNeedsMostClocks, .timeWaitsForClocks, .oneNodeMovesTime: true
-            case .copyRemovedEarly, .foundersNotSaved: true
+            case .copyRemovedEarly, .foundersNotSaved, .missingVoterNotTold: true
             case .liftEndsEarly, .liftRepeated, .unseenVoterIgnored: true
             case .watchWaitsBeyondRetention: true
             case .freeSpaceTrusted: true
