@@ -13,19 +13,14 @@ extension Check {
 
 extension ScenarioCatalogue {
     /// Seven nodes, so that two of them do not read the rules from tablet 1.
-    static let safeguards: Scenario = {
-        var mix = FaultMix([
-            (.crash, 3), (.powerCut, 2), (.isolate, 2), (.handOver, 3), (.resetClients, 2),
-        ])
-        mix.lasts = .milliseconds(50)...(.seconds(1))
-        var scenario = Scenario(
-            "safeguards", "Legal holds, approvals and signatures while leaders change.", mix: mix)
-        scenario.nodeCount = 7
-        scenario.tabletCount = 1
-        scenario.operationsPerSecond = 30
-        scenario.hasSafeguards = true
-        return scenario
-    }()
+    static let safeguards = Scenario(
+        name: "safeguards", summary: "Legal holds, approvals and signatures while leaders change.",
+        mix: FaultMix(
+            weights: [
+                (.crash, 3), (.powerCut, 2), (.isolate, 2), (.handOver, 3), (.resetClients, 2),
+            ],
+            lasts: .milliseconds(50)...(.seconds(1))),
+        nodeCount: 7, tabletCount: 1, operationsPerSecond: 30, hasSafeguards: true)
 }
 
 /// Tries the safeguards of a keyspace with a short default lifetime, in rounds:

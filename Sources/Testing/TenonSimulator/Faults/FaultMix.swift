@@ -1,10 +1,12 @@
 package import TenonCore
 
 /// The faults that a scenario can draw, with their frequency and duration.
-package struct FaultMix: Hashable, Sendable {
+package struct FaultMix: Sendable {
+    package typealias Weights = [(kind: FaultKind, weight: Int)]
+
     /// The relative frequency of each kind. A list keeps the order, so equal seeds draw equal
     /// faults.
-    package var weights: [Weight]
+    package var weights: Weights
     /// The longest time between the starts of two faults. The average is half of this time.
     package var gapMax = TimeSpan.seconds(2)
     /// The shortest and the longest duration of a fault.
@@ -17,19 +19,6 @@ package struct FaultMix: Hashable, Sendable {
     /// The longest value that clients write while a node is absent, in bytes.
     package var valueBytesMax = 1 << 20
 
-    package struct Weight: Hashable, Sendable {
-        package var kind: FaultKind
-        package var weight: Int
-    }
-
-    package init(_ weights: [(FaultKind, Int)]) {
-        self.weights = weights.map { Weight(kind: $0.0, weight: $0.1) }
-    }
-
-    mutating func add(_ others: [(FaultKind, Int)]) {
-        weights += others.map { Weight(kind: $0.0, weight: $0.1) }
-    }
-
     /// Whether the mix contains faults of clocks.
     var hasWrongClocks: Bool {
         let kinds: [FaultKind] = [.clockJump, .clockLeap, .clockDrift, .clockFar, .clockFarAll]
@@ -37,42 +26,42 @@ package struct FaultMix: Hashable, Sendable {
     }
 
     /// Processes and machines that stop and start again.
-    package static let processes: [(FaultKind, Int)] = [
+    package static let processes: Weights = [
         (.crash, 4), (.crashAll, 1), (.stop, 2), (.powerCut, 4), (.powerCutAll, 1),
         (.dieWriting, 8), (.pause, 4),
     ]
     /// Links that fail.
-    package static let network: [(FaultKind, Int)] = [
+    package static let network: Weights = [
         (.oneWay, 3), (.cutPair, 3), (.isolate, 4), (.flap, 2), (.slow, 3), (.loss, 4),
         (.narrow, 1), (.reset, 4), (.resetClients, 2),
     ]
     /// Partitions that need five nodes.
-    package static let shapes: [(FaultKind, Int)] = [
+    package static let shapes: Weights = [
         (.quorumLoss, 4), (.constrainedElection, 4), (.chain, 3),
     ]
     /// Disks that fail calls, stall or fill up, but keep all synced data.
-    package static let disks: [(FaultKind, Int)] = [
+    package static let disks: Weights = [
         (.failedSync, 3), (.failedWrite, 2), (.shortWrite, 2), (.diskFull, 3), (.diskStall, 4),
     ]
     /// Disks that lose or damage synced data.
-    package static let damage: [(FaultKind, Int)] = [
+    package static let damage: Weights = [
         (.rot, 5), (.rotHeader, 2), (.misdirectedWrite, 2), (.flippedRead, 2), (.failedRead, 2),
     ]
     /// Data folders that are deleted or replaced by older copies.
-    package static let folders: [(FaultKind, Int)] = [
+    package static let folders: Weights = [
         (.wipe, 2), (.wipeSeveral, 1), (.rollBack, 2),
     ]
     /// Clocks that are wrong by hours or years, on a minority of the nodes or on all nodes.
-    package static let farClocks: [(FaultKind, Int)] = [(.clockFar, 6), (.clockFarAll, 2)]
+    package static let farClocks: Weights = [(.clockFar, 6), (.clockFarAll, 2)]
     /// Groups of faults that a sweep can add to any scenario.
-    static let companions: [[(FaultKind, Int)]] = [
+    static let companions: [Weights] = [
         processes, network, disks,
         [(.split, 6), (.handOver, 2), (.crash, 2)],
         [(.isolate, 4), (.narrow, 4), (.handOver, 2), (.diskStall, 1)],
         [(.change, 4), (.move, 4), (.diskFull, 4)],
     ]
     /// Clocks that are wrong by seconds or run at a wrong pace.
-    package static let clocks: [(FaultKind, Int)] = [
+    package static let clocks: Weights = [
         (.clockJump, 2), (.clockLeap, 2), (.clockDrift, 3),
     ]
 }

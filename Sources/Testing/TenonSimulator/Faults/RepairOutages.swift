@@ -121,15 +121,11 @@ final class RepairOutages {
 }
 
 extension ScenarioCatalogue {
-    static let repairs: Scenario = {
-        var mix = FaultMix([
-            (.crash, 2), (.powerCut, 1), (.handOver, 3), (.diskFull, 2), (.split, 1),
-        ])
-        mix.gapMax = .seconds(6)
-        mix.lasts = .milliseconds(100)...(.seconds(3))
-        var scenario = Scenario(
-            "repairs", "Dead nodes that return at each step of their repair.", mix: mix)
-        scenario.tabletCount = 2
-        return scenario.with(Setting([.repairMilliseconds: 1_000]))
-    }()
+    static let repairs = Scenario(
+        name: "repairs", summary: "Dead nodes that return at each step of their repair.",
+        mix: FaultMix(
+            weights: [(.crash, 2), (.powerCut, 1), (.handOver, 3), (.diskFull, 2), (.split, 1)],
+            gapMax: .seconds(6), lasts: .milliseconds(100)...(.seconds(3))),
+        tabletCount: 2
+    ).with(Setting([.repairMilliseconds: 1_000]))
 }

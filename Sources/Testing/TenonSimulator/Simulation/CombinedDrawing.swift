@@ -7,17 +7,12 @@ internal import TenonCore
 /// sweep can remove the choices that a failure does not need. Sizes stay small, so runs are cheap.
 struct CombinedDrawing {
     /// The scenario without any drawn choice.
-    static let base: Scenario = {
-        var mix = FaultMix([(.crash, 3), (.powerCut, 2), (.isolate, 2), (.handOver, 4)])
-        mix.gapMax = .milliseconds(1_500)
-        mix.lasts = .milliseconds(50)...(.milliseconds(1_500))
-        var scenario = Scenario(
-            "combined", "Drawn features, cities and workloads, all at once.", mix: mix)
-        scenario.tabletCount = 2
-        scenario.operationsPerSecond = 300
-        scenario.span = .seconds(8)
-        return scenario
-    }()
+    static let base = Scenario(
+        name: "combined", summary: "Drawn features, cities and workloads, all at once.",
+        mix: FaultMix(
+            weights: [(.crash, 3), (.powerCut, 2), (.isolate, 2), (.handOver, 4)],
+            gapMax: .milliseconds(1_500), lasts: .milliseconds(50)...(.milliseconds(1_500))),
+        tabletCount: 2, operationsPerSecond: 300, span: .seconds(8))
 
     private typealias Choice = (dimension: Dimension, percent: UInt64, values: [Int])
 
@@ -41,7 +36,7 @@ struct CombinedDrawing {
         (.importBytes, 60, [2_000, 6_000]),
     ]
 
-    private static let faults = [
+    private static let faults: [FaultMix.Weights] = [
         FaultMix.processes, FaultMix.network, FaultMix.disks,
         [(.clockLeap, 2), (.clockDrift, 2)], [(.split, 4)],
     ]
@@ -99,17 +94,19 @@ struct CombinedDrawing {
 
     private mutating func addFaults(to scenario: inout Scenario) {
         for group in CombinedDrawing.faults where draws.happens(percent: 40) {
-            scenario.mix.add(group)
+            scenario.mix.weights += group
         }
         let total = scenario.mix.weights.reduce(0) { $0 + $1.weight }
         // A repair needs some calm seconds, in which the other voters are up.
         if scenario.setting[.repairMilliseconds] != nil { scenario.mix.gapMax = .seconds(3) }
         if !scenario.mix.sites.isEmpty {
-            scenario.mix.add([(.loseSite, total / 4), (.cutSite, total / 4), (.policy, total / 8)])
+            scenario.mix.weights += [
+                (.loseSite, total / 4), (.cutSite, total / 4), (.policy, total / 8),
+            ]
         }
         guard scenario.spareCount > 0 else { return }
         // The orders come in addition to the other faults.
-        scenario.mix.add([(.change, total), (.move, total / 2)])
+        scenario.mix.weights += [(.change, total), (.move, total / 2)]
         scenario.mix.gapMax = scenario.mix.gapMax / 2
     }
 

@@ -4,20 +4,17 @@ internal import TenonCore
 /// enough for the cluster to judge them (Rules R6 to R8).
 struct PlacementDrawing {
     /// The scenario without any drawn choice. Its faults are the orders, and a few short outages.
-    static let base: Scenario = {
-        var mix = FaultMix([
-            (.change, 14), (.move, 5), (.keyspace, 3), (.policy, 2), (.crash, 1), (.handOver, 1),
-        ])
-        mix.gapMax = .milliseconds(1_600)
-        var scenario = Scenario(
-            "placement", "Orders of operators beside sick nodes, small disks and cut links.",
-            mix: mix)
-        (scenario.tabletCount, scenario.workloadsPerRun) = (2, 1)
-        scenario.operationsPerSecond = 20
-        scenario.span = .seconds(30)
-        scenario.isSmall = false
-        return scenario
-    }()
+    static let base = Scenario(
+        name: "placement",
+        summary: "Orders of operators beside sick nodes, small disks and cut links.",
+        mix: FaultMix(
+            weights: [
+                (.change, 14), (.move, 5), (.keyspace, 3), (.policy, 2), (.crash, 1),
+                (.handOver, 1),
+            ],
+            gapMax: .milliseconds(1_600)),
+        tabletCount: 2, workloadsPerRun: 1, operationsPerSecond: 20, span: .seconds(30),
+        isSmall: false)
 
     private var draws: SeededGenerator
     private let hostCount: Int

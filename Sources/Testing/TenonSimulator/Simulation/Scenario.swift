@@ -7,6 +7,7 @@ internal import TenonStore
 package struct Scenario: Sendable {
     package var name: String
     package var summary: String
+    package var mix: FaultMix
     package var nodeCount = 3
     /// Additional machines. Their nodes join when the simulated operator adds them.
     package var spareCount = 0
@@ -20,7 +21,6 @@ package struct Scenario: Sendable {
     package var workloadsPerRun = 2
     /// Operations per second of all clients together.
     package var operationsPerSecond = 200
-    package var mix: FaultMix
     /// The length of the load and of the faults.
     package var span = TimeSpan.seconds(20)
     /// The time within which a write may be retried (Rule S3); nil for the default of a server.
@@ -55,12 +55,6 @@ package struct Scenario: Sendable {
     package var workerSeed: UInt64 = 0
     /// The setting that has changed this scenario.
     package private(set) var setting = Setting()
-
-    package init(_ name: String, _ summary: String, mix: FaultMix) {
-        self.name = name
-        self.summary = summary
-        self.mix = mix
-    }
 
     var distances: Distances {
         Distances(

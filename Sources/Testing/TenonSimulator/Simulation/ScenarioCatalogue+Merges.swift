@@ -2,18 +2,17 @@ internal import TenonCore
 
 /// The scenarios in which a ``Merger`` changes the tablets all the time.
 extension ScenarioCatalogue {
-    static let merges: Scenario = {
-        var mix = FaultMix([
-            (.crash, 4), (.crashAll, 1), (.powerCut, 3), (.powerCutAll, 1), (.dieWriting, 4),
-            (.isolate, 4), (.cutPair, 2), (.handOver, 3), (.resetClients, 2), (.loss, 2),
-            (.diskStall, 1), (.diskFull, 1), (.clockJump, 1),
-        ])
-        mix.lasts = .milliseconds(100)...(.milliseconds(1_500))
-        var scenario = Scenario(
-            "merges", "Tablets that merge and split while nodes, links and disks fail.", mix: mix)
-        scenario.tabletCount = 2
-        return scenario.with(Setting([.mergeMilliseconds: 300]))
-    }()
+    static let merges = Scenario(
+        name: "merges", summary: "Tablets that merge and split while nodes, links and disks fail.",
+        mix: FaultMix(
+            weights: [
+                (.crash, 4), (.crashAll, 1), (.powerCut, 3), (.powerCutAll, 1), (.dieWriting, 4),
+                (.isolate, 4), (.cutPair, 2), (.handOver, 3), (.resetClients, 2), (.loss, 2),
+                (.diskStall, 1), (.diskFull, 1), (.clockJump, 1),
+            ],
+            lasts: .milliseconds(100)...(.milliseconds(1_500))),
+        tabletCount: 2
+    ).with(Setting([.mergeMilliseconds: 300]))
 
     static let mergedExports: Scenario = {
         var scenario = merges

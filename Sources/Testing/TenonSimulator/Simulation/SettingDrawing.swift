@@ -94,13 +94,13 @@ struct SettingDrawing {
             let kinds = draws.pick(FaultMix.companions)
             let weight = kinds.reduce(0) { $0 + $1.1 }
             // The added faults together are as likely as all faults of the scenario.
-            scenario.mix.add(kinds.map { ($0.0, max(1, $0.1 * total / weight)) })
+            scenario.mix.weights += kinds.map { ($0.0, max(1, $0.1 * total / weight)) }
             let needsSpares = kinds.contains { $0.0 == .change || $0.0 == .move }
             if needsSpares, scenario.spareCount == 0 { setting[.spares] = 2 }
         }
-        if draws.below(2) == 0 { scenario.mix.add([(.stranger, max(1, total / 6))]) }
+        if draws.below(2) == 0 { scenario.mix.weights += [(.stranger, max(1, total / 6))] }
         guard isLarge else { return }
-        scenario.mix.add([(.absence, max(1, total / 12)), (.deafClient, max(1, total / 30))])
+        scenario.mix.weights += [(.absence, max(1, total / 12)), (.deafClient, max(1, total / 30))]
         scenario.mix.valueBytesMax = 1 << (12 + Int(draws.below(11)))
     }
 

@@ -6,18 +6,15 @@ extension Check {
 }
 
 extension ScenarioCatalogue {
-    static let fullLine: Scenario = {
-        var scenario = Scenario(
-            "full-line", "An import that fills the lines between the nodes.", mix: quiet)
-        scenario.tabletCount = 2
-        scenario.operationsPerSecond = 60
-        scenario.span = .seconds(8)
-        return scenario.with(
-            Setting([
-                .lineKilobits: 8_000, .bufferMilliseconds: 1_000, .importBytes: 200_000,
-                .segmentMebibytes: 16, .segments: 8, .memtableKibibytes: 4_096,
-            ]))
-    }()
+    static let fullLine = Scenario(
+        name: "full-line", summary: "An import that fills the lines between the nodes.",
+        mix: quiet,
+        tabletCount: 2, operationsPerSecond: 60, span: .seconds(8)
+    ).with(
+        Setting([
+            .lineKilobits: 8_000, .bufferMilliseconds: 1_000, .importBytes: 200_000,
+            .segmentMebibytes: 16, .segments: 8, .memtableKibibytes: 4_096,
+        ]))
 }
 
 /// The lines of a run.
