@@ -6,9 +6,9 @@ extension FaultSchedule.Event: CustomStringConvertible {
 
     /// Parses "beginsAt lasts fault". Returns nil if the words are not a fault.
     package init?(words: ArraySlice<String>) {
-        var words = FaultWords(words)
-        guard let beginsAt = words.number(), let lasts = words.number(),
-            let fault = Fault(words: &words), words.isAtEnd
+        var words = FaultWords(words: words)
+        guard let beginsAt = try? words.number(), let lasts = try? words.number(),
+            let fault = try? words.fault(), words.isAtEnd
         else { return nil }
         self.init(beginsAt: beginsAt, lasts: lasts, fault)
     }
@@ -76,152 +76,6 @@ extension Fault: CustomStringConvertible {
             "clock-shift \(target) \(step) " + (isAccepted ? "accepted" : "refused")
         }
     }
-
-    fileprivate init?(words: inout FaultWords) {
-        guard
-            let fault = Fault.process(&words) ?? Fault.network(&words) ?? Fault.machine(&words)
-                ?? Fault.others(&words)
-        else { return nil }
-        self = fault
-    }
-
-    private static func process(_ words: inout FaultWords) -> Fault? {
-        switch words.first {
-        case "crash": words.targeted { .crash($0) }
-        case "stop": words.targeted { .stop($0) }
-        case "power-cut":
-            words.targeted { target, words in
-                Survival(word: words.word()).map { .powerCut(target, $0) }
-            }
-        case "die-at":
-            words.targeted { target, words in
-                guard let operations = words.number(), let end = words.word() else { return nil }
-                let survival = Survival(word: end)
-                guard survival != nil || end == "killed" else { return nil }
-                return .dieAt(target, operations: operations, survival)
-            }
-        case "pause": words.targeted { .pause($0) }
-        case "throttle":
-            words.targeted { target, words in
-                guard let runs = words.number(), let stops = words.number(), min(runs, stops) > 0
-                else { return nil }
-                return .throttle(target, runs: runs, stops: stops)
-            }
-        case "hand-over":
-            words.targeted { target, words in
-                guard let node = words.number(), let late = words.number() else { return nil }
-                return .handOver(target, to: node, lateMilliseconds: late)
-            }
-        case "wipe": words.targeted { .wipe($0) }
-        case "roll-back": words.targeted { .rollBack($0) }
-        default: nil
-        }
-    }
-
-    /// Parses the faults that clients and strangers cause.
-    private static func others(_ words: inout FaultWords) -> Fault? {
-        switch words.first {
-        case "absence":
-            words.targeted { target, words in
-                guard let mebibytes = words.number(), let valueBytes = words.number(),
-                    valueBytes > 0
-                else { return nil }
-                return .absence(target, mebibytes: mebibytes, valueBytes: valueBytes)
-            }
-        case "stranger":
-            words.after { words in
-                guard let node = words.number(), let seed = words.word().flatMap({ UInt64($0) })
-                else { return nil }
-                return .stranger(node, seed: seed)
-            }
-        case "deaf-client":
-            words.numbers(2) { .deafClient(requests: max(1, $0[0]), valueBytes: $0[1]) }
-        default: nil
-        }
-    }
-
-    private static func network(_ words: inout FaultWords) -> Fault? {
-        switch words.first {
-        case "cut":
-            words.after { words in
-                guard let ways = words.ways(), let end = words.word() else { return nil }
-                return .cut(ways, isBreaking: end == "breaking")
-            }
-        case "isolate": words.targeted { .isolate($0) }
-        case "reject":
-            words.targeted { target, words in
-                words.number().map { .reject(target, others: $0) }
-            }
-        case "flap":
-            words.numbers(3) { .flap($0[0], $0[1], everyMilliseconds: $0[2]) }
-        case "disturb": words.numbers(6) { .disturb(Disturbance(numbers: $0)) }
-        case "reset": words.numbers(2) { .reset(from: $0[0], to: $0[1]) }
-        case "reset-clients": words.numbers(1) { .resetClients($0[0]) }
-        default: nil
-        }
-    }
-
-    private static func machine(_ words: inout FaultWords) -> Fault? {
-        switch words.first {
-        case "disk":
-            words.targeted { target, words in
-                DiskFault(words: &words).map { .disk(target, $0) }
-            }
-        case "disk-full":
-            words.targeted { target, words in
-                words.number().map { .diskFull(target, slackBytes: $0) }
-            }
-        case "disk-stall": words.targeted { .diskStall($0) }
-        case "rot":
-            words.after { words in
-                guard let node = words.number(),
-                    let place = words.word().flatMap(RotPlace.init(rawValue:)),
-                    let seed = words.word().flatMap({ UInt64($0) })
-                else { return nil }
-                return .rot(node, place, seed: seed)
-            }
-        case "change":
-            words.after { words in
-                words.word().flatMap { UInt64($0) }.map { .change(seed: $0) }
-            }
-        case "move":
-            words.after { words in
-                words.word().flatMap { UInt64($0) }.map { .move(seed: $0) }
-            }
-        case "ambush": words.after { _ in .ambush }
-        case "split":
-            words.after { words in
-                words.word().flatMap { UInt64($0) }.map { .split(seed: $0) }
-            }
-        case "policy":
-            words.after { words in
-                words.word().flatMap { UInt64($0) }.map { .policy(seed: $0) }
-            }
-        case "keyspace":
-            words.after { words in
-                words.word().flatMap { UInt64($0) }.map { .keyspace(seed: $0) }
-            }
-        case "clock-jump": words.numbers(2) { .clockJump($0[0], milliseconds: $0[1]) }
-        case "clock-drift": words.numbers(2) { .clockDrift($0[0], perMillion: $0[1]) }
-        case "clock-shift":
-            words.targeted { target, words in
-                guard let step = words.number(), let end = words.word() else { return nil }
-                return .clockShift(target, milliseconds: step, isAccepted: end == "accepted")
-            }
-        default: nil
-        }
-    }
-}
-
-extension Survival {
-    fileprivate init?(word: String?) {
-        switch word {
-        case "nothing": self = .nothing
-        case "everything": self = .everything
-        case "random": self = .random
-        default: return nil
-        }
-    }
 }
 
 extension Disturbance {
@@ -246,90 +100,115 @@ extension Disturbance {
 
 extension DiskFault {
     /// Kind, part of the path, calls to skip, calls to strike.
-    fileprivate var words: String {
-        let kindWord =
-            switch kind {
-            case .failSync: "fail-sync"
-            case .failOpen: "fail-open"
-            case .failWrite: "fail-write"
-            case .shortWrite: "short-write"
-            case .failRead: "fail-read"
-            case .flipRead: "flip-read"
-            case .misdirect(let distance): "misdirect:\(distance)"
-            }
-        return "\(kindWord) \(pathPart) \(skip) \(count)"
+    fileprivate var words: String { "\(kind.word) \(pathPart) \(skip) \(count)" }
+}
+
+extension DiskFault.Kind {
+    fileprivate var word: String {
+        switch self {
+        case .failSync: "fail-sync"
+        case .failOpen: "fail-open"
+        case .failWrite: "fail-write"
+        case .shortWrite: "short-write"
+        case .failRead: "fail-read"
+        case .flipRead: "flip-read"
+        case .misdirect(let distance): "misdirect:\(distance)"
+        }
     }
 
-    fileprivate init?(words: inout FaultWords) {
-        guard let kind = words.word().flatMap(DiskFault.kind(of:)), let path = words.word(),
-            let skip = words.number(), let count = words.number()
-        else { return nil }
-        self.init(kind, on: path, skip: skip, count: count)
-    }
-
-    private static func kind(of word: String) -> Kind? {
-        switch word {
-        case "fail-sync": return .failSync
-        case "fail-open": return .failOpen
-        case "fail-write": return .failWrite
-        case "short-write": return .shortWrite
-        case "fail-read": return .failRead
-        case "flip-read": return .flipRead
-        default:
-            let parts = word.split(separator: ":")
-            guard parts.count == 2, parts[0] == "misdirect" else { return nil }
+    fileprivate static func named(_ word: String) -> Self? {
+        let parts = word.split(separator: ":")
+        if parts.count == 2, parts[0] == "misdirect" {
             return Int(parts[1]).map { .misdirect(byBytes: $0) }
         }
+        let plain: [Self] = [.failSync, .failOpen, .failWrite, .shortWrite, .failRead, .flipRead]
+        return plain.first { $0.word == word }
     }
 }
 
 /// Reads the words of a line in order.
 private struct FaultWords {
-    private var words: ArraySlice<String>
+    /// A word is missing, or does not fit its place.
+    private struct Mismatch: Error {}
 
-    init(_ words: ArraySlice<String>) { self.words = words }
+    var words: ArraySlice<String>
 
-    var first: String? { words.first }
     var isAtEnd: Bool { words.isEmpty }
 
-    mutating func word() -> String? { words.popFirst() }
-    mutating func number() -> Int? { word().flatMap { Int($0) } }
-
-    /// Skips the first word, and lets `body` read the rest.
-    mutating func after(_ body: (inout FaultWords) -> Fault?) -> Fault? {
-        _ = words.popFirst()
-        return body(&self)
-    }
-
-    mutating func targeted(_ body: (FaultTarget, inout FaultWords) -> Fault?) -> Fault? {
-        after { words in
-            words.word().flatMap { FaultTarget($0) }.flatMap { body($0, &words) }
+    mutating func fault() throws -> Fault {
+        switch try word() {
+        case "crash": try .crash(target())
+        case "stop": try .stop(target())
+        case "power-cut": try .powerCut(target(), survival())
+        case "die-at": try .dieAt(target(), operations: number(), skip("killed") ? nil : survival())
+        case "pause": try .pause(target())
+        case "throttle": try .throttle(target(), runs: positive(), stops: positive())
+        case "hand-over": try .handOver(target(), to: number(), lateMilliseconds: number())
+        case "wipe": try .wipe(target())
+        case "roll-back": try .rollBack(target())
+        case "absence": try .absence(target(), mebibytes: number(), valueBytes: positive())
+        case "stranger": try .stranger(number(), seed: seed())
+        case "deaf-client": try .deafClient(requests: max(1, number()), valueBytes: number())
+        case "cut": try .cut(ways(), isBreaking: word() == "breaking")
+        case "isolate": try .isolate(target())
+        case "reject": try .reject(target(), others: number())
+        case "flap": try .flap(number(), number(), everyMilliseconds: number())
+        case "disturb": try .disturb(Disturbance(numbers: (0..<6).map { _ in try number() }))
+        case "reset": try .reset(from: number(), to: number())
+        case "reset-clients": try .resetClients(number())
+        case "disk": try .disk(target(), diskFault())
+        case "disk-full": try .diskFull(target(), slackBytes: number())
+        case "disk-stall": try .diskStall(target())
+        case "rot": try .rot(number(), read { RotPlace(rawValue: $0) }, seed: seed())
+        case "change": try .change(seed: seed())
+        case "move": try .move(seed: seed())
+        case "ambush": .ambush
+        case "split": try .split(seed: seed())
+        case "policy": try .policy(seed: seed())
+        case "keyspace": try .keyspace(seed: seed())
+        case "clock-jump": try .clockJump(number(), milliseconds: number())
+        case "clock-drift": try .clockDrift(number(), perMillion: number())
+        case "clock-shift":
+            try .clockShift(target(), milliseconds: number(), isAccepted: word() == "accepted")
+        default: throw Mismatch()
         }
     }
 
-    mutating func targeted(_ body: (FaultTarget) -> Fault) -> Fault? {
-        targeted { target, _ in body(target) }
+    mutating func number() throws -> Int { try read { Int($0) } }
+    private mutating func word() throws -> String { try read { $0 } }
+    private mutating func seed() throws -> UInt64 { try read { UInt64($0) } }
+    private mutating func target() throws -> FaultTarget { try read { FaultTarget($0) } }
+
+    private mutating func read<Value>(_ parse: (String) -> Value?) throws -> Value {
+        guard let value = words.popFirst().flatMap(parse) else { throw Mismatch() }
+        return value
     }
 
-    mutating func numbers(_ count: Int, _ body: ([Int]) -> Fault) -> Fault? {
-        after { words in
-            var numbers: [Int] = []
-            for _ in 0..<count {
-                guard let number = words.number() else { return nil }
-                numbers.append(number)
-            }
-            return body(numbers)
-        }
+    /// Reads the next word only if it is `word`.
+    private mutating func skip(_ word: String) -> Bool {
+        words.first == word && words.popFirst() != nil
     }
 
-    mutating func ways() -> [FaultWay]? {
-        guard let word = word() else { return nil }
-        var ways: [FaultWay] = []
-        for part in word.split(separator: ",") {
+    private mutating func positive() throws -> Int {
+        guard case let value = try number(), value > 0 else { throw Mismatch() }
+        return value
+    }
+
+    private mutating func survival() throws -> Survival {
+        try read { word in [Survival.nothing, .everything, .random].first { "\($0)" == word } }
+    }
+
+    private mutating func diskFault() throws -> DiskFault {
+        try DiskFault(read(DiskFault.Kind.named), on: word(), skip: number(), count: number())
+    }
+
+    private mutating func ways() throws -> [FaultWay] {
+        let parts = try word().split(separator: ",")
+        guard !parts.isEmpty else { throw Mismatch() }
+        return try parts.map { part in
             let ends = part.split(separator: ">").map { Int($0) }
-            guard ends.count == 2, let from = ends[0], let to = ends[1] else { return nil }
-            ways.append(FaultWay(from, to))
+            guard ends.count == 2, let from = ends[0], let to = ends[1] else { throw Mismatch() }
+            return FaultWay(from, to)
         }
-        return ways.isEmpty ? nil : ways
     }
 }
