@@ -21,11 +21,7 @@ struct Ambush {
         var others: [Int]
 
         /// All directions between the two sides.
-        var ways: [FaultWay] {
-            losers.flatMap { loser in
-                others.flatMap { [FaultWay(loser, $0), FaultWay($0, loser)] }
-            }
-        }
+        var ways: [FaultWay] { FaultWay.between(losers, and: others) }
     }
 
     /// The time between two looks at the cluster, which is shorter than the delay of a message.
@@ -66,11 +62,8 @@ struct Ambush {
         guard probe.membership.hasQuorum({ voter in others.contains { $0.replica == voter } })
         else { return nil }
         return Strike(
-            losers: losers.compactMap { Ambush.host(of: $0, in: cluster) },
-            others: others.compactMap { Ambush.host(of: $0, in: cluster) })
+            losers: losers.compactMap { cluster.host(of: $0.node)?.number },
+            others: others.compactMap { cluster.host(of: $0.node)?.number })
     }
 
-    private static func host(of member: Member, in cluster: SimulatedCluster) -> Int? {
-        cluster.hosts.first { $0.nodeID == member.node }.map { Int($0.id.rawValue) }
-    }
 }

@@ -133,6 +133,11 @@ package struct FaultWay: Hashable, Sendable {
         self.from = from
         self.to = to
     }
+
+    /// Both directions between each of `nodes` and each of `others`.
+    static func between(_ nodes: [Int], and others: [Int]) -> [FaultWay] {
+        nodes.flatMap { node in others.flatMap { [FaultWay(node, $0), FaultWay($0, node)] } }
+    }
 }
 
 /// The kind of file in which a bit flips.

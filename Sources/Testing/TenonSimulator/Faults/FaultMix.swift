@@ -82,15 +82,9 @@ struct FaultDrawing {
         generator = SeededGenerator(seed: seed ^ 0x5EED_FA17)
         let bound = min(mix.damagedMax, (nodeCount - 1) / 2)
         let count = bound == 0 ? 0 : Int(generator.below(UInt64(bound + 1)))
-        while victims.count < count {
-            let node = drawNode()
-            if !victims.contains(node) { victims.append(node) }
-        }
+        victims = drawDistinctNodes(count)
         guard mix.weights.contains(where: { $0.kind == .clockFar }) else { return }
-        while clockVictims.count < (nodeCount - 1) / 2 {
-            let node = drawNode()
-            if !clockVictims.contains(node) { clockVictims.append(node) }
-        }
+        clockVictims = drawDistinctNodes((nodeCount - 1) / 2)
     }
 
     /// Draws the faults that begin within `span`, in order. Removes combinations that no cluster
@@ -103,7 +97,7 @@ struct FaultDrawing {
             time += Int(generator.below(UInt64(mix.gapMax.wholeMilliseconds))) + 1
             guard time < end else { break }
             let lasts = min(drawLength(), end - time)
-            guard let fault = drawFault(lasts: lasts) else { continue }
+            guard let fault = drawFault() else { continue }
             events.append(FaultSchedule.Event(beginsAt: time, lasts: lasts, fault))
         }
         var schedule = FaultSchedule(events).survivable()
@@ -116,7 +110,7 @@ struct FaultDrawing {
 
     // MARK: One fault
 
-    private mutating func drawFault(lasts: Int) -> Fault? {
+    private mutating func drawFault() -> Fault? {
         let total = mix.weights.reduce(0) { $0 + $1.weight }
         var place = Int(generator.below(UInt64(total)))
         for candidate in mix.weights {
@@ -140,7 +134,7 @@ struct FaultDrawing {
         case .wipe: .wipe(.nodes([drawNode()]))
         case .wipeSeveral:
             // The empty nodes are a majority, which must not found a second cluster (Rule I1).
-            .wipe(.nodes(drawMajority()))
+            .wipe(.nodes(drawDistinctNodes(nodeCount / 2 + 1).sorted()))
         case .rollBack: .rollBack(.nodes([drawNode()]))
         case .oneWay, .cutPair, .isolate, .reject, .quorumLoss, .constrainedElection, .chain:
             drawPartition(kind)
@@ -301,15 +295,8 @@ struct FaultDrawing {
 
     private mutating func drawSiteCut() -> Fault {
         let site = drawSite()
-        return .cut(waysAround(site), isBreaking: coin())
-    }
-
-    /// All directions between the nodes of a site and the other nodes.
-    private func waysAround(_ site: [Int]) -> [FaultWay] {
         let others = (1...nodeCount).filter { !site.contains($0) }
-        return site.flatMap { one in
-            others.flatMap { [FaultWay(one, $0), FaultWay($0, one)] }
-        }
+        return .cut(FaultWay.between(site, and: others), isBreaking: coin())
     }
 
     /// Draws the absence of other nodes for half of the faults of the kind `rollBack` (Rule I2).
@@ -335,13 +322,13 @@ struct FaultDrawing {
         return left
     }
 
-    private mutating func drawMajority() -> [Int] {
+    private mutating func drawDistinctNodes(_ count: Int) -> [Int] {
         var nodes: [Int] = []
-        while nodes.count <= nodeCount / 2 {
+        while nodes.count < count {
             let node = drawNode()
             if !nodes.contains(node) { nodes.append(node) }
         }
-        return nodes.sorted()
+        return nodes
     }
 
     private mutating func drawSurvival() -> Survival {

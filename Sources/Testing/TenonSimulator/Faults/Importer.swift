@@ -8,20 +8,22 @@ internal import TenonWire
 /// Each key is written only once. At the end of a run, each key therefore shows whether its write
 /// was lost, or ran although it was refused.
 final class Importer {
-    private struct Import {
+    /// A write, whose result can be checked after all faults are healed.
+    struct Import {
         let key: Bytes
         let tablet: TabletID
-        let value: Bytes
+        /// The expected value; nil if the client was told that the write did not run.
+        var value: Bytes?
+        /// The length of the value as the cluster stores it, in bytes.
         let valueBytes: Int
-        /// The result of the write; nil while the write is under way.
-        var result: CallResult?
+        var hasKnownResult = false
     }
 
     private static let clientCount = 24
     private static let patience = TimeSpan.seconds(4)
 
     private unowned let cluster: SimulatedCluster
-    private let tablets: [(id: TabletID, lower: Bytes)]
+    private let tablets: [TabletDescriptor]
     private var idle: [SimulatedClient] = []
     private var imports: [Import] = []
     /// The lengths of the values whose writes have not begun, in bytes.
@@ -30,9 +32,7 @@ final class Importer {
 
     init(_ cluster: SimulatedCluster) {
         self.cluster = cluster
-        tablets = InitialDirectory.tablets(count: cluster.options.tabletCount).map {
-            ($0.id, $0.lower)
-        }
+        tablets = InitialDirectory.tablets(count: cluster.options.tabletCount)
     }
 
     /// Orders writes of about `mebibytes` MiB in total, in values of `valueBytes` bytes.
@@ -81,37 +81,20 @@ final class Importer {
             client.write(.put(key: key, value: value, condition: .none)), tablet: tablet.id,
             within: Importer.patience
         ) { [self] result in
-            imports[place].result = result
+            switch result {
+            case .answer(.outcome(.written, _)): imports[place].hasKnownResult = true
+            case .notApplied: (imports[place].value, imports[place].hasKnownResult) = (nil, true)
+            default: break
+            }
             underWay -= 1
             idle.append(client)
             startIdle()
         }
     }
 
-    // MARK: The end
-
-    /// A write whose result is checked after all faults are healed.
-    struct Sample {
-        var key: Bytes
-        var tablet: TabletID
-        /// The expected value; nil if the client was told that the write did not run.
-        var value: Bytes?
-        /// The length of the value as the cluster stores it, in bytes.
-        var valueBytes: Int
-    }
-
     /// Selects up to `count` writes with a known result, spread evenly over all writes.
-    func samples(atMost count: Int) -> [Sample] {
-        let known = imports.compactMap { item -> Sample? in
-            let value: Bytes?
-            switch item.result {
-            case .answer(.outcome(.written, _)): value = item.value
-            case .notApplied: value = nil
-            default: return nil
-            }
-            return Sample(
-                key: item.key, tablet: item.tablet, value: value, valueBytes: item.valueBytes)
-        }
+    func samples(atMost count: Int) -> [Import] {
+        let known = imports.filter(\.hasKnownResult)
         let step = (known.count + count - 1) / count
         return stride(from: 0, to: known.count, by: max(1, step)).map { known[$0] }
     }

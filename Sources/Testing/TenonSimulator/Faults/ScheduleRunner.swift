@@ -8,17 +8,14 @@ final class ScheduleRunner {
     unowned let cluster: SimulatedCluster
     unowned let checker: StepChecker
     private let schedule: FaultSchedule
-    private let administrator: ClusterOperator
+    let administrator: ClusterOperator
     private(set) lazy var importer = Importer(cluster)
-    /// Whether the run has used the importer.
-    var hasImported: Bool { importer.isUsed }
     /// The number of present faults that keep each node down, by rank.
     private var holds: [Int]
     /// The number of present faults that cut each direction.
     private var cutCounts: [FaultWay: Int] = [:]
     /// The number of present faults that pause each node, by rank.
     private var pauses: [Int]
-    private var isOver = false
     /// How often each fault has happened, by name, in the order of the first occurrence.
     private(set) var counts: [(name: String, count: Int)] = []
 
@@ -42,27 +39,9 @@ final class ScheduleRunner {
         supervise()
     }
 
-    /// Lets leaders read by leases, as soon as the directory accepts the order.
-    func useLeases() { administrator.useLeases() }
-
-    /// Lets load split the default keyspace.
-    func allowLoadSplits() { administrator.allowLoadSplits() }
-
-    /// Sets the acknowledgement rule of the default keyspace.
-    func ask(_ rule: AcknowledgementRule) { administrator.ask(rule) }
-
-    /// Asks for a replica of the default keyspace in every city.
-    func askForLocalReads() { administrator.askForLocalReads() }
-
-    /// Lets the default keyspace survive the loss of a city.
-    func surviveCities(replicas: Int) { administrator.surviveCities(replicas: replicas) }
-
-    /// Sets the silence after which a node counts as dead.
-    func repair(after delay: TimeSpan) { administrator.repair(after: delay) }
-
     /// Ends the imports, and removes all remaining faults of links, disks and paused processes.
     func end() {
-        if hasImported { importer.stop() }
+        importer.stop()
         cluster.heal()
         for host in cluster.hosts {
             host.disk.capacityBytes = nil
@@ -110,45 +89,53 @@ final class ScheduleRunner {
     /// Begins a fault, and returns the action that ends it.
     func begin(_ fault: Fault, lasts: Int) -> () -> Void {
         switch fault {
-        case .crash(let target): down(target) { self.cluster.crash($0) }
-        case .stop(let target): down(target) { self.cluster.stop($0) }
+        case .crash(let target): return down(target, cluster.crash)
+        case .stop(let target): return down(target, cluster.stop)
         case .powerCut(let target, let survival):
-            down(target) { self.cluster.cutPower($0, keeping: survival) }
+            return down(target) { cluster.cutPower($0, keeping: survival) }
         case .dieAt(let target, let operations, let survival):
-            die(target, operations, survival)
-        case .pause(let target): pause(target)
+            return die(target, operations, survival)
+        case .pause(let target): return pause(target)
         case .throttle(let target, let runs, let stops):
             throttle(nodes(of: target), runs, stops, until: cluster.now + .milliseconds(lasts))
         case .handOver(let target, let node, let late):
-            handOver(nodes(of: target)[0], to: node, late, lasts)
-        case .wipe(let target): replaceFolders(of: target, isCopy: false, lasts: lasts)
-        case .rollBack(let target): replaceFolders(of: target, isCopy: true, lasts: lasts)
+            return handOver(nodes(of: target)[0], to: node, late, lasts)
+        case .wipe(let target): return replaceFolders(of: target, isCopy: false, lasts: lasts)
+        case .rollBack(let target): return replaceFolders(of: target, isCopy: true, lasts: lasts)
         case .absence(let target, let mebibytes, let valueBytes):
-            miss(target, mebibytes, valueBytes)
-        case .stranger(let node, let seed): visit(node, seed)
-        case .deafClient(let requests, let valueBytes): deafen(requests, valueBytes)
-        case .cut(let ways, let isBreaking): cut(ways, isBreaking: isBreaking)
-        case .isolate(let target): cut(waysAround(nodes(of: target)[0]), isBreaking: true)
-        case .reject(let target, let others): reject(nodes(of: target)[0], others, lasts)
-        case .flap(let one, let other, let every): flap(one, other, every, lasts)
-        case .disturb(let disturbance): disturb(disturbance)
+            let heal = down(target, cluster.crash)
+            importer.order(mebibytes: mebibytes, valueBytes: valueBytes)
+            return heal
+        case .stranger(let node, let seed):
+            var stranger = Stranger(cluster, seed: seed)
+            stranger.visit(cluster.host(node))
+        case .deafClient(let requests, let valueBytes): return deafen(requests, valueBytes)
+        case .cut(let ways, let isBreaking): return cut(ways, isBreaking: isBreaking)
+        case .isolate(let target): return cut(waysAround(nodes(of: target)[0]), isBreaking: true)
+        case .reject(let target, let others): return reject(nodes(of: target)[0], others, lasts)
+        case .flap(let one, let other, let every):
+            let ways = FaultWay.between([one], and: [other])
+            flap(ways, every, until: cluster.now + .milliseconds(lasts))
+        case .disturb(let disturbance): return disturb(disturbance)
         case .reset(let from, let to): resetStreams(from, to)
-        case .resetClients(let node): resetClients(node)
-        case .disk(let target, let fault): fail(target, fault)
-        case .diskFull(let target, let slack): fill(target, slack)
+        case .resetClients(let node): cluster.resetClients(of: node)
+        case .disk(let target, let fault): return fail(target, fault)
+        case .diskFull(let target, let slack): return fill(target, slack)
         case .diskStall(let target): stall(target, lasts)
-        case .rot(let node, let place, let seed): rot(node, place, seed)
-        case .change(let seed): change(seed)
-        case .move(let seed): move(seed)
-        case .ambush: lieInAmbush(until: cluster.now + Ambush.patience)
-        case .split(let seed): split(seed)
-        case .policy(let seed): alterPolicy(seed)
-        case .keyspace(let seed): createKeyspace(seed)
-        case .clockJump(let node, let step): jump(node, step)
-        case .clockDrift(let node, let pace): drift(node, pace)
+        case .rot(let node, let place, let seed): return rot(node, place, seed)
+        // If a fault keeps a joining machine down, the machine starts at the end of that fault.
+        case .change(let seed): administrator.change(seed: seed, start: startIfFree)
+        case .move(let seed): administrator.move(seed: seed, start: startIfFree)
+        case .ambush: wait(Ambush(), until: cluster.now + Ambush.patience)
+        case .split(let seed): administrator.split(seed: seed)
+        case .policy(let seed): administrator.alterPolicy(seed: seed)
+        case .keyspace(let seed): administrator.createKeyspace(seed: seed)
+        case .clockJump(let node, let step): return jump(node, step)
+        case .clockDrift(let node, let pace): return drift(node, pace)
         case .clockShift(let target, let step, let isAccepted):
-            shift(target, step, isAccepted: isAccepted, lasts)
+            return shift(target, step, isAccepted: isAccepted, lasts)
         }
+        return {}
     }
 
     func nodes(of target: FaultTarget) -> [Int] {
@@ -206,16 +193,12 @@ final class ScheduleRunner {
         }
     }
 
-    @discardableResult
-    private func throttle(_ nodes: [Int], _ runs: Int, _ stops: Int, until end: Instant)
-        -> () -> Void
-    {
-        guard cluster.now + .milliseconds(stops) <= end else { return {} }
+    private func throttle(_ nodes: [Int], _ runs: Int, _ stops: Int, until end: Instant) {
+        guard cluster.now + .milliseconds(stops) <= end else { return }
         cluster.schedule(after: .milliseconds(stops), pause(.nodes(nodes)))
         cluster.schedule(after: .milliseconds(stops + runs)) { [self] in
             throttle(nodes, runs, stops, until: end)
         }
-        return {}
     }
 
     private func handOver(_ leader: Int, to node: Int, _ late: Int, _ lasts: Int) -> () -> Void {
@@ -228,21 +211,7 @@ final class ScheduleRunner {
         return disturb(slow)
     }
 
-    private func miss(
-        _ target: FaultTarget, _ mebibytes: Int, _ valueBytes: Int
-    ) -> () -> Void {
-        let heal = down(target) { self.cluster.crash($0) }
-        importer.order(mebibytes: mebibytes, valueBytes: valueBytes)
-        return heal
-    }
-
     // MARK: Others
-
-    private func visit(_ node: Int, _ seed: UInt64) -> () -> Void {
-        var stranger = Stranger(cluster, seed: seed)
-        stranger.visit(cluster.host(node))
-        return {}
-    }
 
     private func deafen(_ requests: Int, _ valueBytes: Int) -> () -> Void {
         let client = DeafClient(cluster)
@@ -259,7 +228,8 @@ final class ScheduleRunner {
         if struck.count > 1 {
             // The empty nodes must not hear of the cluster. Only then does the fault test whether
             // they found a second cluster (Rule I1).
-            heals.append(cut(waysBetween(struck), isBreaking: false))
+            let others = cluster.hosts.map(\.number).filter { !struck.contains($0) }
+            heals.append(cut(FaultWay.between(struck, and: others), isBreaking: false))
         }
         return { for heal in heals { heal() } }
     }
@@ -331,11 +301,10 @@ final class ScheduleRunner {
         slow.delayMax = .milliseconds(300)
         var heals = [disturb(slow)]
         cluster.schedule(after: .milliseconds(lasts / 2)) { [self] in
-            let ways = others.flatMap { [FaultWay(node, $0), FaultWay($0, node)] }
-            heals.append(cut(ways, isBreaking: false))
+            heals.append(cut(FaultWay.between([node], and: others), isBreaking: false))
             for other in others {
-                _ = resetStreams(node, other)
-                _ = resetStreams(other, node)
+                resetStreams(node, other)
+                resetStreams(other, node)
             }
             // Waiting clients move to other nodes. New clients can still connect to this node.
             cluster.resetClients(of: node)
@@ -348,22 +317,8 @@ final class ScheduleRunner {
         cluster.heal(ways.filter { cutCounts[$0] == 0 }.map { ($0.from, $0.to) })
     }
 
-    /// All directions between these nodes and the other nodes.
-    private func waysBetween(_ nodes: [Int]) -> [FaultWay] {
-        cluster.hosts.map { Int($0.id.rawValue) }.filter { !nodes.contains($0) }
-            .flatMap { other in nodes.flatMap { [FaultWay($0, other), FaultWay(other, $0)] } }
-    }
-
     private func waysAround(_ node: Int) -> [FaultWay] {
-        ([0] + cluster.hosts.map { Int($0.id.rawValue) }).filter { $0 != node }
-            .flatMap { [FaultWay($0, node), FaultWay(node, $0)] }
-    }
-
-    private func flap(_ one: Int, _ other: Int, _ every: Int, _ lasts: Int) -> () -> Void {
-        let ways = [FaultWay(one, other), FaultWay(other, one)]
-        let end = cluster.now + .milliseconds(lasts)
-        flap(ways, every, until: end)
-        return {}
+        FaultWay.between((0...cluster.hosts.count).filter { $0 != node }, and: [node])
     }
 
     private func flap(_ ways: [FaultWay], _ every: Int, until end: Instant) {
@@ -382,50 +337,36 @@ final class ScheduleRunner {
         return { [self] in cluster.endDisturbance(number) }
     }
 
-    private func resetStreams(_ from: Int, _ to: Int) -> () -> Void {
+    private func resetStreams(_ from: Int, _ to: Int) {
         cluster.reset(from: from, to: to, .consensus)
         cluster.reset(from: from, to: to, .bulk)
-        return {}
-    }
-
-    private func resetClients(_ node: Int) -> () -> Void {
-        cluster.resetClients(of: node)
-        return {}
     }
 
     // MARK: Disks
 
     private func fail(_ target: FaultTarget, _ fault: DiskFault) -> () -> Void {
-        let nodes = nodes(of: target)
-        for node in nodes {
-            let host = cluster.host(node)
+        let hosts = nodes(of: target).map(cluster.host)
+        for host in hosts {
             checker.failing.insert(host.id)
             if fault.kind.isDamage { checker.damaged.insert(host.id) }
             host.disk.inject(fault)
         }
-        return { [self] in
-            for node in nodes { cluster.host(node).disk.removeFaults() }
-        }
+        return { for host in hosts { host.disk.removeFaults() } }
     }
 
     private func fill(_ target: FaultTarget, _ slack: Int) -> () -> Void {
-        let nodes = nodes(of: target)
-        for node in nodes {
-            let host = cluster.host(node)
+        let hosts = nodes(of: target).map(cluster.host)
+        for host in hosts {
             checker.failing.insert(host.id)
             host.disk.capacityBytes = host.disk.usedBytes + slack
         }
-        return { [self] in
-            for node in nodes { cluster.host(node).disk.capacityBytes = nil }
-        }
+        return { for host in hosts { host.disk.capacityBytes = nil } }
     }
 
-    private func stall(_ target: FaultTarget, _ lasts: Int) -> () -> Void {
-        for node in nodes(of: target) {
-            let host = cluster.host(node)
+    private func stall(_ target: FaultTarget, _ lasts: Int) {
+        for host in nodes(of: target).map(cluster.host) {
             host.diskStallsUntil = max(host.diskStallsUntil, cluster.now + .milliseconds(lasts))
         }
-        return {}
     }
 
     private func rot(_ node: Int, _ place: RotPlace, _ seed: UInt64) -> () -> Void {
@@ -443,24 +384,6 @@ final class ScheduleRunner {
         return heal
     }
 
-    private func change(_ seed: UInt64) -> () -> Void {
-        administrator.change(seed: seed) { [self] rank in
-            // If a fault keeps the machine down, the machine starts at the end of that fault.
-            startIfFree(rank)
-        }
-        return {}
-    }
-
-    private func move(_ seed: UInt64) -> () -> Void {
-        administrator.move(seed: seed) { [self] rank in startIfFree(rank) }
-        return {}
-    }
-
-    private func lieInAmbush(until end: Instant) -> () -> Void {
-        wait(Ambush(), until: end)
-        return {}
-    }
-
     private func wait(_ ambush: Ambush, until end: Instant) {
         guard cluster.now < end else { return }
         var ambush = ambush
@@ -475,18 +398,4 @@ final class ScheduleRunner {
         cluster.schedule(after: Ambush.partedFor, mend)
     }
 
-    private func split(_ seed: UInt64) -> () -> Void {
-        administrator.split(seed: seed)
-        return {}
-    }
-
-    private func createKeyspace(_ seed: UInt64) -> () -> Void {
-        administrator.createKeyspace(seed: seed)
-        return {}
-    }
-
-    private func alterPolicy(_ seed: UInt64) -> () -> Void {
-        administrator.alterPolicy(seed: seed)
-        return {}
-    }
 }

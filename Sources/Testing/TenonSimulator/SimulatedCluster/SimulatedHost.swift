@@ -65,6 +65,8 @@ package final class SimulatedHost {
     }
 
     package static let directory = "/node"
+    /// The number by which faults name the machine.
+    var number: Int { Int(id.rawValue) }
     package var isRunning: Bool { process != nil }
     package var node: Node? { process?.node }
 

@@ -7,15 +7,17 @@ extension Simulation {
 
     /// Gives the orders and imports the data that the scenario needs from the start.
     func prepare(for scenario: Scenario) {
-        let setting = scenario.setting
-        if scenario.readsByLease { injector.useLeases() }
-        if setting[.balanceAbove] != nil { injector.allowLoadSplits() }
-        if scenario.acknowledgement != .majority { injector.ask(scenario.acknowledgement) }
-        if scenario.hasLocalReads { injector.askForLocalReads() }
+        let (setting, administrator) = (scenario.setting, injector.administrator)
+        if scenario.readsByLease { administrator.useLeases() }
+        if setting[.balanceAbove] != nil { administrator.allowLoadSplits() }
+        if scenario.acknowledgement != .majority { administrator.ask(scenario.acknowledgement) }
+        if scenario.hasLocalReads { administrator.askForLocalReads() }
         if setting[.cities] != nil, scenario.mix.sites.count >= 3 {
-            injector.surviveCities(replicas: 3)
+            administrator.surviveCities(replicas: 3)
         }
-        if let delay = setting[.deadMilliseconds] { injector.repair(after: .milliseconds(delay)) }
+        if let delay = setting[.deadMilliseconds] {
+            administrator.repair(after: .milliseconds(delay))
+        }
         if let size = setting[.ballastKibibytes] { injector.importer.orderBallast(kibibytes: size) }
     }
 

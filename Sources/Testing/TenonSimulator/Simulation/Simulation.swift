@@ -212,7 +212,7 @@ package final class Simulation {
         if let placement { checkEnd(of: placement) }
         checkConvergence()
         keyCustodian?.checkEnd(of: self, sparing: checker.damaged.contains)
-        if injector.hasImported { checkImports() }
+        if injector.importer.isUsed { checkImports() }
         if let seconds = scenario.setting[.restSeconds] { checkRest(of: .seconds(seconds)) }
         checkWorkloads()
     }
@@ -242,7 +242,7 @@ package final class Simulation {
                 fail(.liveness, "\(host.name) cannot join as a witness: \(problem)")
             }
         }
-        injector.surviveCities(replicas: 5)
+        injector.administrator.surviveCities(replicas: 5)
         let isPlaced = pass(atMost: Simulation.formationBound) {
             self.tablets.allSatisfy { tablet in
                 guard let leader = self.cluster.leader(of: tablet),
