@@ -26,10 +26,7 @@ final class ClusterOperator {
         client = cluster.makePatientClient()
     }
 
-    /// The newest copy of the directory on the running nodes.
-    private var directory: Directory? {
-        cluster.hosts.compactMap { $0.node?.describe() }.max { $0.version < $1.version }
-    }
+    private var directory: Directory? { cluster.newestDescription }
 
     /// Sends an order that `seed` selects.
     ///
@@ -41,8 +38,8 @@ final class ClusterOperator {
         case 0, 1: join(&draws, start)
         case 2, 3: order(cluster.perhapsForced(removal(of: directory, &draws), &draws))
         case 4:
-            order(cluster.perhapsForced(.drain(node: draw(directory.nodes, &draws).name), &draws))
-        case 5: order(.undrain(node: draw(directory.nodes, &draws).name))
+            order(cluster.perhapsForced(.drain(node: draws.pick(directory.nodes).name), &draws))
+        case 5: order(.undrain(node: draws.pick(directory.nodes).name))
         default: order(cluster.perhapsForced(move(in: directory, &draws), &draws))
         }
     }
@@ -54,10 +51,6 @@ final class ClusterOperator {
         let isComplete = cluster.hosts.allSatisfy { $0.nodeID != NodeID(0) }
         guard isComplete else { return join(&draws, start) }
         order(cluster.perhapsForced(move(in: directory, &draws), &draws))
-    }
-
-    private func draw<Element>(_ list: [Element], _ draws: inout SeededGenerator) -> Element {
-        list[Int(draws.below(UInt64(list.count)))]
     }
 
     private func order(_ order: DirectoryOrder, then next: @escaping () -> Void = {}) {
@@ -72,15 +65,15 @@ final class ClusterOperator {
     private func removal(
         of directory: Directory, _ draws: inout SeededGenerator
     ) -> DirectoryOrder {
-        let node = draw(directory.nodes, &draws)
-        let other = draw(directory.nodes, &draws)
+        let node = draws.pick(directory.nodes)
+        let other = draws.pick(directory.nodes)
         let isReplaced = draws.below(2) == 0 && other.id != node.id
         return .remove(node: node.name, replacement: isReplaced ? other.name : nil)
     }
 
     private func move(in directory: Directory, _ draws: inout SeededGenerator) -> DirectoryOrder {
-        let tablet = draw(directory.tablets, &draws)
-        let (from, to) = (draw(directory.nodes, &draws), draw(directory.nodes, &draws))
+        let tablet = draws.pick(directory.tablets)
+        let (from, to) = (draws.pick(directory.nodes), draws.pick(directory.nodes))
         // Most random pairs of nodes are refused. Valid pairs often bring a replica back to an
         // earlier node.
         let holders = directory.nodes.filter { node in
@@ -91,7 +84,7 @@ final class ClusterOperator {
             return .moveReplica(tablet.id, from: from.name, to: to.name)
         }
         return .moveReplica(
-            tablet.id, from: draw(holders, &draws).name, to: draw(others, &draws).name)
+            tablet.id, from: draws.pick(holders).name, to: draws.pick(others).name)
     }
 
     // MARK: Splitting
@@ -101,10 +94,9 @@ final class ClusterOperator {
     func split(seed: UInt64) {
         guard !isBusy, let directory, directory.version > .zero else { return }
         var draws = SeededGenerator(seed: seed)
-        let founding = draw(
-            InitialDirectory.tablets(count: cluster.options.tabletCount), &draws)
+        let founding = draws.pick(InitialDirectory.tablets(count: cluster.options.tabletCount))
         let key = KeyRoom.border(
-            of: draw(WorkloadCatalogue.general, &draws), inTabletFrom: founding.lower)
+            of: draws.pick(WorkloadCatalogue.general), inTabletFrom: founding.lower)
         let border = lengthened(key, &draws)
         guard let tablet = directory.tablet(of: .default, holding: border) else { return }
         order(.splitTablet(tablet.id, at: border))
@@ -128,10 +120,10 @@ final class ClusterOperator {
             directory.keyspaces.count < ClusterOperator.keyspacesMax
         else { return }
         var draws = SeededGenerator(seed: seed)
-        var settings = KeyspaceSettings(replicas: draw([1, 3, 3, 3, 5], &draws))
+        var settings = KeyspaceSettings(replicas: draws.pick([1, 3, 3, 3, 5]))
         let cities = directory.nodes.compactMap(\.sites.first)
         if !cities.isEmpty {
-            settings.survive = draw([.node, .node, .dc, .city], &draws)
+            settings.survive = draws.pick([.node, .node, .dc, .city])
             if draws.below(4) == 0 {
                 settings.homes = [.init(prefix: "", city: draws.pick(cities))]
             }
@@ -149,81 +141,62 @@ final class ClusterOperator {
         let places = directory.nodes.compactMap { try? Locality(parsing: $0.locality) }
         let cities = Set(places.compactMap { $0.name(at: "city") }).sorted()
         guard !cities.isEmpty else { return }
-        let home = PlacementPolicy.Home(prefix: "", city: draw(cities, &draws))
-        let next = draw(cities, &draws)
+        let home = PlacementPolicy.Home(prefix: "", city: draws.pick(cities))
+        let next = draws.pick(cities)
         order(
             .alterKeyspace(
                 name: "default",
                 KeyspaceSettings(
                     replicas: draws.below(3) == 0 ? 3 : 5,
-                    survive: draw(FailureLevel.allCases, &draws),
+                    survive: draws.pick(FailureLevel.allCases),
                     homes: draws.below(4) == 0 ? [] : [home],
                     failover: draws.below(2) == 0 ? [] : [next],
-                    reads: draw(PlacementPolicy.ReadMode.allCases, &draws),
-                    acknowledgement: draw(AcknowledgementRule.allCases, &draws),
+                    reads: draws.pick(PlacementPolicy.ReadMode.allCases),
+                    acknowledgement: draws.pick(AcknowledgementRule.allCases),
                     localReadsWithin: draws.below(2) == 0 ? .zero : .seconds(1))))
     }
 
-    /// Lets leaders read by leases (Rule C3). Repeats the order until the directory shows the
-    /// change.
-    func useLeases() {
-        guard directory?.keyspace(.default)?.policy.reads != .lease else { return }
-        if !isBusy {
-            order(.alterKeyspace(name: "default", KeyspaceSettings(reads: .lease)))
-        }
-        cluster.schedule(after: ClusterOperator.pace) { [self] in useLeases() }
-    }
+    // MARK: Orders that must succeed
 
-    /// Lets load split the default keyspace (Rule D1). Repeats the order until the directory shows
-    /// the change.
-    func allowLoadSplits() {
-        guard directory?.keyspace(.default)?.allowsLoadSplits != true else { return }
-        if !isBusy { order(.alterKeyspace(name: "default", KeyspaceSettings(splitsByLoad: true))) }
-        cluster.schedule(after: ClusterOperator.pace) { [self] in allowLoadSplits() }
-    }
+    /// Lets leaders read by leases (Rule C3).
+    func useLeases() { alter(KeyspaceSettings(reads: .lease)) { $0.policy.reads == .lease } }
 
-    /// Sets the acknowledgement rule of the default keyspace (Rule C6). Repeats the order until the
-    /// directory shows the change, because nodes without a known locality cause a refusal.
+    /// Lets load split the default keyspace (Rule D1).
+    func allowLoadSplits() { alter(KeyspaceSettings(splitsByLoad: true)) { $0.allowsLoadSplits } }
+
+    /// Sets the acknowledgement rule of the default keyspace (Rule C6). Nodes without a known
+    /// locality cause a refusal at first.
     func ask(_ rule: AcknowledgementRule) {
-        guard directory?.keyspace(.default)?.policy.acknowledgement != rule else { return }
-        if !isBusy {
-            order(.alterKeyspace(name: "default", KeyspaceSettings(acknowledgement: rule)))
-        }
-        cluster.schedule(after: ClusterOperator.pace) { [self] in ask(rule) }
+        alter(KeyspaceSettings(acknowledgement: rule)) { $0.policy.acknowledgement == rule }
     }
 
-    /// Asks for three voters, and for a replica in every other city. Repeats the order until the
-    /// directory shows the change.
+    /// Asks for three voters, and for a replica in every other city.
     func askForLocalReads() {
-        guard directory?.keyspace(.default)?.policy.localReadsWithin == nil else { return }
-        if !isBusy {
-            order(
-                .alterKeyspace(
-                    name: "default",
-                    KeyspaceSettings(replicas: 3, localReadsWithin: .seconds(1))))
-        }
-        cluster.schedule(after: ClusterOperator.pace) { [self] in askForLocalReads() }
+        let settings = KeyspaceSettings(replicas: 3, localReadsWithin: .seconds(1))
+        alter(settings) { $0.policy.localReadsWithin != nil }
     }
 
     /// Lets the default keyspace survive the loss of a city, so that a witness becomes a voter.
-    /// Repeats the order until the directory shows the change.
     func surviveCities(replicas: Int) {
-        guard directory?.keyspace(.default)?.policy.survive != .city else { return }
-        if !isBusy {
-            order(
-                .alterKeyspace(
-                    name: "default", KeyspaceSettings(replicas: replicas, survive: .city)))
-        }
-        cluster.schedule(after: ClusterOperator.pace) { [self] in surviveCities(replicas: replicas)
+        alter(KeyspaceSettings(replicas: replicas, survive: .city)) { $0.policy.survive == .city }
+    }
+
+    /// Sets the silence after which a node counts as dead.
+    func repair(after delay: TimeSpan) {
+        insist(on: .repair(.delay(delay))) { $0.repair.delay == delay }
+    }
+
+    private func alter(_ change: KeyspaceSettings, isDone: @escaping (Directory.Keyspace) -> Bool) {
+        insist(on: .alterKeyspace(name: "default", change)) {
+            $0.keyspace(.default).map(isDone) == true
         }
     }
 
-    /// Sets the silence after which a node counts as dead. Repeats the order until the directory
-    /// shows the change.
-    func repair(after delay: TimeSpan) {
-        guard directory?.repair.delay != delay else { return }
-        if !isBusy { order(.repair(.delay(delay))) }
-        cluster.schedule(after: ClusterOperator.pace) { [self] in repair(after: delay) }
+    /// Repeats an order until the directory shows the change.
+    private func insist(on change: DirectoryOrder, isDone: @escaping (Directory) -> Bool) {
+        guard directory.map(isDone) != true else { return }
+        if !isBusy { order(change) }
+        cluster.schedule(after: Self.pace) { [self] in insist(on: change, isDone: isDone) }
     }
 
     // MARK: Joining
@@ -232,26 +205,16 @@ final class ClusterOperator {
     private func join(_ draws: inout SeededGenerator, _ start: @escaping (Int) -> Void) {
         let free = cluster.hosts.filter { $0.isJoining && $0.nodeID == NodeID(0) }
         guard !free.isEmpty else { return }
-        let host = draw(free, &draws)
+        let host = draws.pick(free)
         do {
-            let folder = try openFolder(of: host)
+            let folder = try cluster.openFolder(of: host).identity
             guard folder.cluster == .none else { return take(host, folder.node, start) }
-            let join = DirectoryOrder.join(
-                name: cluster.nodeName(of: host), address: "10.0.0.\(host.id):7501",
-                locality: cluster.configuration(of: host).locality, folder: folder.folder,
-                isWitness: host.isWitness)
+            let join = cluster.joinOrder(of: host, folder: folder.folder)
             order(join) { [self] in awaitRecord(of: host, folder.folder, start) }
         } catch {
             // The disk fails at the moment. A later fault can try again.
             host.disk.crashProcess()
         }
-    }
-
-    private func openFolder(of host: SimulatedHost) throws -> FolderIdentity {
-        try NodeFolder.open(
-            fileSystem: host.disk, directory: SimulatedHost.directory,
-            configuration: cluster.configuration(of: host), generator: &cluster.generator
-        ).identity
     }
 
     /// Waits until a node's directory lists the new member, and then saves the membership in the
@@ -267,9 +230,7 @@ final class ClusterOperator {
             }
         }
         do {
-            var opened = try NodeFolder.open(
-                fileSystem: host.disk, directory: SimulatedHost.directory,
-                configuration: cluster.configuration(of: host), generator: &cluster.generator)
+            var opened = try cluster.openFolder(of: host)
             guard opened.identity.folder == folder else { return }
             try opened.prepareKeys(for: directory, cluster.keyService)
             try opened.join(as: record.id, directory)

@@ -44,13 +44,9 @@ final class Custodian {
 
     init(_ cluster: SimulatedCluster) {
         self.cluster = cluster
-        (admin, alice, bob) = (
-            cluster.makePatientClient(), cluster.makePatientClient(), cluster.makePatientClient()
-        )
-        for (client, name) in [(alice, "alice"), (bob, "bob")] {
-            client.credential = Credential(
-                .client(name), serial: "01", issuedAt: WallTime(milliseconds: 0))
-        }
+        admin = cluster.makePatientClient()
+        alice = cluster.makePatientClient(named: "alice")
+        bob = cluster.makePatientClient(named: "bob")
     }
 
     func begin() {
@@ -170,9 +166,7 @@ final class Custodian {
 
     // MARK: Calls
 
-    private var directory: Directory? {
-        cluster.hosts.compactMap { $0.node?.cluster.directory }.max { $0.version < $1.version }
-    }
+    private var directory: Directory? { cluster.newestDirectory }
 
     private var tablet: TabletDescriptor? {
         directory?.keyspace(named: Self.keyspace).flatMap {

@@ -36,8 +36,7 @@ final class Merger {
     }
 
     private func nextOrder() -> DirectoryOrder? {
-        let copies = cluster.hosts.compactMap { $0.node?.cluster.directory }
-        guard let directory = copies.max(by: { $0.version < $1.version }) else { return nil }
+        guard let directory = cluster.newestDirectory else { return nil }
         let sources = directory.tablets.filter { $0.keyspace == .default }.dropFirst()
         let count = cluster.options.tabletCount
         if draws.below(UInt64(2 * count + min(2, rooms.count / 2))) < sources.count {

@@ -45,10 +45,7 @@ final class RepairOutages {
         draws = SeededGenerator(seed: seed ^ 0x4E9A_1400)
     }
 
-    private var directory: Directory? {
-        cluster.hosts.compactMap(\.node)
-            .max { $0.cluster.directory.version < $1.cluster.directory.version }?.cluster.directory
-    }
+    private var directory: Directory? { cluster.newestDirectory }
 
     /// Sets the delay, and then begins the next outage.
     func begin() {

@@ -22,11 +22,9 @@ final class Revoker {
         /// Whether the directory's leader has reported that all tablets follow the revocation.
         var isRevoked = false
 
-        init(_ name: String, _ client: SimulatedClient) {
+        init(_ name: String, _ cluster: SimulatedCluster) {
             self.name = name
-            self.client = client
-            client.credential = Credential(
-                .client(name), serial: "01", issuedAt: WallTime(milliseconds: 0))
+            client = cluster.makePatientClient(named: name)
         }
     }
 
@@ -79,9 +77,7 @@ final class Revoker {
     }
 
     private var tablets: [TabletDescriptor] {
-        let copies = cluster.hosts.compactMap { $0.node?.cluster.directory }
-        return copies.max { $0.version < $1.version }?.tablets.filter { $0.keyspace == .default }
-            ?? []
+        cluster.newestDirectory?.tablets.filter { $0.keyspace == .default } ?? []
     }
 
     // MARK: The officer
@@ -90,7 +86,7 @@ final class Revoker {
         guard !isOver else { return }
         for host in cluster.hosts { host.missesRules = false }
         guestCount += 1
-        let guest = Guest("guest-\(guestCount)", cluster.makePatientClient())
+        let guest = Guest("guest-\(guestCount)", cluster)
         self.guest = guest
         visit(as: guest)
         order(.grant(Grant(principal: guest.name, role: AccessRole.allData.name, until: .never))) {

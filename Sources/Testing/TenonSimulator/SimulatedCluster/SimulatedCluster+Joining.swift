@@ -39,6 +39,30 @@ extension SimulatedCluster {
         return directory
     }
 
+    /// The newest copy of the directory on the running nodes.
+    var newestDirectory: Directory? {
+        hosts.compactMap { $0.node?.cluster.directory }.max { $0.version < $1.version }
+    }
+
+    /// The same copy, as its node describes it to clients.
+    var newestDescription: Directory? {
+        hosts.compactMap { $0.node?.describe() }.max { $0.version < $1.version }
+    }
+
+    /// Opens the data folder of a machine, or creates it.
+    func openFolder(of host: SimulatedHost) throws -> NodeFolder {
+        try NodeFolder.open(
+            fileSystem: host.disk, directory: SimulatedHost.directory,
+            configuration: configuration(of: host), generator: &generator)
+    }
+
+    /// Returns the order that adds the node of a machine.
+    func joinOrder(of host: SimulatedHost, folder: FolderID) -> DirectoryOrder {
+        .join(
+            name: nodeName(of: host), address: "10.0.0.\(host.id):7501",
+            locality: configuration(of: host).locality, folder: folder, isWitness: host.isWitness)
+    }
+
     /// Adds the node of a spare machine to the cluster, and starts the node.
     ///
     /// - Returns: nil if the node runs, otherwise the problem.
@@ -46,14 +70,9 @@ extension SimulatedCluster {
         let host = host(node)
         precondition(host.isJoining && !host.isRunning, "\(host.name) is no spare machine")
         do {
-            var folder = try NodeFolder.open(
-                fileSystem: host.disk, directory: SimulatedHost.directory,
-                configuration: configuration(of: host), generator: &generator)
+            var folder = try openFolder(of: host)
             if folder.identity.cluster == .none {
-                let order = DirectoryOrder.join(
-                    name: nodeName(of: host), address: "10.0.0.\(host.id):7501",
-                    locality: configuration(of: host).locality,
-                    folder: folder.identity.folder, isWitness: host.isWitness)
+                let order = joinOrder(of: host, folder: folder.identity.folder)
                 if let problem = direct(order, within: timeout) { return problem }
                 var joined: Directory?
                 let isThere = run(within: timeout, every: .milliseconds(20)) {

@@ -41,9 +41,7 @@ extension SimulatedCluster {
     private func open(_ host: SimulatedHost) throws -> SimulatedProcess {
         let configuration = configuration(of: host)
         try configuration.validate()
-        let folder = try NodeFolder.open(
-            fileSystem: host.disk, directory: SimulatedHost.directory,
-            configuration: configuration, generator: &generator)
+        let folder = try openFolder(of: host)
         let (log, recovery) = try Log.open(
             fileSystem: host.disk, directory: folder.logDirectory, configuration: options.log,
             keyring: folder.keys?.logKeyring)

@@ -132,6 +132,14 @@ package final class SimulatedCluster {
         return makeClient(manners)
     }
 
+    /// Creates a patient client with the certificate of a principal.
+    func makePatientClient(named name: String) -> SimulatedClient {
+        let client = makePatientClient()
+        client.credential = Credential(
+            .client(name), serial: "01", issuedAt: WallTime(milliseconds: 0))
+        return client
+    }
+
     /// The configuration with which a node of this cluster starts.
     package func configuration(of host: SimulatedHost) -> NodeConfiguration {
         let members = ClusterMember.ranked(

@@ -6,8 +6,7 @@ extension Simulation {
     /// The missing copies of tablets whose policy asks for a copy in every city, as text. The run
     /// fails if copies are still missing some time after all faults are healed.
     var citiesWithoutCopy: [String] {
-        let copies = cluster.hosts.compactMap { $0.node?.describe() }
-        guard let directory = copies.max(by: { $0.version < $1.version }) else { return [] }
+        guard let directory = cluster.newestDescription else { return [] }
         var cities: [NodeID: String] = [:]
         for node in directory.nodes where node.state != .leaving {
             cities[node.id] = (try? Locality(parsing: node.locality))?.name(at: "city")
@@ -29,9 +28,7 @@ extension Simulation {
     /// Whether the node of a member has its replica of the tablet. A node that is down counts as
     /// complete.
     private func hasReplica(_ member: Member, of tablet: TabletID) -> Bool {
-        guard let node = cluster.hosts.first(where: { $0.nodeID == member.node })?.node else {
-            return true
-        }
+        guard let node = cluster.host(of: member.node)?.node else { return true }
         return (0..<node.probeCount).contains { node.probe($0).tablet == tablet }
     }
 }

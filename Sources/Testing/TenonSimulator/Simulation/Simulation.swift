@@ -298,9 +298,7 @@ package final class Simulation {
         else {
             return founding
         }
-        let newest = cluster.hosts.compactMap { $0.node?.describe() }
-            .max { $0.version < $1.version }
-        let known = newest?.tablets.filter { $0.id != .directory } ?? []
+        let known = cluster.newestDescription?.tablets.filter { $0.id != .directory } ?? []
         return known.count > founding.count || known.contains { $0.generation > .first }
             ? known : founding
     }
