@@ -1,6 +1,7 @@
 package import TenonCore
 internal import TenonKV
 import TenonLog
+internal import TenonNode
 internal import TenonStore
 
 /// A named kind of run: the cluster, its load, and the faults that can happen.
@@ -82,6 +83,28 @@ package struct Scenario: Sendable {
         scenario.setting = setting
         setting.apply(to: &scenario)
         return scenario
+    }
+
+    /// Returns the changes of a node's configuration.
+    func adjustment(of host: SimulatedHost, seed: UInt64) -> (inout NodeConfiguration) -> Void {
+        let retained = retainedLogBytes(seed: seed)?[host.number - 1]
+        let locality = localities.dropFirst(host.number - 1).first
+        let purgeInterval = fullPurgeInterval(of: host.id, seed: seed)
+        return { [setting] configuration in
+            if let retained { configuration.retainedLogBytes = retained }
+            if let locality { configuration.locality = locality }
+            if let purgeInterval { configuration.fullPurgeInterval = purgeInterval }
+            if let rate = setting[.balanceAbove] {
+                configuration.balanceAboveRate = rate
+                // Without inner cuts, borders lie between two rooms (``KeyRoom``).
+                configuration.sampledKeyBytesMax = setting.hasInnerCuts ? 256 : 4
+                // Between two faults, the load is seldom steady for seconds.
+                configuration.balancePatience = .zero
+            }
+            if let seconds = setting[.compareSeconds] {
+                configuration.comparisonInterval = .seconds(min(max(1, seconds), 86_400))
+            }
+        }
     }
 
     /// Returns the bytes of the log that each node keeps for slow followers; nil if all nodes keep

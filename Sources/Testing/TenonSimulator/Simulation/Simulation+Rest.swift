@@ -31,9 +31,8 @@ extension Simulation {
         }
     }
 
-    private func ask(
-        _ client: SimulatedClient, _ body: RequestBody, tablet: TabletID
-    ) -> CallResult? {
+    /// Makes a call, and lets time pass until its result.
+    func ask(_ client: SimulatedClient, _ body: RequestBody, tablet: TabletID) -> CallResult? {
         // After a failure no time passes, so earlier calls of the client never end.
         guard report.failure == nil else { return nil }
         var result: CallResult?

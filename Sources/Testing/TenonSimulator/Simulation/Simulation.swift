@@ -66,27 +66,7 @@ package final class Simulation {
         self.scenario = scenario
         cluster = SimulatedCluster(scenario.options(seed: seed))
         cluster.distances = scenario.distances
-        for (host, bytes) in zip(cluster.hosts, scenario.retainedLogBytes(seed: seed) ?? []) {
-            host.adjust = { $0.retainedLogBytes = bytes }
-        }
-        for (host, locality) in zip(cluster.hosts, scenario.localities) {
-            let others = host.adjust
-            host.adjust = {
-                others?(&$0)
-                $0.locality = locality
-            }
-        }
-        for host in cluster.hosts {
-            guard let interval = scenario.fullPurgeInterval(of: host.id, seed: seed) else {
-                continue
-            }
-            host.adjust = { [others = host.adjust] in
-                others?(&$0)
-                $0.fullPurgeInterval = interval
-            }
-        }
-        if let rate = scenario.setting[.balanceAbove] { Simulation.balance(cluster, above: rate) }
-        if let span = scenario.setting[.compareSeconds] { Simulation.compare(cluster, every: span) }
+        for host in cluster.hosts { host.adjust = scenario.adjustment(of: host, seed: seed) }
         for host in cluster.hosts.suffix(scenario.witnessCount) { host.isWitness = true }
         checker = StepChecker(cluster)
         checker.tell = tell
@@ -129,28 +109,6 @@ package final class Simulation {
     }
 
     private static let loadedMax = 8
-
-    /// Lets load split tablets. Without inner cuts, borders lie between two rooms (``KeyRoom``).
-    private static func balance(_ cluster: SimulatedCluster, above rate: Int) {
-        let keyBytes = cluster.options.clients.expectsBorders ? 256 : 4
-        for host in cluster.hosts {
-            host.adjust = { [others = host.adjust] in
-                others?(&$0)
-                ($0.balanceAboveRate, $0.sampledKeyBytesMax) = (rate, keyBytes)
-                // Between two faults, the load is seldom steady for seconds.
-                $0.balancePatience = .zero
-            }
-        }
-    }
-
-    private static func compare(_ cluster: SimulatedCluster, every seconds: Int) {
-        for host in cluster.hosts {
-            host.adjust = { [others = host.adjust] in
-                others?(&$0)
-                $0.comparisonInterval = .seconds(min(max(1, seconds), 86_400))
-            }
-        }
-    }
 
     // MARK: The run
 
@@ -327,12 +285,8 @@ package final class Simulation {
             var isWritten = false
             var last: CallResult?
             while !isWritten, cluster.now < end, report.failure == nil {
-                var result: CallResult?
-                let body = cluster.client.write(write)
-                cluster.client.start(body, tablet: tablet.id, within: .seconds(5)) { result = $0 }
-                _ = pass(atMost: .seconds(6)) { result != nil }
-                last = result
-                switch result {
+                last = ask(cluster.client, cluster.client.write(write), tablet: tablet.id)
+                switch last {
                 case .answer(.outcome(.written, _)), .answer(.outcome(.transaction, _)):
                     isWritten = true
                 default: break
