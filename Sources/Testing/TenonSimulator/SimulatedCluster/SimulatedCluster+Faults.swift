@@ -8,11 +8,7 @@ extension SimulatedCluster {
 
     /// Kills the process (`kill -9`). The page cache remains, and the connections are reset.
     package func crash(_ node: Int) {
-        let host = host(node)
-        guard host.isRunning else { return }
-        endProcess(host)
-        host.disk.crashProcess()
-        observer?.ended(host, isPowerCut: false)
+        if host(node).isRunning { end(host(node), keeping: nil) }
     }
 
     /// Starts a stopped node and kills it before its first connection, so its boot number rises.
@@ -47,15 +43,20 @@ extension SimulatedCluster {
             host.disk.crashAfter(operations: Int(generator.below(4)))
             _ = SimulatedCluster.run(work, on: process.log)
         }
-        host.isDark = true
+        end(host, keeping: survival)
+    }
+
+    /// Ends the process of a host. With a `survival`, the power fails too.
+    func end(_ host: SimulatedHost, keeping survival: Survival?) {
+        if survival != nil { host.isDark = true }
         endProcess(host)
-        host.disk.cutPower(keeping: survival)
-        observer?.ended(host, isPowerCut: true)
+        if let survival { host.disk.cutPower(keeping: survival) } else { host.disk.crashProcess() }
+        observer?.ended(host, isPowerCut: survival != nil)
     }
 
     /// Ends the process and its connections. The other ends learn this at once, or only after
     /// ``silenceTimeout`` if the host has lost power.
-    func endProcess(_ host: SimulatedHost) {
+    private func endProcess(_ host: SimulatedHost) {
         guard let process = host.process else { return }
         host.process = nil
         host.isPaused = false
@@ -78,11 +79,7 @@ extension SimulatedCluster {
         guard isDark else {
             return breakLink(link, "reset: the process is gone", isReset: true)
         }
-        let generation = link.generation
-        schedule(after: SimulatedCluster.silenceTimeout) { [unowned self] in
-            guard link.generation == generation else { return }
-            breakLink(link, "silent", isReset: false)
-        }
+        breakLink(link, after: SimulatedCluster.silenceTimeout, "silent")
     }
 
     /// Pauses the process (SIGSTOP). The connections stay open, and incoming frames wait.
@@ -110,11 +107,7 @@ extension SimulatedCluster {
         cuts.insert(way)
         guard isBreaking else { return }
         for link in links where link.way == way {
-            let generation = link.generation
-            schedule(after: .seconds(1)) { [unowned self] in
-                guard link.generation == generation else { return }
-                breakLink(link, "no answer", isReset: false)
-            }
+            breakLink(link, after: .seconds(1), "no answer")
         }
     }
 
@@ -150,12 +143,7 @@ extension SimulatedCluster {
     /// Heals all directions. The frames that were held back arrive.
     package func heal() {
         cuts.removeAll()
-        for link in links {
-            let held = link.held
-            link.held = []
-            for bytes in held { carry(bytes, link) }
-        }
-        for link in connections { link.heal() }
+        heal([])
     }
 
     /// Sends arbitrary bytes on a link, if the link is up.
@@ -165,9 +153,6 @@ extension SimulatedCluster {
 
     /// Whether the link from a node to another node is up.
     package func isUp(from: Int, to: Int, _ stream: PeerStream = .consensus) -> Bool {
-        links.contains {
-            $0.from === host(from) && $0.to === host(to) && $0.stream == stream
-                && $0.state == .up
-        }
+        link(from: host(from), to: host(to), stream)?.state == .up
     }
 }

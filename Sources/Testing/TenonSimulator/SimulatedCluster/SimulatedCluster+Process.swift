@@ -28,7 +28,10 @@ extension SimulatedCluster {
         observer?.started(host)
         want(turnOf: process)
         for link in links where link.from === host { dial(link) }
-        for link in links where link.to === host { noticeRestart(link) }
+        for link in links where link.to === host {
+            // The connection belongs to the earlier process.
+            breakLink(link, "reset by a restarted process", isReset: true)
+        }
         return true
     }
 
@@ -130,24 +133,14 @@ extension SimulatedCluster {
         // If the fence cannot be saved, the node learns of the recovery again from the next peer,
         // as in the server.
         try? process.node.recordFence()
-        endProcess(process.host)
-        process.host.disk.crashProcess()
-        observer?.ended(process.host, isPowerCut: false)
+        end(process.host, keeping: nil)
     }
 
     /// Ends the process if the disk has just crashed in the middle of an operation. Returns whether
     /// this was the case.
     private func dieInWrite(_ host: SimulatedHost) -> Bool {
         guard host.disk.isCrashed else { return false }
-        if let survival = host.survivalInWrite {
-            host.isDark = true
-            endProcess(host)
-            host.disk.cutPower(keeping: survival)
-        } else {
-            endProcess(host)
-            host.disk.crashProcess()
-        }
-        observer?.ended(host, isPowerCut: host.survivalInWrite != nil)
+        end(host, keeping: host.survivalInWrite)
         return true
     }
 

@@ -49,6 +49,10 @@ extension SimulatedCluster {
     /// The time after which a silent connection counts as broken.
     static let silenceTimeout = TimeSpan.seconds(3)
 
+    func link(from: SimulatedHost, to: SimulatedHost, _ stream: PeerStream) -> SimulatedLink? {
+        links.first { $0.from === from && $0.to === to && $0.stream == stream }
+    }
+
     // MARK: Making a link
 
     func dial(_ link: SimulatedLink) {
@@ -62,13 +66,14 @@ extension SimulatedCluster {
         link.lastDelivery = now
         let generation = link.generation
         if cuts.contains(link.way) || cuts.contains(link.wayBack) || link.to.isDark {
-            return fail(link, generation, after: SimulatedCluster.connectTimeout, isReset: false)
+            return breakLink(link, after: SimulatedCluster.connectTimeout, "no connection")
         }
         let dialled = process.node.cluster.addresses.address(of: link.to.nodeID)
         guard let target = link.to.process, link.to.nodeID != NodeID(0),
             link.to.address == nil || link.to.address == dialled
         else {
-            return fail(link, generation, after: draw(options.networkDelay), isReset: true)
+            return breakLink(
+                link, after: draw(options.networkDelay), "no connection", isReset: true)
         }
         let hello = frame(.peerHello, process.node.hello(to: link.to.nodeID, stream: link.stream))
         // TCP and TLS each take a round trip before the hello.
@@ -83,15 +88,6 @@ extension SimulatedCluster {
         var writer = ByteWriter()
         writer.frame(kind) { hello.encode(to: &$0) }
         return writer.take()
-    }
-
-    private func fail(
-        _ link: SimulatedLink, _ generation: UInt64, after delay: TimeSpan, isReset: Bool
-    ) {
-        schedule(after: delay) { [unowned self] in
-            guard link.generation == generation else { return }
-            breakLink(link, "no connection", isReset: isReset)
-        }
     }
 
     /// Lets the target read the hello and answer.
@@ -116,9 +112,7 @@ extension SimulatedCluster {
     /// Opens the link in the opposite direction without a further pause, because the peer is
     /// evidently running.
     private func dialBack(_ link: SimulatedLink) {
-        let back = links.first {
-            $0.from === link.to && $0.to === link.from && $0.stream == link.stream
-        }
+        let back = self.link(from: link.to, to: link.from, link.stream)
         if let back, back.isWaiting { dial(back) }
     }
 
@@ -172,6 +166,15 @@ extension SimulatedCluster {
         }
     }
 
+    /// Breaks a link later, unless it has broken or connected again by then.
+    func breakLink(
+        _ link: SimulatedLink, after delay: TimeSpan, _ problem: String, isReset: Bool = false
+    ) {
+        schedule(after: delay) { [unowned self, generation = link.generation] in
+            if link.generation == generation { breakLink(link, problem, isReset: isReset) }
+        }
+    }
+
     private func redial(_ link: SimulatedLink, _ process: SimulatedProcess) {
         link.isWaiting = true
         let generation = link.generation
@@ -184,19 +187,10 @@ extension SimulatedCluster {
 
     /// Breaks a link in the middle of a frame.
     func reset(from: Int, to: Int, _ stream: PeerStream) {
-        guard
-            let link = links.first(where: {
-                $0.from === host(from) && $0.to === host(to) && $0.stream == stream
-            }), link.state == .up
+        guard let link = link(from: host(from), to: host(to), stream), link.state == .up
         else { return }
         link.decoder.append([UInt8](repeating: 0xFF, count: 3))
         breakLink(link, "reset on the way", isReset: true)
-    }
-
-    /// Breaks a link to a process that has restarted, because the connection belongs to the earlier
-    /// process.
-    func noticeRestart(_ link: SimulatedLink) {
-        breakLink(link, "reset by a restarted process", isReset: true)
     }
 
     // MARK: Carrying frames
@@ -210,7 +204,7 @@ extension SimulatedCluster {
         guard link.blockedGeneration != link.generation else { return }
         if host.losesLongPackets, bytes.count > 1_400 {
             link.blockedGeneration = link.generation
-            fail(link, link.generation, after: SimulatedCluster.silenceTimeout, isReset: false)
+            breakLink(link, after: SimulatedCluster.silenceTimeout, "no connection")
         } else if let line = lines[host.id], line !== lines[link.to.id] {
             line.send(bytes, on: link)
         } else {

@@ -68,20 +68,14 @@ struct FileContent {
         if offset < durable.count { durable.change(at: offset, change) }
     }
 
-    /// Applies a sync that a crash interrupts. Some of the unsynced bytes reach the medium. The
-    /// cache keeps all bytes, and all of them still count as unsynced.
-    mutating func persistPart(using generator: inout SeededGenerator) {
-        keepPart(using: &generator)
-    }
-
     private mutating func markClean() {
         unsynced.removeAll()
         truncatedTo = nil
     }
 
     /// Copies some of the unsynced bytes to the medium: either the oldest bytes up to any point, or
-    /// random sectors.
-    private mutating func keepPart(using generator: inout SeededGenerator) {
+    /// random sectors. As after a sync that a crash interrupts, all bytes still count as unsynced.
+    mutating func keepPart(using generator: inout SeededGenerator) {
         if let size = truncatedTo, size < durable.count, generator.below(2) == 0 {
             durable.truncate(to: size)
         }

@@ -93,13 +93,12 @@ extension SimulatedDisk {
         let isDying = try beginOperation("fsync", path)
         let inode = try directory(path, "fsync")
         if takeFault(.failSync, path) { throw SimulatedDisk.inputOutputError("fsync", path) }
-        counters.directorySyncs += 1
         try orDie(isDying, "fsync", path) { tree.syncDirectory(inode) }
     }
 
     package func freeBytes(at path: String) throws(FileError) -> Int {
         try requireRunning("statfs", path)
-        return capacityBytes.map { max(0, $0 - usedBytes) } ?? Int(Int64.max)
+        return freeCapacity
     }
 
     package func lock(_ path: String) throws(FileError) -> (any FileLock)? {

@@ -118,8 +118,6 @@ package struct DiskCounters: Hashable, Sendable {
     package var operations = 0
     /// fdatasyncs of files.
     package var syncs = 0
-    /// fsyncs of folders.
-    package var directorySyncs = 0
     /// Bytes handed to write calls.
     package var bytesWritten = 0
     /// Bytes that read calls returned.

@@ -82,7 +82,7 @@ final class SimulatedFile: File, @unchecked Sendable {
         disk.counters.syncs += 1
         if isDying {
             // Some pages reach the medium, and the cache keeps all pages.
-            disk.withFileAndGenerator(inode) { $0.persistPart(using: &$1) }
+            disk.withFileAndGenerator(inode) { $0.keepPart(using: &$1) }
             throw SimulatedDisk.inputOutputError("fdatasync", path)
         }
         if disk.takeFault(.failSync, path) {
