@@ -36,17 +36,9 @@ final class DeafClient {
         let link = ClientLink(cluster, process, receive: { _ in }, closed: {})
         link.setReading(false)
         self.link = link
-        let header = RequestHeader(
-            epoch: cluster.epoch, timeoutMilliseconds: 5_000,
-            tablet: InitialDirectory.firstTablet, generation: .first)
+        let header = cluster.header(InitialDirectory.firstTablet, within: .seconds(5))
         let body = writer.stretch.body(.get(key: DeafClient.key, at: nil))
-        var bytes = ByteWriter()
-        for number in 1...requests {
-            bytes.frame(.request, id: RequestID(UInt64(number))) {
-                Request(header: header, body: body).encode(to: &$0)
-            }
-        }
-        link.sendToNode(bytes.take())
+        link.send(Array(repeating: body, count: requests), header)
     }
 
     /// Resets the client's connection.

@@ -71,6 +71,17 @@ final class ClientLink {
         cluster.schedule(at: due, for: process) { [self] in arrive(bytes) }
     }
 
+    /// Sends requests at once, numbered from `first`.
+    func send(_ bodies: [RequestBody], _ header: RequestHeader, from first: Int = 1) {
+        var writer = ByteWriter()
+        for (number, body) in zip(first..., bodies) {
+            writer.frame(.request, id: RequestID(UInt64(number))) {
+                Request(header: header, body: body).encode(to: &$0)
+            }
+        }
+        sendToNode(writer.take())
+    }
+
     private func arrive(_ bytes: [UInt8]) {
         guard isOpen else { return }
         decoder.append(bytes)
@@ -127,10 +138,8 @@ final class ClientLink {
         var decoder = FrameDecoder()
         decoder.append(bytes)
         var frames: [Frame] = []
-        do throws(FrameError) {
+        decoded("a client's frame") {
             while let frame = try decoder.next() { frames.append(frame) }
-        } catch {
-            preconditionFailure("a client connection carries an invalid frame: \(error)")
         }
         return frames
     }
@@ -176,5 +185,14 @@ final class ClientLink {
         guard isOpen else { return }
         isOpen = false
         closed()
+    }
+}
+
+/// Returns a value that is decoded from bytes which no fault changes. Traps if they are invalid.
+func decoded<Value>(_ subject: String, _ decode: () throws -> Value) -> Value {
+    do {
+        return try decode()
+    } catch {
+        preconditionFailure("\(subject) cannot be read: \(error)")
     }
 }

@@ -42,12 +42,8 @@ package final class RequestFlood {
     package func takeTally() -> Tally { exchange(&tally, with: Tally()) }
 
     private func send() {
-        var writer = ByteWriter()
-        writer.frame(.request, id: RequestID(UInt64(sentAt.count))) {
-            Request(header: header, body: next()).encode(to: &$0)
-        }
+        link?.send([next()], header, from: sentAt.count)
         sentAt.append(cluster.now)
-        link?.sendToNode(writer.take())
         cluster.schedule(after: interval) { [weak self] in self?.send() }
     }
 

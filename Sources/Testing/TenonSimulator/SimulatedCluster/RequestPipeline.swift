@@ -35,20 +35,11 @@ package final class RequestPipeline {
         _ bodies: [RequestBody], tablet: TabletID = InitialDirectory.firstTablet,
         within timeout: TimeSpan = .seconds(60)
     ) {
-        let header = RequestHeader(
-            epoch: cluster.epoch, timeoutMilliseconds: UInt32(timeout.wholeMilliseconds),
-            tablet: tablet, generation: .first)
-        var writer = ByteWriter()
-        for body in bodies {
-            writer.frame(.request, id: RequestID(sentCount)) {
-                Request(header: header, body: body).encode(to: &$0)
-            }
-            sentCount += 1
-        }
-        link?.sendToNode(writer.take())
+        link?.send(bodies, cluster.header(tablet, within: timeout), from: sentCount)
+        sentCount += bodies.count
     }
 
-    private var sentCount: UInt64 = 0
+    private var sentCount = 0
 
     /// Bytes of answers that the node holds, because the client does not read.
     package var unreadBytes: Int { link?.unreadBytes ?? 0 }
@@ -57,14 +48,11 @@ package final class RequestPipeline {
     package func read() { link?.setReading(true) }
 
     private func received(_ frame: Frame) {
-        do throws(DecodingError) {
-            switch frame.kind {
-            case .answer: answers[Int(frame.id.rawValue)] = try Answer(from: frame.body)
-            case .serverWelcome: welcomes.append(try ServerWelcome(from: frame.body))
-            default: break
-            }
-        } catch {
-            preconditionFailure("a node's answer cannot be read: \(error)")
+        let (number, body) = (Int(frame.id.rawValue), frame.body)
+        switch frame.kind {
+        case .answer: answers[number] = decoded("an answer") { try Answer(from: body) }
+        case .serverWelcome: welcomes.append(decoded("a welcome") { try ServerWelcome(from: body) })
+        default: break
         }
     }
 }

@@ -246,12 +246,8 @@ package final class SimulatedClient {
     }
 
     private static func command(in bytes: Bytes) -> Command {
-        do throws(DecodingError) {
-            var reader = ByteReader(bytes)
-            return try Command(from: &reader)
-        } catch {
-            preconditionFailure("a client's own command cannot be read: \(error)")
-        }
+        var reader = ByteReader(bytes)
+        return decoded("a client's own command") { try Command(from: &reader) }
     }
 }
 

@@ -211,16 +211,12 @@ final class SimulatedClientLoop {
     private func singleFrames(of frame: Frame) -> [Frame] {
         guard frame.kind == .answerBatch else { return [frame] }
         var writer = ByteWriter()
-        do throws(DecodingError) {
-            var batch = try AnswerBatch(from: frame.body)
-            while !batch.isAtEnd {
-                let (id, answer) = try batch.next()
-                writer.frame(.answer, id: id) { answer.encode(to: &$0) }
-                batchedAnswers += 1
-                if !batch.isAtEnd { cluster.chronicle.noteBatch() }
-            }
-        } catch {
-            preconditionFailure("a node's answers cannot be read: \(error)")
+        var batch = decoded("a batch of answers") { try AnswerBatch(from: frame.body) }
+        while !batch.isAtEnd {
+            let (id, answer) = decoded("an answer") { try batch.next() }
+            writer.frame(.answer, id: id) { answer.encode(to: &$0) }
+            batchedAnswers += 1
+            if !batch.isAtEnd { cluster.chronicle.noteBatch() }
         }
         return ClientLink.frames(in: writer.take())
     }

@@ -60,10 +60,14 @@ extension SimulatedCluster {
         _ node: Int, _ body: RequestBody, tablet: TabletID = InitialDirectory.firstTablet,
         within timeout: TimeSpan = .seconds(2)
     ) -> Answer? {
-        let header = RequestHeader(
-            epoch: epoch, timeoutMilliseconds: UInt32(timeout.wholeMilliseconds),
-            tablet: tablet, generation: .first)
-        return ask(node, Request(header: header, body: body), within: timeout)
+        ask(node, Request(header: header(tablet, within: timeout), body: body), within: timeout)
+    }
+
+    /// Returns the header of a request to a tablet that has never changed.
+    func header(_ tablet: TabletID, within timeout: TimeSpan) -> RequestHeader {
+        RequestHeader(
+            epoch: epoch, timeoutMilliseconds: UInt32(timeout.wholeMilliseconds), tablet: tablet,
+            generation: .first)
     }
 
     /// Sends a request with the caller's own header to a node, without retries.
@@ -81,15 +85,8 @@ extension SimulatedCluster {
     /// Sends a request about the first tablet to a node, and does not wait for the answer.
     package func send(_ body: RequestBody, to node: Int) {
         guard let process = host(node).process else { return }
-        let header = RequestHeader(
-            epoch: epoch, timeoutMilliseconds: 1_000, tablet: InitialDirectory.firstTablet,
-            generation: .first)
-        var writer = ByteWriter()
-        writer.frame(.request, id: RequestID(1)) {
-            Request(header: header, body: body).encode(to: &$0)
-        }
         let link = ClientLink(self, process, receive: { _ in }, closed: {})
-        link.sendToNode(writer.take())
+        link.send([body], header(InitialDirectory.firstTablet, within: .seconds(1)))
     }
 
     /// The result of ``sendRaw(_:to:as:within:)``.
@@ -109,8 +106,8 @@ extension SimulatedCluster {
         var goodbye: String?
         let link = ClientLink(self, process, as: credential) { frame in
             switch frame.kind {
-            case .answer: result = SimulatedCluster.answer(in: frame)
-            case .goodbye: goodbye = SimulatedCluster.goodbye(in: frame)
+            case .answer: result = .answer(decoded("an answer") { try Answer(from: frame.body) })
+            case .goodbye: goodbye = decoded("a goodbye") { try Goodbye(from: frame.body) }.reason
             default: break
             }
         } closed: {
@@ -121,21 +118,6 @@ extension SimulatedCluster {
         return result
     }
 
-    private static func answer(in frame: Frame) -> RawResult? {
-        do throws(DecodingError) {
-            return .answer(try Answer(from: frame.body))
-        } catch {
-            preconditionFailure("a node's answer cannot be read: \(error)")
-        }
-    }
-
-    private static func goodbye(in frame: Frame) -> String? {
-        do throws(DecodingError) {
-            return try Goodbye(from: frame.body).reason
-        } catch {
-            preconditionFailure("a node's goodbye cannot be read: \(error)")
-        }
-    }
 }
 
 /// State that the running nodes report.

@@ -140,13 +140,9 @@ extension Stretch {
 
     /// A page token with a changed key.
     private func token(_ bytes: Bytes, _ change: (Bytes) -> Bytes) -> Bytes {
-        do throws(DecodingError) {
-            var token = try PageToken(bytes)
-            token.key = change(token.key)
-            return token.encoded()
-        } catch {
-            preconditionFailure("a node's page token cannot be read: \(error)")
-        }
+        var token = decoded("a page token") { try PageToken(bytes) }
+        token.key = change(token.key)
+        return token.encoded()
     }
 
     package func operation(_ short: Operation) -> Operation {

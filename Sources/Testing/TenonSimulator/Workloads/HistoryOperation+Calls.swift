@@ -65,7 +65,7 @@ extension HistoryOperation {
             items = found.map {
                 Item(key: $0.key, value: $0.value.bytes, version: $0.value.version)
             }
-            rest = next.map(PageToken.key)
+            rest = next.map { token in decoded("a page token") { try PageToken(token) }.key }
         case .outcome(let outcome, let point):
             note(point)
             note(outcome)
@@ -101,18 +101,6 @@ extension HistoryOperation {
             at = nil
         case .upkeep, .voted, .declined, .rangesDeleted:
             preconditionFailure("\(action) came to \(outcome)")
-        }
-    }
-}
-
-extension PageToken {
-    /// Returns the key at which the next page begins. In a backward scan, the next page ends before
-    /// this key.
-    fileprivate static func key(of bytes: Bytes) -> Bytes {
-        do throws(DecodingError) {
-            return try PageToken(bytes).key
-        } catch {
-            preconditionFailure("a node's page token cannot be read: \(error)")
         }
     }
 }

@@ -175,7 +175,7 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
     ) {
         guard case .scan(let from, let to, let limit, let isReverse) = page.operation.action,
             let rest = page.operation.unanswered(of: page.operation.action),
-            let version = PageToken.version(of: next)
+            let version = decoded("a page token", { try PageToken(next) }).version
         else { return }
         var following = page
         if page.scan == nil { following.startCount = moment.startCount }
@@ -244,16 +244,5 @@ extension CallResult {
     /// Whether the node refused because the answer would be too long. This limit is not a failure.
     fileprivate var isTooLarge: Bool {
         if case .notApplied(let refusal) = self { refusal?.reason == .tooLarge } else { false }
-    }
-}
-
-extension PageToken {
-    /// Returns the version of the scan; nil if the next page is in another tablet.
-    fileprivate static func version(of bytes: Bytes) -> Timestamp? {
-        do throws(DecodingError) {
-            return try PageToken(bytes).version
-        } catch {
-            preconditionFailure("a node's page token cannot be read: \(error)")
-        }
     }
 }
