@@ -12,9 +12,9 @@ package final class RegisterWorkload {
     private let keys: [Bytes]
     private var generator: SeededGenerator
     private var nextValue: UInt64 = 1
-    /// The latest value of each key that each client has seen. The next compare-and-set of the
-    /// client expects this value.
-    private var seen: [[StoredValue?]]
+    /// The latest version of each key that each client has seen. The next compare-and-set of the
+    /// client expects this version.
+    private var seen: [[Timestamp?]]
     /// Whether the workload is ending, so that clients start no further calls.
     package private(set) var isEnding = false
     package private(set) var history: [HistoryOperation] = []
@@ -51,35 +51,26 @@ package final class RegisterWorkload {
     private func start(_ worker: Int) {
         let place = Int(generator.below(UInt64(keys.count)))
         let key = keys[place]
-        let action: HistoryOperation.Action
-        let body: RequestBody
-        switch generator.below(10) {
-        case 0..<4:
-            action = .get(key: key)
-            body = .get(key: key, at: nil)
-        case 4..<7:
-            let value = makeValue()
-            action = .put(key: key, value: value)
-            body = clients[worker].write(.put(key: key, value: value, condition: .none))
-        case 7..<9:
-            let value = makeValue()
-            let expect = seen[worker][place].map { Condition.version($0.version) } ?? .absent
-            action = .compareAndSet(key: key, value: value, expect: expect)
-            body = clients[worker].write(.put(key: key, value: value, condition: expect))
-        default:
-            action = .delete(key: key)
-            body = clients[worker].write(.delete(key: key, condition: .none))
-        }
-        let sentAt = cluster.now
+        let expect = seen[worker][place].map(Condition.version) ?? .absent
+        let action: HistoryOperation.Action =
+            switch generator.below(10) {
+            case 0..<4: .get(key: key)
+            case 4..<7: .put(key: key, value: makeValue())
+            case 7..<9: .compareAndSet(key: key, value: makeValue(), expect: expect)
+            default: .delete(key: key)
+            }
+        var operation = HistoryOperation(action, by: worker, at: cluster.now)
         clients[worker].start(
-            body, tablet: cluster.tablet(holding: key), within: RegisterWorkload.timeout
+            action.body(for: clients[worker]), tablet: cluster.tablet(holding: key),
+            within: RegisterWorkload.timeout
         ) { [weak self] result in
             guard let self else { return }
-            note(
-                result,
-                HistoryOperation(
-                    worker: worker, sentAt: sentAt, answeredAt: cluster.now, action: action,
-                    result: .fail), place)
+            if case .answer(.outcome(.refused, _)) = result {
+                preconditionFailure("a register write came to \(result)")
+            }
+            operation.note(result, now: cluster.now)
+            if operation.read != nil { seen[worker][place] = operation.version }
+            history.append(operation)
             next(worker)
         }
     }
@@ -90,50 +81,4 @@ package final class RegisterWorkload {
         return Bytes("value \(nextValue)")
     }
 
-    private func note(_ result: CallResult, _ operation: HistoryOperation, _ place: Int) {
-        var operation = operation
-        switch result {
-        case .answer(let answer): note(answer, &operation, place)
-        case .notApplied: operation.result = .fail
-        case .unknown: operation.result = operation.isWrite ? .unknown : .fail
-        }
-        history.append(operation)
-    }
-
-    private func note(_ answer: Answer, _ operation: inout HistoryOperation, _ place: Int) {
-        switch answer {
-        case .value(let value, let point):
-            operation.result = .ok
-            operation.at = HistoryOperation.Point(tablet: point.tablet, version: point.version)
-            operation.read = value.map { .value($0.bytes) } ?? .absent
-            operation.version = value?.version
-            seen[operation.worker][place] = value
-        case .outcome(let outcome, let point):
-            operation.at = HistoryOperation.Point(tablet: point.tablet, version: point.version)
-            note(outcome, &operation, place)
-        case .values, .page, .directory, .status, .document, .done, .refusal, .changes:
-            preconditionFailure("a register was answered \(answer)")
-        }
-    }
-
-    private func note(_ outcome: Outcome, _ operation: inout HistoryOperation, _ place: Int) {
-        switch outcome {
-        case .written(let version):
-            operation.result = .ok
-            operation.version = version
-        case .deleted(let version, let found):
-            operation.result = .ok
-            operation.version = version
-            operation.found = found
-        case .conditionFailed(let current):
-            operation.result = .fail
-            operation.read = current.map { .value($0.bytes) } ?? .absent
-            seen[operation.worker][place] = current
-        case .sessionExpired, .duplicate, .notRun:
-            operation.result = .unknown
-            operation.at = nil
-        case .transaction, .upkeep, .refused, .voted, .declined, .rangesDeleted:
-            preconditionFailure("a register write came to \(outcome)")
-        }
-    }
 }

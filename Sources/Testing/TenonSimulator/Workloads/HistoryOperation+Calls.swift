@@ -36,6 +36,13 @@ extension HistoryOperation.Action {
 }
 
 extension HistoryOperation {
+    /// Begins the record of a call, whose result is not known yet.
+    init(_ action: Action, by worker: Int, at now: Instant, asOf: Timestamp? = nil) {
+        self.init(
+            worker: worker, sentAt: now, answeredAt: nil, action: action, result: .unknown,
+            asOf: asOf)
+    }
+
     /// Records the result of a call that ended at `now`.
     package mutating func note(_ result: CallResult, now: Instant) {
         answeredAt = now
