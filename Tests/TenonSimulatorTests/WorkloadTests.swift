@@ -1,7 +1,9 @@
+import TenonChecker
 import TenonCore
-import TenonSimulator
 import TenonWire
 import Testing
+
+@testable import TenonSimulator
 
 /// What the workloads ask of a tablet, and that they see through a wrong one.
 @Suite struct WorkloadTests {
@@ -19,7 +21,7 @@ import Testing
         }
         var driver = Driver(workload, FakeTablet(id, fault, seed: seed), seed: seed)
         driver.run(calls: calls)
-        return workload.failures()
+        return workload.failures(in: KeySections())
     }
 
     /// The workload `ledger` needs several tablets, and the aging loads need real stores. Planted

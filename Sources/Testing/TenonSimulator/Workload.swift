@@ -32,19 +32,19 @@ package protocol Workload: AnyObject {
         _ moment: WorkloadMoment)
 
     /// All operations as the clients saw them, for the checks after the run and for history files.
+    /// These checks know only single tablets, so other workloads leave the history empty.
     var history: [HistoryOperation] { get }
-
-    /// Receives the borders that have divided rooms, before ``failures()``. The simulation calls
-    /// this function only with ``WorkloadParameters/hasInnerCuts``.
-    func take(_ sections: KeySections)
 
     /// Returns the violations that the workload has found; empty if there are none. The simulation
     /// calls this function once, after the run.
-    func failures() -> [CheckFailure]
+    ///
+    /// - Parameter sections: the borders that have divided rooms; none without
+    ///   ``WorkloadParameters/hasInnerCuts``.
+    func failures(in sections: KeySections) -> [CheckFailure]
 }
 
 extension Workload {
-    package func take(_ sections: KeySections) {}
+    package var history: [HistoryOperation] { [] }
 }
 
 /// The state of the simulation when it calls a ``Workload``.
@@ -54,20 +54,9 @@ package struct WorkloadMoment: Sendable {
     /// Whether the load is over; see ``Workload/next(for:at:_:)``.
     package var isClosing: Bool
     /// The number of starts of all nodes until now.
-    package var startCount: Int
+    package var startCount = 0
     /// The latest time of a clock that an operator has accepted; zero if there is none.
-    package var acceptedTime: Timestamp
-
-    package init(
-        now: Instant, wallTime: WallTime, isClosing: Bool, startCount: Int = 0,
-        acceptedTime: Timestamp = .zero
-    ) {
-        self.now = now
-        self.wallTime = wallTime
-        self.isClosing = isClosing
-        self.startCount = startCount
-        self.acceptedTime = acceptedTime
-    }
+    package var acceptedTime = Timestamp.zero
 }
 
 /// A request that a workload gives to one of its clients.
@@ -99,18 +88,10 @@ package struct WorkloadParameters: Sendable {
     /// The data tablets that the workload uses, in key order, each with its lower bound.
     package var tablets: [(id: TabletID, lower: Bytes)]
     /// The longest pause between two pages of a scan.
-    package var pagePauseMax: TimeSpan
+    package var pagePauseMax = TimeSpan.zero
     var agingSize = AgingSize()
     /// Whether a border can lie inside a ``KeyRoom``.
     var hasInnerCuts = false
-
-    package init(
-        seed: UInt64, tablets: [(id: TabletID, lower: Bytes)], pagePauseMax: TimeSpan = .zero
-    ) {
-        self.seed = seed
-        self.tablets = tablets
-        self.pagePauseMax = pagePauseMax
-    }
 
     /// Returns the tablet that holds `key`. The result is correct only if ``tablets`` contains that
     /// tablet.

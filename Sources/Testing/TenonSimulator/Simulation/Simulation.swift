@@ -177,13 +177,10 @@ package final class Simulation {
 
     private func checkWorkloads() {
         guard report.failure == nil else { return }
-        let sections = KeySections(borders: cluster.chronicle.borders)
+        let borders = scenario.setting.hasInnerCuts ? cluster.chronicle.borders : []
         for run in runs {
-            if scenario.setting.hasInnerCuts { run.workload.take(sections) }
-            if let failure = run.workload.failures().first {
-                report.failure = failure
-                return
-            }
+            report.failure = run.workload.failures(in: KeySections(borders: borders)).first
+            guard report.failure == nil else { return }
         }
         if scenario.isAging { checkAgedReplicas() }
     }

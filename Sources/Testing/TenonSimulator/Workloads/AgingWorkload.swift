@@ -39,7 +39,6 @@ extension AgingLoad.Kind {
 /// is known exactly.
 final class AgingWorkload: Workload {
     let clientCount = 2
-    let history: [HistoryOperation] = []
     let load: AgingLoad
 
     private static let writer = 0
@@ -116,7 +115,7 @@ final class AgingWorkload: Workload {
         }
     }
 
-    func failures() -> [CheckFailure] {
+    func failures(in sections: KeySections) -> [CheckFailure] {
         // The previous read in the order of versions. A session that it missed has expired.
         var previous: (written: Int, records: Set<Int?>) = (0, [])
         for (version, records) in reads.sorted(by: { $0.version < $1.version }) {

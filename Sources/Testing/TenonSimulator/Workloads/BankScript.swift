@@ -14,10 +14,12 @@ package struct BankScript: WorkloadScript {
     private var tags = 0
     /// The last view of all accounts that any client had, by tablet.
     private var views: [TabletID: [Bytes: StoredValue]] = [:]
-    private var roomsShown = 0
+    /// The rooms that were not read after the load.
+    private var unread: ArraySlice<KeyRoom>
 
     package init(rooms: [KeyRoom], seed: UInt64) {
         self.rooms = rooms
+        unread = rooms[...]
         generator = SeededGenerator(seed: seed)
     }
 
@@ -30,11 +32,7 @@ package struct BankScript: WorkloadScript {
     }
 
     package mutating func closingStep() -> ScriptStep? {
-        guard roomsShown < rooms.count else { return nil }
-        roomsShown += 1
-        return ScriptStep(
-            .getMany(keys: BankScript.accounts(of: rooms[roomsShown - 1])),
-            in: rooms[roomsShown - 1])
+        unread.popFirst().map { ScriptStep(.getMany(keys: BankScript.accounts(of: $0)), in: $0) }
     }
 
     package mutating func ended(_ operation: HistoryOperation, at place: Int) {
@@ -46,7 +44,7 @@ package struct BankScript: WorkloadScript {
         let total = BankScript.accountCount * BankScript.openingBalance
         return history.compactMap { operation in
             guard let (_, view) = view(in: operation), !view.isEmpty else { return nil }
-            let sum = view.values.reduce(0) { $0 + BankScript.balance(of: $1) }
+            let sum = view.values.reduce(0) { $0 + $1.bytes.amount }
             guard sum != total || view.count != BankScript.accountCount else { return nil }
             return CheckFailure(
                 .bankTotal,
@@ -57,9 +55,7 @@ package struct BankScript: WorkloadScript {
 
     // MARK: operations
 
-    private static func accounts(of room: KeyRoom) -> [Bytes] {
-        (0..<accountCount).map { room.key($0) }
-    }
+    private static func accounts(of room: KeyRoom) -> [Bytes] { room.keys(accountCount) }
 
     /// Returns an operation that reads all accounts at one version: a `getMany`, a scan or a
     /// transaction.
@@ -101,20 +97,14 @@ package struct BankScript: WorkloadScript {
                     KeyCondition(key: to, condition: .version(payee.version)),
                 ],
                 then: [
-                    put(from, BankScript.balance(of: payer) - amount),
-                    put(to, BankScript.balance(of: payee) + amount),
+                    put(from, payer.bytes.amount - amount),
+                    put(to, payee.bytes.amount + amount),
                 ], else: BankScript.accounts(of: room).map { .get(key: $0) }))
     }
 
     private mutating func put(_ account: Bytes, _ balance: Int) -> Operation {
         tags += 1
         return .put(key: account, value: Bytes("\(balance) by \(tags)"), condition: .none)
-    }
-
-    private static func balance(of account: StoredValue) -> Int {
-        guard let text = account.bytes.text, let number = text.split(separator: " ").first
-        else { return 0 }
-        return Int(number) ?? 0
     }
 
     // MARK: views

@@ -36,7 +36,7 @@ package struct CounterScript: WorkloadScript {
         known[place] = nil
         tags += 1
         // The tag makes the value unique to this increment.
-        let value = Bytes("\(CounterScript.count(in: counter.value?.bytes) + 1) by \(tags)")
+        let value = Bytes("\((counter.value?.bytes.amount ?? 0) + 1) by \(tags)")
         let expect = counter.value.map { Condition.version($0.version) } ?? .absent
         guard generator.happens(percent: 40) else {
             return ScriptStep(
@@ -64,7 +64,7 @@ package struct CounterScript: WorkloadScript {
         case .value(let bytes):
             let version = operation.version ?? .zero
             known[place] = (room, key, StoredValue(bytes: bytes, version: version))
-            sums[key] = CounterScript.count(in: bytes)
+            sums[key] = bytes.amount
         }
     }
 
@@ -98,11 +98,4 @@ package struct CounterScript: WorkloadScript {
         }
     }
 
-    /// Returns the number at the beginning of a counter's value; 0 if there is none.
-    private static func count(in value: Bytes?) -> Int {
-        guard let text = value?.text, let number = text.split(separator: " ").first else {
-            return 0
-        }
-        return Int(number) ?? 0
-    }
 }

@@ -41,7 +41,6 @@ final class ExportWorkload: Workload {
     }
 
     let clientCount = 5
-    let history: [HistoryOperation] = []
     private let rooms: [KeyRoom]
     private var generator: SeededGenerator
     private var acknowledged: [Bytes: Timestamp] = [:]
@@ -54,7 +53,7 @@ final class ExportWorkload: Workload {
         generator = SeededGenerator(seed: parameters.seed)
     }
 
-    func failures() -> [CheckFailure] { failure.map { [$0] } ?? [] }
+    func failures(in sections: KeySections) -> [CheckFailure] { failure.map { [$0] } ?? [] }
 
     private func fail(_ check: Check, _ message: String) {
         failure = failure ?? CheckFailure(check, message)

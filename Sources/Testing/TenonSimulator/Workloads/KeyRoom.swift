@@ -29,6 +29,9 @@ package struct KeyRoom: Hashable, Sendable {
         return Bytes(prefix.array + Array((number < 10 ? "0\(number)" : "\(number)").utf8))
     }
 
+    /// Returns the first `count` keys.
+    func keys(_ count: Int) -> [Bytes] { (0..<count).map(key) }
+
     /// Returns a key outside the range of the room, so that scans and range deletes of the room
     /// never reach the key. See ``TransactionScript``.
     package func receipt(_ number: Int) -> Bytes {
@@ -60,6 +63,11 @@ package struct ValueMaker: Sendable {
         let padding = paddingMax > 0 ? Int(generator.below(UInt64(paddingMax))) : 0
         return Bytes("\(name)\(count)" + String(repeating: ".", count: padding))
     }
+}
+
+extension Bytes {
+    /// The number at the beginning of a balance or a counter, such as "7 by 12"; 0 without one.
+    var amount: Int { text?.split(separator: " ").first.flatMap { Int($0) } ?? 0 }
 }
 
 extension SeededGenerator {

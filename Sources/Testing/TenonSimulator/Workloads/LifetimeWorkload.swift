@@ -21,7 +21,6 @@ final class LifetimeWorkload: Workload {
     }
 
     let clientCount = 2
-    let history: [HistoryOperation] = []
 
     /// The keys of each client. The last one is in use.
     private var slots: [[Slot]] = [[], []]
@@ -94,5 +93,5 @@ final class LifetimeWorkload: Workload {
         }
     }
 
-    func failures() -> [CheckFailure] { found }
+    func failures(in sections: KeySections) -> [CheckFailure] { found }
 }

@@ -29,9 +29,7 @@ package struct RegisterScript: WorkloadScript {
         switch generator.below(20) {
         case 0..<6: return ScriptStep(.get(key: key), in: room)
         case 6: return ScriptStep(.get(key: key), in: room, asOf: points[room.tablet])
-        case 7:
-            let keys = (0..<RegisterScript.keyCount).map { room.key($0) }
-            return ScriptStep(.getMany(keys: keys), in: room)
+        case 7: return ScriptStep(.getMany(keys: room.keys(Self.keyCount)), in: room)
         case 8..<13:
             let value = values.next(paddingMax: 200, using: &generator)
             return ScriptStep(.put(key: key, value: value), in: room)

@@ -11,9 +11,12 @@ package struct ScanScript: WorkloadScript {
     private let rooms: [KeyRoom]
     private var generator: SeededGenerator
     private var values = ValueMaker("s")
+    /// The rooms whose final content no scan has shown yet.
+    private var unread: ArraySlice<KeyRoom>
 
     package init(rooms: [KeyRoom], seed: UInt64) {
         self.rooms = rooms
+        unread = rooms[...]
         generator = SeededGenerator(seed: seed)
     }
 
@@ -38,14 +41,8 @@ package struct ScanScript: WorkloadScript {
         }
     }
 
-    /// The number of rooms that were read after the load. The scan of a whole room shows its final
-    /// content.
-    private var roomsShown = 0
-
     package mutating func closingStep() -> ScriptStep? {
-        guard roomsShown < rooms.count else { return nil }
-        roomsShown += 1
-        let room = rooms[roomsShown - 1]
+        guard let room = unread.popFirst() else { return nil }
         return ScriptStep(
             .scan(from: room.prefix, to: room.end, limit: nil, isReverse: false), in: room)
     }

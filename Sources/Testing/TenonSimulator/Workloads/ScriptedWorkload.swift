@@ -57,7 +57,6 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
     private var script: Script
     private let rooms: [KeyRoom]
     private let hasInnerCuts: Bool
-    private var sections = KeySections()
     package private(set) var history: [HistoryOperation] = []
     /// The operation under way of each client, by the index of the client.
     private var pending: [CallUnderWay?]
@@ -77,9 +76,6 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
         /// The number of node starts when the first page of the scan arrived.
         var startCount = 0
     }
-
-    /// The time within which an operation must succeed after all faults are healed.
-    private let livenessBound = TimeSpan.seconds(10)
 
     package init(_ parameters: WorkloadParameters) {
         rooms = KeyRoom.rooms(of: Script.name, in: parameters)
@@ -108,9 +104,8 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
             return nil
         }
         let underWay = CallUnderWay(
-            operation: HistoryOperation(
-                worker: place, sentAt: moment.now, answeredAt: nil, action: step.action,
-                result: .unknown, asOf: step.asOf), room: step.room, isClosing: moment.isClosing)
+            operation: HistoryOperation(step.action, by: place, at: moment.now, asOf: step.asOf),
+            room: step.room, isClosing: moment.isClosing)
         pending[place] = underWay
         return call(underWay, client)
     }
@@ -119,10 +114,9 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
         _ call: WorkloadCall, at place: Int, sentAt: Instant, _ result: CallResult,
         _ moment: WorkloadMoment
     ) {
-        guard var underWay = pending[place] else {
+        guard var underWay = pending[place].take() else {
             preconditionFailure("client \(place) has no call that could end")
         }
-        pending[place] = nil
         let asked = underWay.operation.action
         underWay.operation.sentAt = sentAt
         underWay.operation.note(result, now: moment.now)
@@ -137,15 +131,12 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
         {
             // The next tablet answers the rest as a read of its own.
             underWay.scan = nil
-            underWay.operation = HistoryOperation(
-                worker: place, sentAt: moment.now, answeredAt: nil, action: rest, result: .unknown)
+            underWay.operation = HistoryOperation(rest, by: place, at: moment.now)
             pending[place] = underWay
         }
     }
 
-    package func take(_ sections: KeySections) { self.sections = sections }
-
-    package func failures() -> [CheckFailure] {
+    package func failures(in sections: KeySections) -> [CheckFailure] {
         unanswered + HistoryChecks.failures(of: history, workload: Script.name, in: sections)
             + script.failures(in: history)
     }
@@ -158,7 +149,7 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
             ?? underWay.operation.action.body(for: client, asOf: underWay.operation.asOf)
         return WorkloadCall(
             body, tablet: underWay.room.tablet,
-            timeout: underWay.isClosing ? livenessBound : patience())
+            timeout: underWay.isClosing ? Simulation.livenessBound : patience())
     }
 
     /// Returns the timeout of a call. One call in six has a timeout so short that the client often
@@ -184,8 +175,7 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
             limit: limit ?? Limits.scanItemsMax, isReversed: isReverse,
             at: page.operation.asOf, page: next)
         following.operation = HistoryOperation(
-            worker: place, sentAt: page.operation.sentAt, answeredAt: nil,
-            action: rest, result: .unknown, asOf: version)
+            rest, by: place, at: page.operation.sentAt, asOf: version)
         if pagePauseMax > .zero {
             following.notBefore =
                 moment.now + TimeSpan(nanoseconds: generator.below(pagePauseMax.nanoseconds))
@@ -219,7 +209,8 @@ package final class ScriptedWorkload<Script: WorkloadScript>: Workload {
             CheckFailure(
                 .liveness,
                 "\(Script.name): \(underWay.operation.action) did not succeed within "
-                    + "\(livenessBound.wholeMilliseconds) ms of the end of all faults: \(result)"))
+                    + "\(Simulation.livenessBound.wholeMilliseconds) ms of the end of all faults: "
+                    + "\(result)"))
     }
 }
 

@@ -20,7 +20,6 @@ package final class SessionWorkload: Workload {
 
     private let rooms: [KeyRoom]
     private let hasInnerCuts: Bool
-    private var sections = KeySections()
     private var generator: SeededGenerator
     private var values = ValueMaker("w")
     private var sessions: [SessionUnderTest]
@@ -73,10 +72,9 @@ package final class SessionWorkload: Workload {
         _ call: WorkloadCall, at place: Int, sentAt: Instant, _ result: CallResult,
         _ moment: WorkloadMoment
     ) {
-        guard let errand = pending[place] else {
+        guard let errand = pending[place].take() else {
             preconditionFailure("client \(place) has no call that could end")
         }
-        pending[place] = nil
         switch errand {
         case .read(var operation):
             operation.sentAt = sentAt
@@ -89,9 +87,7 @@ package final class SessionWorkload: Workload {
         }
     }
 
-    package func take(_ sections: KeySections) { self.sections = sections }
-
-    package func failures() -> [CheckFailure] {
+    package func failures(in sections: KeySections) -> [CheckFailure] {
         found + openWrites
             + HistoryChecks.failures(of: history, workload: SessionWorkload.name, in: sections)
     }
@@ -107,13 +103,10 @@ package final class SessionWorkload: Workload {
     private func read(
         _ room: KeyRoom, at place: Int, _ moment: WorkloadMoment
     ) -> WorkloadCall {
-        var keys = (0..<SessionWorkload.keyCount).map { room.key($0) }
+        var keys = room.keys(SessionWorkload.keyCount)
         // The first key chooses the tablet.
         if hasInnerCuts { keys.shuffle(using: &generator) }
-        pending[place] = .read(
-            HistoryOperation(
-                worker: place, sentAt: moment.now, answeredAt: nil, action: .getMany(keys: keys),
-                result: .unknown))
+        pending[place] = .read(HistoryOperation(.getMany(keys: keys), by: place, at: moment.now))
         return WorkloadCall(.getMany(keys: keys, at: nil), tablet: room.tablet)
     }
 
@@ -165,8 +158,6 @@ package final class SessionWorkload: Workload {
 
     // MARK: the end
 
-    /// The time within which a write must succeed after all faults are healed.
-    private let livenessBound = TimeSpan.seconds(10)
     private var closingTries = 0
     private var roomsShown = 0
     private static let closingTriesMax = 64
@@ -180,7 +171,8 @@ package final class SessionWorkload: Workload {
             for session in sessions.indices {
                 guard let write = sessions[session].firstOpen else { continue }
                 closingTries += 1
-                return send(write, of: session, at: place, moment, timeout: livenessBound)
+                return send(
+                    write, of: session, at: place, moment, timeout: Simulation.livenessBound)
             }
         }
         guard roomsShown < rooms.count else { return nil }

@@ -25,7 +25,6 @@ package final class StaleWorkload: Workload {
 
     private let rooms: [KeyRoom]
     private let hasInnerCuts: Bool
-    private var sections = KeySections()
     private var generator: SeededGenerator
     private var values = ValueMaker("s")
     /// The operation under way of each client, by the index of the client.
@@ -81,10 +80,9 @@ package final class StaleWorkload: Workload {
         _ call: WorkloadCall, at place: Int, sentAt: Instant, _ result: CallResult,
         _ moment: WorkloadMoment
     ) {
-        guard var underWay = pending[place] else {
+        guard var underWay = pending[place].take() else {
             preconditionFailure("client \(place) has no call that could end")
         }
-        pending[place] = nil
         underWay.operation.sentAt = sentAt
         underWay.operation.note(result, now: moment.now)
         if underWay.isClosing, underWay.operation.result != .ok {
@@ -96,11 +94,9 @@ package final class StaleWorkload: Workload {
         history.append(underWay.operation)
     }
 
-    package func take(_ sections: KeySections) { self.sections = sections }
-
-    package func failures() -> [CheckFailure] {
+    package func failures(in sections: KeySections) -> [CheckFailure] {
         found + HistoryChecks.failures(of: history, workload: StaleWorkload.name, in: sections)
-            + answers.compactMap { missing(in: $0) }
+            + answers.compactMap { missing(in: $0, sections) }
     }
 
     // MARK: calls
@@ -117,7 +113,7 @@ package final class StaleWorkload: Workload {
     private func read(
         _ room: KeyRoom, _ staleness: Staleness, at place: Int, _ moment: WorkloadMoment
     ) -> WorkloadCall {
-        var keys = (0..<StaleWorkload.keyCount).map { room.key($0) }
+        var keys = room.keys(StaleWorkload.keyCount)
         // The first key chooses the tablet.
         if hasInnerCuts { keys.shuffle(using: &generator) }
         // Any node can be asked, even a node without a replica of the tablet.
@@ -141,9 +137,8 @@ package final class StaleWorkload: Workload {
         _ moment: WorkloadMoment
     ) {
         pending[place] = UnderWay(
-            operation: HistoryOperation(
-                worker: place, sentAt: moment.now, answeredAt: nil, action: action,
-                result: .unknown), staleness: staleness, isClosing: moment.isClosing)
+            operation: HistoryOperation(action, by: place, at: moment.now), staleness: staleness,
+            isClosing: moment.isClosing)
     }
 
     // MARK: checks
@@ -171,7 +166,7 @@ package final class StaleWorkload: Workload {
 
     /// Returns a failure if the answer lacks a write that was acknowledged longer ago than the
     /// stated age.
-    private func missing(in answer: StaleAnswer) -> CheckFailure? {
+    private func missing(in answer: StaleAnswer, _ sections: KeySections) -> CheckFailure? {
         let bound = UInt64(answer.milliseconds) * 1_000_000
         let sentAt = answer.operation.sentAt.nanoseconds
         guard let at = answer.operation.at, sentAt > bound else { return nil }

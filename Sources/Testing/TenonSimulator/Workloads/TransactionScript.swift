@@ -34,7 +34,7 @@ package struct TransactionScript: WorkloadScript {
     package mutating func next(at place: Int) -> ScriptStep? {
         let room = generator.pick(rooms)
         switch generator.below(10) {
-        case 0..<2: return ScriptStep(.getMany(keys: allKeys(of: room)), in: room)
+        case 0..<2: return ScriptStep(.getMany(keys: room.keys(Self.keyCount)), in: room)
         case 2:
             return ScriptStep(
                 .scan(from: room.prefix, to: room.end, limit: nil, isReverse: false), in: room)
@@ -79,10 +79,6 @@ package struct TransactionScript: WorkloadScript {
         receiptCount += 1
         let value = values.next(using: &generator)
         return .put(key: room.receipt(receiptCount), value: value, condition: .none)
-    }
-
-    private func allKeys(of room: KeyRoom) -> [Bytes] {
-        (0..<TransactionScript.keyCount).map { room.key($0) }
     }
 
     private mutating func key(in room: KeyRoom) -> Bytes {

@@ -20,8 +20,6 @@ package final class BookingWorkload: Workload {
     }
 
     package let clientCount = 5
-    /// The checks of other histories know only single tablets, so this history stays private.
-    package let history: [HistoryOperation] = []
 
     private let parameters: WorkloadParameters
     private let rooms: [KeyRoom]
@@ -50,15 +48,11 @@ package final class BookingWorkload: Workload {
                 .scan(scan), tablet: parameters.tablet(holding: range.lower), timeout: .seconds(2))
         }
         if clerk.commit == nil {
-            let session = Session(
-                client: ClientID(high: ~parameters.seed, low: UInt64(place)),
-                sequence: SequenceNumber(clerk.number),
-                firstIssue: max(Timestamp(moment.wallTime), newestVersion),
-                lowWaterMark: SequenceNumber(clerk.number))
             clerk.commit = ScriptedTransaction(
-                clerk.transaction, session, worker: place, now: moment.now)
+                clerk.transaction, number: clerk.number, after: newestVersion, at: place,
+                seed: ~parameters.seed, moment)
         }
-        return clerk.commit?.nextCall(of: client, parameters, moment, &generator)
+        return clerk.commit?.nextCall(of: client, moment, &generator)
     }
 
     private func beginBooking() -> Clerk {
@@ -95,7 +89,7 @@ package final class BookingWorkload: Workload {
         }
     }
 
-    package func failures() -> [CheckFailure] {
+    package func failures(in sections: KeySections) -> [CheckFailure] {
         TransactionCheck.violation(in: operations).map { [CheckFailure(.noCycles, $0)] } ?? []
     }
 }

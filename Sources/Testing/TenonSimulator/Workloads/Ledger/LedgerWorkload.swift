@@ -29,8 +29,6 @@ package final class LedgerWorkload: Workload {
     private static let clerks = porter + 1...porter + 2
 
     package let clientCount = LedgerWorkload.clerks.upperBound + 1
-    /// The checks of other histories know only single tablets, so this history stays private.
-    package let history: [HistoryOperation] = []
 
     private let parameters: WorkloadParameters
     private let rooms: [KeyRoom]
@@ -90,17 +88,13 @@ package final class LedgerWorkload: Workload {
             }
             if let read = read(of: client, at: place) { return read }
             count += 1
-            let session = Session(
-                client: ClientID(high: parameters.seed, low: UInt64(place)),
-                sequence: SequenceNumber(count),
-                firstIssue: max(Timestamp(moment.wallTime), newestVersion),
-                lowWaterMark: SequenceNumber(count))
             running[place] = ScriptedTransaction(
-                transaction(at: place), session, worker: place, now: moment.now)
+                transaction(at: place), number: count, after: newestVersion, at: place,
+                seed: parameters.seed, moment)
             running[place]?.isRepeated =
                 LedgerWorkload.clerks.contains(place) && generator.happens(percent: 10)
         }
-        return running[place]?.nextCall(of: client, parameters, moment, &generator)
+        return running[place]?.nextCall(of: client, moment, &generator)
     }
 
     private func transaction(at place: Int) -> Transaction {
@@ -168,8 +162,8 @@ package final class LedgerWorkload: Workload {
         return Transaction(
             conditions: zip(keys, values).map { KeyCondition(key: $0, condition: .value($1)) },
             then: [
-                put(keys[0], LedgerWorkload.balance(values[0]) - amount, replacing: values[0]),
-                put(keys[1], LedgerWorkload.balance(values[1]) + amount, replacing: values[1]),
+                put(keys[0], values[0].amount - amount, replacing: values[0]),
+                put(keys[1], values[1].amount + amount, replacing: values[1]),
             ], else: keys.map { .get(key: $0) })
     }
 
@@ -177,10 +171,6 @@ package final class LedgerWorkload: Workload {
         let value = Bytes("\(balance) by \(replaced.count)")
         replaced[value] = .some(previous)
         return .put(key: account, value: value, condition: .none)
-    }
-
-    private static func balance(_ value: Bytes) -> Int {
-        value.text?.split(separator: " ").first.flatMap { Int($0) } ?? 0
     }
 
     private func passKey() -> Bytes { generator.pick(rooms).key(20) }
@@ -234,8 +224,7 @@ package final class LedgerWorkload: Workload {
             checkPass(key, value, at: point.version)
             if notes.keys.contains(key) { notes.saw(value, of: key, at: point.version) }
         case (.get(let key, _, _), .answer(.value(let value, _))):
-            var operation = HistoryOperation(
-                worker: place, sentAt: sentAt, answeredAt: nil, action: .get(key: key), result: .ok)
+            var operation = HistoryOperation(.get(key: key), by: place, at: sentAt)
             operation.note(result, now: moment.now)
             operations.append(operation)
             balances[key] = value?.bytes
@@ -279,7 +268,7 @@ package final class LedgerWorkload: Workload {
         guard case .answer(.values(let values, let point)) = result else { return audit = nil }
         let all = (audit?.values ?? []) + values
         audit = all.count < accounts.count ? (point.version, all) : nil
-        let amounts = all.compactMap { $0.map { LedgerWorkload.balance($0.bytes) } }
+        let amounts = all.compactMap { $0.map { $0.bytes.amount } }
         guard audit == nil, !amounts.isEmpty,
             amounts.reduce(0, +) != accounts.count * LedgerWorkload.openingBalance
         else { return }
@@ -323,7 +312,7 @@ package final class LedgerWorkload: Workload {
         )
     }
 
-    package func failures() -> [CheckFailure] {
+    package func failures(in sections: KeySections) -> [CheckFailure] {
         let cycle = TransactionCheck.violation(in: operations).map { CheckFailure(.noCycles, $0) }
         let gaps = watchers.compactMap {
             $0.violation(replaced: replaced, balances: balances, notes: notes.changes)

@@ -15,8 +15,6 @@ package final class PaydayWorkload: Workload {
     private typealias Order = (transfer: PaydayBooks.Transfer, receipt: Bytes)
 
     package let clientCount = PaydayWorkload.watcher + 1
-    /// The checks of other histories know only single tablets, so this history stays private.
-    package let history: [HistoryOperation] = []
 
     private let parameters: WorkloadParameters
     private let rooms: [KeyRoom]
@@ -55,7 +53,7 @@ package final class PaydayWorkload: Workload {
             guard place < PaydayWorkload.tellers else { return read(at: place) }
             beginTransfer(at: place, moment)
         }
-        return running[place]?.script.nextCall(of: client, parameters, moment, &generator)
+        return running[place]?.script.nextCall(of: client, moment, &generator)
     }
 
     private func read(at place: Int) -> WorkloadCall {
@@ -86,13 +84,9 @@ package final class PaydayWorkload: Workload {
             Int(count))
         let steps =
             additions.map(Operation.add) + [.put(key: receipt, value: "paid", condition: .none)]
-        let session = Session(
-            client: ClientID(high: parameters.seed, low: UInt64(place)),
-            sequence: SequenceNumber(count),
-            firstIssue: max(Timestamp(moment.wallTime), newestVersion),
-            lowWaterMark: SequenceNumber(count))
         let script = ScriptedTransaction(
-            Transaction(conditions: [], then: steps), session, worker: place, now: moment.now)
+            Transaction(conditions: [], then: steps), number: count, after: newestVersion,
+            at: place, seed: parameters.seed, moment)
         running[place] = ((.init(additions: additions, sentAt: moment.now), receipt), script)
     }
 
@@ -159,7 +153,7 @@ package final class PaydayWorkload: Workload {
         books.transfers.append(transfer)
     }
 
-    package func failures() -> [CheckFailure] {
+    package func failures(in sections: KeySections) -> [CheckFailure] {
         guard stuck == nil, doubtful.isEmpty, running.isEmpty else {
             return [stuck ?? CheckFailure(.liveness, "the outcomes of some transfers stay unknown")]
         }

@@ -26,22 +26,26 @@ struct ScriptedTransaction {
     /// The number of steps after which the client gives up. Each can begin two sessions.
     private static let stepsMax: UInt64 = 6
 
-    init(_ transaction: Transaction, _ session: Session, worker: Int, now: Instant) {
+    /// - Parameters:
+    ///   - number: rises with each transaction of the workload.
+    ///   - newest: the newest version that the workload has seen.
+    init(
+        _ transaction: Transaction, number: UInt64, after newest: Timestamp, at place: Int,
+        seed: UInt64, _ moment: WorkloadMoment
+    ) {
         self.transaction = transaction
-        self.session = session
-        self.session.sequence = SequenceNumber(session.sequence.rawValue * 4 * Self.stepsMax)
-        self.session.lowWaterMark = self.session.sequence
-        operation = HistoryOperation(
-            worker: worker, sentAt: now, answeredAt: nil, action: .transaction(transaction),
-            result: .unknown)
+        let sequence = SequenceNumber(number * 4 * Self.stepsMax)
+        session = Session(
+            client: ClientID(high: seed, low: UInt64(place)), sequence: sequence,
+            firstIssue: max(Timestamp(moment.wallTime), newest), lowWaterMark: sequence)
+        operation = HistoryOperation(.transaction(transaction), by: place, at: moment.now)
     }
 
     private var isCommitted: Bool { operation.result == .ok }
 
     /// Returns the next request; nil while the client stalls, or knows no tablet.
     mutating func nextCall(
-        of client: SimulatedClient, _ parameters: WorkloadParameters, _ moment: WorkloadMoment,
-        _ generator: inout SeededGenerator
+        of client: SimulatedClient, _ moment: WorkloadMoment, _ generator: inout SeededGenerator
     ) -> WorkloadCall? {
         guard moment.now >= notBefore || moment.isClosing else { return nil }
         if requests.isEmpty, let tablets = client.tabletMap {
