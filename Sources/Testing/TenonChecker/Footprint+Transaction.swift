@@ -142,7 +142,7 @@ private struct TransactionRun {
             guard place > lastWrite?.place ?? -1,
                 case .removeRange(let from, let to) = footprint.effects[place]
             else { return false }
-            return key.lies(from: from, to: to)
+            return KeyInterval(lower: from, upper: to).contains(key)
         }
         guard lastWrite != nil || isRemoved else {
             footprint.looks.append(Footprint.Look(key: key, sight: sight))

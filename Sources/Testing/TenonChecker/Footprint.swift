@@ -177,9 +177,7 @@ extension Footprint {
             return "keys out of order, or twice"
         }
         if let limit, keys.count > limit { return "\(keys.count) items, at most \(limit)" }
-        let isInside = keys.allSatisfy { key in
-            key >= covered.from && covered.to.map { key < $0 } ?? true
-        }
+        let isInside = keys.allSatisfy(KeyInterval(lower: covered.from, upper: covered.to).contains)
         return isInside ? nil : "a key outside of what was asked for"
     }
 }
@@ -196,12 +194,4 @@ extension Condition {
             holds(of: StoredValue(bytes: bytes, version: version ?? .newest))
         }
     }
-}
-
-extension Bytes {
-    /// The smallest key above this key.
-    var successor: Bytes { Bytes(array + [0]) }
-
-    /// Whether the key is in the range from `from` up to `to`, which is not included.
-    func lies(from: Bytes, to: Bytes?) -> Bool { self >= from && to.map { self < $0 } ?? true }
 }

@@ -20,12 +20,6 @@ struct ValueTable {
         return numbers.count
     }
 
-    mutating func number(_ reading: HistoryOperation.Reading) -> Int {
-        switch reading {
-        case .absent: 0
-        case .value(let bytes): number(bytes)
-        }
-    }
 }
 
 /// A condition of a write, with numbers in place of values.

@@ -288,8 +288,3 @@ extension Footprint.Effect {
         }
     }
 }
-
-extension Timestamp {
-    /// The version directly before this version; zero for zero.
-    var previous: Timestamp { Timestamp(rawValue > 0 ? rawValue - 1 : 0) }
-}

@@ -164,19 +164,13 @@ final class DiskShadow {
     /// The index of the record's tablet; nil for a record without a tablet, and for an unknown
     /// tablet.
     func place(of record: LogRecord) -> Int? {
-        DiskShadow.place(of: record).flatMap { $0 < replicas.count ? $0 : nil }
-    }
-
-    private static func place(of record: LogRecord) -> Int? {
-        let tablet: TabletID
         switch record {
         case .entries(let id, _, _), .repaired(let id, _, _), .hardState(let id, _, _),
-            .trim(let id, _, _, _),
-            .reset(let id, _, _, _), .remove(let id, _):
-            tablet = id
+            .trim(let id, _, _, _), .reset(let id, _, _, _), .remove(let id, _):
+            let place = Int(id.rawValue - 1)
+            return place < replicas.count ? place : nil
         case .metadata: return nil
         }
-        return Int(tablet.rawValue - 1)
     }
 }
 

@@ -9,8 +9,8 @@ extension StepChecker {
     func checkWritten(_ record: LogRecord, _ host: SimulatedHost) {
         guard let tablet = shadow(of: host.disk).place(of: record) else { return }
         switch record {
-        case .entries(_, let replica, let entries), .repaired(_, let replica, let entries):
-            checkEntries(entries, host, tablet, replica)
+        case .entries(_, _, let entries), .repaired(_, _, let entries):
+            checkEntries(entries, host, tablet)
         case .trim(_, _, let through, _):
             checkDroppedByWitness(through, host, tablet)
             if let probe = lastProbes[rank(of: host)][tablet], through > probe.flushed {
@@ -36,9 +36,7 @@ extension StepChecker {
         }
     }
 
-    private func checkEntries(
-        _ entries: [Entry], _ host: SimulatedHost, _ tablet: Int, _ replica: ReplicaID
-    ) {
+    private func checkEntries(_ entries: [Entry], _ host: SimulatedHost, _ tablet: Int) {
         var previous: Term?
         for entry in entries {
             check(

@@ -246,28 +246,21 @@ extension StepChecker {
         // An entry from before a change of voters may be durable only on a quorum of the old
         // voters.
         let membership = probe.membership
-        func isDurable(_ voters: Membership) -> Bool {
-            voters.hasQuorum {
-                holdsDurably($0, of: membership, probe.commit, term, tablet: tablet)
-            }
+        func holds(_ voter: ReplicaID) -> Bool {
+            holdsDurably(voter, of: membership, probe.commit, term, tablet: tablet)
         }
         let before =
             membership.isJoint
             ? try? Membership(
                 incoming: membership.outgoing,
                 acknowledgement: membership.outgoingAcknowledgement) : nil
-        if !isDurable(membership), !(before.map(isDurable) ?? false) {
+        if !membership.hasQuorum(holds), before?.hasQuorum(holds) != true {
             fail(
                 .durableQuorum,
                 "\(host.name) commits entry \(probe.commit) of term \(term) of tablet "
                     + "\(tablet + 1), which is not on the disks of a quorum of \(membership)")
         }
-        func isElsewhere(_ voters: Membership) -> Bool {
-            isInTwoPlaces(voters) {
-                holdsDurably($0, of: membership, probe.commit, term, tablet: tablet)
-            }
-        }
-        if !isElsewhere(membership), !(before.map(isElsewhere) ?? false) {
+        if !isInTwoPlaces(membership, holds), before.map({ isInTwoPlaces($0, holds) }) != true {
             fail(
                 .durableElsewhere,
                 "\(host.name) commits entry \(probe.commit) of term \(term) of tablet "
