@@ -28,23 +28,11 @@ struct CheckHistory: ParsableCommand {
     }
 
     func run() throws {
-        let bytes: Data
-        do {
-            bytes = try Data(contentsOf: URL(filePath: file))
-        } catch {
-            throw Problem("cannot read \(file): \(error.localizedDescription)")
-        }
-        let history = try HistoryFile.decode(Array(bytes))
+        let history = try HistoryFile.decode(Files.bytes(of: file))
         let verdict = RegisterCheck().verdict(of: history)
         let result = Result(
             operations: history.count, holds: verdict == .holds, verdict: "\(verdict)")
-        if json {
-            let encoder = JSONEncoder()
-            encoder.outputFormatting = [.sortedKeys]
-            print(String(decoding: try encoder.encode(result), as: UTF8.self))
-        } else {
-            print("\(history.count) operations: \(verdict)")
-        }
+        print(json ? try result.jsonText() : "\(history.count) operations: \(verdict)")
         if !result.holds { throw ExitCode(1) }
     }
 }

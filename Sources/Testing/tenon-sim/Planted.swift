@@ -79,11 +79,7 @@
                     try Console.say(result.text)
                 }
             }
-            if json {
-                let encoder = JSONEncoder()
-                encoder.outputFormatting = [.sortedKeys, .prettyPrinted]
-                print(String(decoding: try encoder.encode(results), as: UTF8.self))
-            }
+            if json { print(try results.jsonText(.prettyPrinted)) }
             if results.contains(where: { $0.seeds == nil }) { throw ExitCode(1) }
         }
 
@@ -189,10 +185,7 @@
         mutating func note(_ seed: UInt64?, of fault: PlantedFault) throws {
             guard let seed, seeds["\(fault)"] != seed else { return }
             seeds["\(fault)"] = seed
-            let encoder = JSONEncoder()
-            encoder.outputFormatting = [.sortedKeys, .prettyPrinted]
-            var data = try encoder.encode(seeds)
-            data.append(UInt8(ascii: "\n"))
+            let data = Data((try seeds.jsonText(.prettyPrinted) + "\n").utf8)
             try data.write(to: URL(fileURLWithPath: path), options: .atomic)
         }
     }
@@ -281,31 +274,12 @@
         /// The checks that must find the fault. Failures of other checks do not count: their cause
         /// may be chance or another defect.
         fileprivate var checks: [Check] {
-            transactionChecks ?? garbageChecks ?? placementChecks ?? engineChecks
-        }
-
-        /// The checks for faults of the planner; nil for all other faults.
-        private var placementChecks: [Check]? {
             switch self {
             case .judgeIgnoresSurvival: [.survivalKept]
             case .judgeIgnoresSpace: [.copiesFit]
             case .stuckMoveStays: [.movesEnd]
-            default: nil
-            }
-        }
-
-        /// The checks for faults of the removal of garbage; nil for all other faults.
-        private var garbageChecks: [Check]? {
-            switch self {
             case .purgeDropsNeededTombstone, .purgePassesFloor: [.recordsExact]
             case .garbageIgnored: [.garbageGoes]
-            default: nil
-            }
-        }
-
-        /// The checks for faults of transactions, watches and expiry; nil for all other faults.
-        private var transactionChecks: [Check]? {
-            switch self {
             case .refusedInMemory, .commitForgottenEarly, .sessionForgetsNo, .sharedLocksLeftOut,
                 .readPassesLock, .splitWhileOpen:
                 [.noCycles, .bankTotal]
@@ -317,7 +291,7 @@
             case .watchPassesOpen, .watchPassesSnapshot: [.watchesComplete]
             case .expiryIgnoresVersion, .expiryIgnoresLocks: [.valuesStay]
             case .dueValuePasses: [.valuesEnd]
-            default: nil
+            default: engineChecks
             }
         }
 

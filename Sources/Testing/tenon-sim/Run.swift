@@ -45,7 +45,8 @@ struct Run: ParsableCommand {
             try Data(HistoryFile.encode(report.history)).write(to: URL(filePath: history))
         }
         if let schedule { try Files.write(report.replay.text, to: schedule) }
-        try finish(record, json: json)
+        print(json ? try record.line : record.text)
+        if record.failure != nil { throw ExitCode(1) }
     }
 }
 
@@ -85,7 +86,7 @@ struct Replay: ParsableCommand {
     func run() throws {
         var failureCount = 0
         for file in files {
-            let replay = try ReplayFile(try Files.read(file))
+            let replay = try ReplayFile(String(decoding: Files.bytes(of: file), as: UTF8.self))
             let (record, report) = try RunRecord.of(replay, tell: trace ? { print($0) } : nil)
             if let history {
                 try Data(HistoryFile.encode(report.history)).write(to: URL(filePath: history))
@@ -95,12 +96,6 @@ struct Replay: ParsableCommand {
         }
         if failureCount > 0 { throw ExitCode(1) }
     }
-}
-
-/// Prints the result of a run, and throws exit code 1 if a check failed.
-private func finish(_ record: RunRecord, json: Bool) throws {
-    print(json ? try record.line : record.text)
-    if record.failure != nil { throw ExitCode(1) }
 }
 
 /// The hidden command `tenon-sim worker`, a child process of ``WorkerPool``. The command runs every
@@ -157,9 +152,9 @@ struct List: ParsableCommand {
 }
 
 enum Files {
-    static func read(_ path: String) throws -> String {
+    static func bytes(of path: String) throws -> [UInt8] {
         do {
-            return String(decoding: try Data(contentsOf: URL(filePath: path)), as: UTF8.self)
+            return Array(try Data(contentsOf: URL(filePath: path)))
         } catch {
             throw Problem("cannot read \(path): \(error.localizedDescription)")
         }

@@ -76,13 +76,7 @@ struct RunRecord: Codable {
     }
 
     /// The record as a line of JSON.
-    var line: String {
-        get throws {
-            let encoder = JSONEncoder()
-            encoder.outputFormatting = [.sortedKeys, .withoutEscapingSlashes]
-            return String(decoding: try encoder.encode(self), as: UTF8.self)
-        }
-    }
+    var line: String { get throws { try jsonText(.withoutEscapingSlashes) } }
 
     /// The record as text for a terminal.
     var text: String {
@@ -115,4 +109,13 @@ struct RunRecord: Codable {
 struct Problem: Error, CustomStringConvertible {
     var description: String
     init(_ description: String) { self.description = description }
+}
+
+extension Encodable {
+    /// Returns the value as JSON with sorted keys.
+    func jsonText(_ formatting: JSONEncoder.OutputFormatting = []) throws -> String {
+        let encoder = JSONEncoder()
+        encoder.outputFormatting = formatting.union(.sortedKeys)
+        return String(decoding: try encoder.encode(self), as: UTF8.self)
+    }
 }

@@ -126,9 +126,7 @@ struct Sweep: ParsableCommand {
     }
 
     private func finish(_ result: SweepReport) throws {
-        let encoder = JSONEncoder()
-        encoder.outputFormatting = [.sortedKeys, .prettyPrinted, .withoutEscapingSlashes]
-        let text = String(decoding: try encoder.encode(result), as: UTF8.self)
+        let text = try result.jsonText([.prettyPrinted, .withoutEscapingSlashes])
         if let report { try Files.write(text + "\n", to: report) }
         print(json ? text : result.text)
         if !result.failures.isEmpty { throw ExitCode(1) }
