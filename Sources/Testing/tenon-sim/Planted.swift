@@ -244,7 +244,6 @@
             case .leaseFollowsDelay: "far"
             case .closedTooEarly, .closedWithoutQuorum: "stale"
             case .splitForgetsSessions: "split-sessions"
-            case .missingVoterNotTold: "keyspaces"
             case .splitBeforeFlush, .splitRecordBeforeCheckpoint, .writesBehindSplit:
                 "splits"
             case .staleRangeProposed: "splits"
@@ -319,7 +318,6 @@
             case .sessionsLostInSnapshot, .sessionKeptAsHighestSequence, .expiredSessionRuns:
                 [.exactlyOnce, .equalDigests, .replay, .trap]
             case .wipedNodeVotes, .newLifeUnasked: [.strangerSilent]
-            case .missingVoterNotTold: [.liveness, .convergence]
             case .twoEmptyNodesFoundCluster: [.oneCluster]
             case .configurationActiveOnApply:
                 [
