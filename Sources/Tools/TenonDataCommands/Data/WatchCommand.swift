@@ -100,10 +100,8 @@ struct HistoryCommand: AsyncParsableCommand {
         discussion: """
             The oldest value comes first. The history reaches back as far as the --retention of \
             the keyspace. The exit code is 1 if the key has no history.
-
-            EXAMPLE
-              tenon history alice
-            """)
+            """,
+        example: "tenon history alice")
 
     @OptionGroup var options: KeyspaceOptions
     @OptionGroup var form: ByteForm

@@ -14,10 +14,8 @@ extension BackupCommand {
             discussion: """
                 With --authorities, the command also checks the chain and its signatures, like \
                 `tenon audit verify`. The exit code is 1 if the log has a flaw.
-
-                EXAMPLE
-                  tenon backup audit --from /srv/backup --authorities ca.pem
-                """)
+                """,
+            example: "tenon backup audit --from /srv/backup --authorities ca.pem")
 
         @OptionGroup var location: BackupLocation
         @Option(help: ArgumentHelp("The CAs of the backup's cluster.", valueName: "file"))

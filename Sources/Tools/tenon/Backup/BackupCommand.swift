@@ -68,7 +68,7 @@ extension BackupCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the times that a backup can restore.",
-            discussion: "EXAMPLE\n  tenon backup list --from /srv/backup")
+            example: "tenon backup list --from /srv/backup")
 
         @OptionGroup var location: BackupLocation
         @Flag(help: "Print JSON.") var json = false
@@ -126,10 +126,8 @@ extension BackupCommand {
             discussion: """
                 The exit code is 1 if a file is damaged or missing, or if the last round cannot be \
                 restored.
-
-                EXAMPLE
-                  tenon backup verify --from /srv/backup
-                """)
+                """,
+            example: "tenon backup verify --from /srv/backup")
 
         @OptionGroup var location: BackupLocation
         @Flag(help: "Print JSON.") var json = false
@@ -159,10 +157,8 @@ extension BackupCommand {
             discussion: """
                 A legal hold forbids this, and the two-person rule can. The command asks the \
                 cluster if one is named, and otherwise follows the last round of the backup.
-
-                EXAMPLE
-                  tenon backup prune --from /srv/backup --keep 30d --dry-run
-                """)
+                """,
+            example: "tenon backup prune --from /srv/backup --keep 30d --dry-run")
 
         @OptionGroup var location: BackupLocation
         @Option(
@@ -217,10 +213,8 @@ extension BackupCommand {
             discussion: """
                 The cluster then holds no history for the backup, its alert ends, and its agent \
                 stops.
-
-                EXAMPLE
-                  tenon backup end main
-                """)
+                """,
+            example: "tenon backup end main")
 
         @OptionGroup var connection: ConnectionOptions
         @Argument(help: "The name of the backup.") var name: String

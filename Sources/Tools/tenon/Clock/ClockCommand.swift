@@ -21,10 +21,8 @@ struct ClockShow: AsyncParsableCommand {
             The cluster time is the median of all nodes' clocks. A node whose own clock differs \
             by more than 500 ms leads no tablet. The exit code is 1 if a clock is wrong or the \
             cluster time stands still or is ahead, and 2 if no node answers.
-
-            EXAMPLE
-              tenon clock show --json
-            """)
+            """,
+        example: "tenon clock show --json")
 
     @OptionGroup var connection: ConnectionOptions
     @Flag(help: "Print JSON.")
@@ -52,10 +50,8 @@ struct ClockAccept: AsyncParsableCommand {
             time expire at once. If the clocks were set back, the cluster time runs on ahead of \
             them. Nodes that are unreachable now follow later. The exit code is 0 only if the \
             time then runs on all nodes that answer.
-
-            EXAMPLE
-              tenon clock show; tenon clock accept
-            """)
+            """,
+        example: "tenon clock show; tenon clock accept")
 
     @OptionGroup var connection: ConnectionOptions
 

@@ -145,10 +145,7 @@ struct ClusterStop: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "stop",
         abstract: "Stop all nodes and keep their data.",
-        discussion: """
-            EXAMPLE
-              tenon cluster stop --dir ./.tenon
-            """)
+        example: "tenon cluster stop --dir ./.tenon")
 
     @OptionGroup var folder: ClusterFolder
 
@@ -168,10 +165,7 @@ struct ClusterKill: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "kill",
         abstract: "Kill a node with SIGKILL, like a crash.",
-        discussion: """
-            EXAMPLE
-              tenon cluster kill n2
-            """)
+        example: "tenon cluster kill n2")
 
     @OptionGroup var folder: ClusterFolder
     @OptionGroup var target: ClusterTarget
@@ -187,10 +181,7 @@ struct ClusterPause: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "pause",
         abstract: "Freeze a node with SIGSTOP; its connections stay open.",
-        discussion: """
-            EXAMPLE
-              tenon cluster pause leader
-            """)
+        example: "tenon cluster pause leader")
 
     @OptionGroup var folder: ClusterFolder
     @OptionGroup var target: ClusterTarget
@@ -206,10 +197,7 @@ struct ClusterResume: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "resume",
         abstract: "Let a frozen node continue.",
-        discussion: """
-            EXAMPLE
-              tenon cluster resume n1
-            """)
+        example: "tenon cluster resume n1")
 
     @OptionGroup var folder: ClusterFolder
     @OptionGroup var target: ClusterTarget

@@ -9,10 +9,8 @@ struct ClusterAdd: AsyncParsableCommand {
         discussion: """
             The node gets replicas if a tablet has too few of them, if another node is removed, \
             or to even out the load.
-
-            EXAMPLE
-              tenon cluster add
-            """)
+            """,
+        example: "tenon cluster add")
 
     @OptionGroup var folder: ClusterFolder
 
@@ -32,10 +30,8 @@ struct ClusterRemove: AsyncParsableCommand {
         discussion: """
             The node may run, or be killed before. Its files stay in the folder of the cluster. \
             The removal is forced, as by `tenon node remove --force`.
-
-            EXAMPLE
-              tenon cluster add && tenon cluster remove n1 --replacement n4
-            """)
+            """,
+        example: "tenon cluster add && tenon cluster remove n1 --replacement n4")
 
     @Argument(help: "The node to remove.")
     var node: String

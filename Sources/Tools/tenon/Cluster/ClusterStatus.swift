@@ -8,12 +8,8 @@ struct ClusterStatus: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "status",
         abstract: "Show each node's process and the number of tablets that it leads.",
-        discussion: """
-            The exit code is 1 if a node does not run or does not answer.
-
-            EXAMPLE
-              tenon cluster status --json
-            """)
+        discussion: "The exit code is 1 if a node does not run or does not answer.",
+        example: "tenon cluster status --json")
 
     @OptionGroup var folder: ClusterFolder
 

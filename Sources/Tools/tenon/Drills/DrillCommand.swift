@@ -24,10 +24,7 @@ struct DrillList: ParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "list",
         abstract: "List all drills.",
-        discussion: """
-            EXAMPLE
-              tenon drill list
-            """)
+        example: "tenon drill list")
 
     @Flag(help: "Print JSON.")
     var json = false

@@ -231,10 +231,8 @@ struct DrillFinish: AsyncParsableCommand {
             lifts, waits for a whole cluster, and drops the temporary keyspace. It works from any \
             machine. If nodes are still lost, it shows the drill's repair, but runs only the \
             command that you give.
-
-            EXAMPLE
-              tenon drill finish --heal ./mend.sh
-            """)
+            """,
+        example: "tenon drill finish --heal ./mend.sh")
 
     @OptionGroup var connection: ConnectionOptions
 

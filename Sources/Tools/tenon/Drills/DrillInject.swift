@@ -225,10 +225,7 @@ struct InjectClients: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "clients",
         abstract: "Stop answering clients.",
-        discussion: """
-            EXAMPLE
-              tenon drill inject clients --node n1 --for 10s --cut
-            """)
+        example: "tenon drill inject clients --node n1 --for 10s --cut")
 
     @OptionGroup var options: FaultOptions
     @Flag(help: "Drop all requests of clients.") var cut = false
@@ -245,10 +242,7 @@ struct DrillClear: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "clear",
         abstract: "End all injected faults.",
-        discussion: """
-            EXAMPLE
-              tenon drill clear --node all
-            """)
+        example: "tenon drill clear --node all")
 
     @OptionGroup var connection: ConnectionOptions
     @Option(help: "The name of the node, or `all`.") var node = "all"

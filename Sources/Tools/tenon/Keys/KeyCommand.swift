@@ -134,10 +134,8 @@ struct KeyCommand: AsyncParsableCommand {
 
                 \(KeyChangeOptions.exitCodes) The exit code is also 1 if a node's key file still \
                 begins with the same key.
-
-                EXAMPLE
-                  tenon key rewrap
-                """)
+                """,
+            example: "tenon key rewrap")
 
         @OptionGroup var change: KeyChangeOptions
 
@@ -181,10 +179,8 @@ struct KeyCommand: AsyncParsableCommand {
                 The file opens backups without the cluster and without the master key. It opens no \
                 disk of a node. Keep it secret, and apart from the backups. Export again after \
                 each rotation and each new keyspace, or use `tenon key recovery` instead.
-
-                EXAMPLE
-                  tenon key export --out backup.keys
-                """)
+                """,
+            example: "tenon key export --out backup.keys")
 
         @OptionGroup var connection: ConnectionOptions
         @Option(help: ArgumentHelp("The new file.", valueName: "file")) var out: String
@@ -240,10 +236,8 @@ struct KeyCommand: AsyncParsableCommand {
                 Each node first tries its master key. The exit code is 1 if the cluster is not \
                 encrypted, or if a node has not finished, could not start again, or needs an old \
                 master key.
-
-                EXAMPLE
-                  tenon key status --json
-                """)
+                """,
+            example: "tenon key status --json")
 
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false

@@ -17,7 +17,7 @@ import TenonWire
 struct PurgeCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "purge", abstract: "Prove that a keyspace is destroyed.",
-        discussion: "EXAMPLE\n  tenon purge verify accounts.destroyed.json",
+        example: "tenon purge verify accounts.destroyed.json",
         subcommands: [Certify.self, Verify.self])
 
     struct Certify: AsyncParsableCommand {
@@ -26,10 +26,8 @@ struct PurgeCommand: AsyncParsableCommand {
             discussion: """
                 The command first removes the keyspace's wrapped keys from the backups that it \
                 reaches. The exit code is 1 if a node has not finished.
-
-                EXAMPLE
-                  tenon purge certify accounts --out accounts.final.json
-                """)
+                """,
+            example: "tenon purge certify accounts --out accounts.final.json")
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var backups: ReachableBackups

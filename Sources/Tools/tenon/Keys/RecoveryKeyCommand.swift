@@ -29,10 +29,8 @@ struct RecoveryKeyCommand: AsyncParsableCommand {
             discussion: """
                 Keep the file offline, and apart from the backups. The exit code is 1 if a node \
                 has not confirmed the key.
-
-                EXAMPLE
-                  tenon key recovery create --out recovery.key
-                """)
+                """,
+            example: "tenon key recovery create --out recovery.key")
 
         @OptionGroup var options: RecoveryKeyOptions
         @Option(help: ArgumentHelp("The new file.", valueName: "file")) var out: String
@@ -56,12 +54,8 @@ struct RecoveryKeyCommand: AsyncParsableCommand {
     struct Use: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "set", abstract: "Let the cluster use an existing recovery key.",
-            discussion: """
-                The exit code is 1 if a node has not confirmed the key.
-
-                EXAMPLE
-                  tenon key recovery set recovery.key
-                """)
+            discussion: "The exit code is 1 if a node has not confirmed the key.",
+            example: "tenon key recovery set recovery.key")
 
         @OptionGroup var options: RecoveryKeyOptions
         @Argument(help: "A private RSA key in PEM, with at least 3072 bits.") var file: String
@@ -80,10 +74,8 @@ struct RecoveryKeyCommand: AsyncParsableCommand {
             abstract: "Show the cluster's recovery key, and the key of each backup.",
             discussion: """
                 The exit code is 1 if the cluster has no recovery key, or if the file has another one.
-
-                EXAMPLE
-                  tenon key recovery show --check recovery.key
-                """)
+                """,
+            example: "tenon key recovery show --check recovery.key")
 
         @OptionGroup var connection: ConnectionOptions
         @Option(help: ArgumentHelp("Compare a stored key with the cluster's.", valueName: "file"))

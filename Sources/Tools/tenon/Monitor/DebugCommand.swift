@@ -12,7 +12,7 @@ struct DebugCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "debug",
         abstract: "Collect material for a report of a problem.",
-        discussion: "EXAMPLE\n  tenon debug bundle",
+        example: "tenon debug bundle",
         subcommands: [Bundle.self])
 }
 
@@ -24,10 +24,8 @@ extension DebugCommand {
                 The file contains no keys, values or secrets. It does contain the names of nodes, \
                 keyspaces and principals, and their addresses. If a node does not answer, the file \
                 says so, and the command still succeeds.
-
-                EXAMPLE
-                  tenon debug bundle --out tenon-bundle.tar
-                """)
+                """,
+            example: "tenon debug bundle --out tenon-bundle.tar")
 
         /// The folder that the archive unpacks to.
         private static let root = "tenon-bundle"

@@ -40,12 +40,8 @@ struct JournalOptions: ParsableArguments {
 struct Events: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         abstract: "List the last events of all nodes.",
-        discussion: """
-            Each node remembers 1,024 events since its start.
-
-            EXAMPLE
-              tenon events --problems --last 20
-            """)
+        discussion: "Each node remembers 1,024 events since its start.",
+        example: "tenon events --problems --last 20")
 
     @OptionGroup var options: JournalOptions
     @Flag(help: "List only warnings and errors.") var problems = false
@@ -81,10 +77,8 @@ struct Slow: AsyncParsableCommand {
               replicating  until a majority had a write, or had confirmed a read
               syncing      the part of replicating until the leader's own disk had the write
               applying     the wait for earlier entries
-
-            EXAMPLE
-              tenon slow --last 10
-            """)
+            """,
+        example: "tenon slow --last 10")
 
     @OptionGroup var options: JournalOptions
 

@@ -144,7 +144,7 @@ extension KeyspaceCommand {
 
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "Show the keyspaces.", discussion: "EXAMPLE\n  tenon keyspace list --json")
+            abstract: "Show the keyspaces.", example: "tenon keyspace list --json")
 
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.")
@@ -170,7 +170,7 @@ extension KeyspaceCommand {
     struct Describe: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show a keyspace, its policy and its tablets.",
-            discussion: "EXAMPLE\n  tenon keyspace describe default")
+            example: "tenon keyspace describe default")
 
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.")
@@ -204,7 +204,7 @@ extension KeyspaceCommand {
     struct Drop: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete a keyspace and all its data.",
-            discussion: "EXAMPLE\n  tenon keyspace drop accounts --yes")
+            example: "tenon keyspace drop accounts --yes")
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions

@@ -28,7 +28,7 @@ extension NodeCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show each node with its replicas and the tablets that it leads.",
-            discussion: "EXAMPLE\n  tenon node list --json")
+            example: "tenon node list --json")
 
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.")
@@ -60,10 +60,8 @@ extension NodeCommand {
                 tablet needs the node, because another copy is down, full or behind. Replicas \
                 stay on the node, and no repair replaces them. The command is refused if a \
                 tablet would stop without this node and the nodes that are already drained.
-
-                EXAMPLE
-                  tenon node drain n2
-                """)
+                """,
+            example: "tenon node drain n2")
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
@@ -104,7 +102,7 @@ extension NodeCommand {
     struct Undrain: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Let a drained node lead again, or stop an unfinished removal.",
-            discussion: "EXAMPLE\n  tenon node undrain n2")
+            example: "tenon node undrain n2")
 
         @OptionGroup var connection: ConnectionOptions
         @Argument(help: "The node's name.")
@@ -123,10 +121,8 @@ extension NodeCommand {
                 A ready node reaches a majority, and has every replica that is assigned to it. \
                 Each is whole, and has all writes from before this command. \
                 A drained node is never ready.
-
-                EXAMPLE
-                  tenon node wait n2
-                """)
+                """,
+            example: "tenon node wait n2")
 
         @OptionGroup var connection: ConnectionOptions
         @Option(help: ArgumentHelp("How long to wait (default: 10m).", valueName: "time"))
@@ -168,10 +164,8 @@ extension NodeCommand {
                 of copies during the change. The command is refused if the other nodes lack the \
                 space, or if a keyspace would survive less. It returns when the node is no longer \
                 a member.
-
-                EXAMPLE
-                  tenon node remove n3
-                """)
+                """,
+            example: "tenon node remove n3")
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
@@ -192,10 +186,8 @@ extension NodeCommand {
             discussion: """
                 Start the new node first: tenon serve --join-token FILE
                 A replica goes to another node if its tablet would survive less on the new one.
-
-                EXAMPLE
-                  tenon node replace n1 n4
-                """)
+                """,
+            example: "tenon node replace n1 n4")
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions

@@ -52,7 +52,7 @@ struct RepairCommand: AsyncParsableCommand {
     struct Show: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             commandName: "status", abstract: "Show the settings, and the progress for each node.",
-            discussion: "EXAMPLE\n  tenon repair status --json")
+            example: "tenon repair status --json")
 
         @OptionGroup var options: Options
 
@@ -62,7 +62,7 @@ struct RepairCommand: AsyncParsableCommand {
     struct On: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Turn repair on, and set its delay.",
-            discussion: "EXAMPLE\n  tenon repair on --after 15m")
+            example: "tenon repair on --after 15m")
 
         @OptionGroup var options: Options
         @Option(
@@ -84,7 +84,7 @@ struct RepairCommand: AsyncParsableCommand {
     struct Off: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Begin no repair until `tenon repair on`.",
-            discussion: "EXAMPLE\n  tenon repair off")
+            example: "tenon repair off")
 
         @OptionGroup var options: Options
 
@@ -94,12 +94,8 @@ struct RepairCommand: AsyncParsableCommand {
     struct Pause: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Announce maintenance: begin no repair for some time.",
-            discussion: """
-                Running copies continue. Restarts in this time do not count as crashes.
-
-                EXAMPLE
-                  tenon repair pause --for 4h
-                """)
+            discussion: "Running copies continue. Restarts in this time do not count as crashes.",
+            example: "tenon repair pause --for 4h")
 
         @OptionGroup var options: Options
         @Option(
@@ -116,7 +112,7 @@ struct RepairCommand: AsyncParsableCommand {
 
     struct Resume: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
-            abstract: "End a pause early.", discussion: "EXAMPLE\n  tenon repair resume")
+            abstract: "End a pause early.", example: "tenon repair resume")
 
         @OptionGroup var options: Options
 

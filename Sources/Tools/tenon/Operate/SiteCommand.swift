@@ -25,10 +25,8 @@ struct SiteCommand: AsyncParsableCommand {
                 The exit code is 1 if the site still leads a tablet. With --voters, it is 1 if a \
                 keyspace takes no writes without the site, for example because of --ack city. \
                 The site then stays drained, and the output names the next step.
-
-                EXAMPLE
-                  tenon site drain shanghai --voters --dry-run
-                """)
+                """,
+            example: "tenon site drain shanghai --voters --dry-run")
 
         @OptionGroup var options: SiteOptions
         @Flag(help: "Also move voters, until the site can be switched off. This copies data.")
@@ -43,10 +41,8 @@ struct SiteCommand: AsyncParsableCommand {
             discussion: """
                 The command returns when the site's nodes answer, and the voters and leaders are \
                 where the policies want them.
-
-                EXAMPLE
-                  tenon site undrain shanghai
-                """)
+                """,
+            example: "tenon site undrain shanghai")
 
         @OptionGroup var options: SiteOptions
 
@@ -59,10 +55,8 @@ struct SiteCommand: AsyncParsableCommand {
             discussion: """
                 The site may run, or be lost for good. If the other nodes cannot keep the copies \
                 and the policy of each keyspace, nothing changes.
-
-                EXAMPLE
-                  tenon site remove shanghai/sh2 --dry-run
-                """)
+                """,
+            example: "tenon site remove shanghai/sh2 --dry-run")
 
         @OptionGroup var options: SiteOptions
         @Flag(help: NodeCommand.forceHelp) var force = false

@@ -37,7 +37,7 @@ extension TabletCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show each tablet with its keys, replicas, leader and load.",
-            discussion: "EXAMPLE\n  tenon tablet list --keyspace accounts --json")
+            example: "tenon tablet list --keyspace accounts --json")
 
         @OptionGroup var connection: ConnectionOptions
         @Option(help: "Show only the tablets of this keyspace.")
@@ -71,10 +71,8 @@ extension TabletCommand {
                 The old replica leaves only after the new one has all data. The command returns \
                 when both steps are done. It is refused if the tablet would survive less. The \
                 balance leaves the tablet alone for a day, but its policy can move the replica again.
-
-                EXAMPLE
-                  tenon tablet move 2 --from n1 --to n4
-                """)
+                """,
+            example: "tenon tablet move 2 --from n1 --to n4")
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions
@@ -124,7 +122,7 @@ extension TabletCommand {
     struct Transfer: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Transfer the leadership of a tablet to another of its nodes.",
-            discussion: "EXAMPLE\n  tenon tablet transfer 2 --to n3")
+            example: "tenon tablet transfer 2 --to n3")
 
         /// Seconds after which the command repeats its order.
         private static let repeatSeconds = 2.0

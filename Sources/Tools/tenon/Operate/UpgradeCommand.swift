@@ -25,12 +25,8 @@ struct UpgradeCommand: AsyncParsableCommand {
     struct Check: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Check that a node may be restarted, and print the order of the nodes.",
-            discussion: """
-                The exit code is 1 if a node is down, not ready or damaged.
-
-                EXAMPLE
-                  tenon upgrade check
-                """)
+            discussion: "The exit code is 1 if a node is down, not ready or damaged.",
+            example: "tenon upgrade check")
 
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false
@@ -55,7 +51,7 @@ struct UpgradeCommand: AsyncParsableCommand {
     struct Status: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the release and the logic version of each node.",
-            discussion: "EXAMPLE\n  tenon upgrade status --json")
+            example: "tenon upgrade status --json")
 
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false
@@ -74,10 +70,8 @@ struct UpgradeCommand: AsyncParsableCommand {
             discussion: """
                 Every member must answer, and must run the new program. New features work only \
                 after this command.
-
-                EXAMPLE
-                  tenon upgrade finish --dry-run
-                """)
+                """,
+            example: "tenon upgrade finish --dry-run")
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions

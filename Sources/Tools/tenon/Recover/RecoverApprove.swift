@@ -17,10 +17,8 @@ struct RecoverApprove: AsyncParsableCommand {
         discussion: """
             The command needs no cluster. It shows the plan, and writes an approval that counts \
             for a day to standard output.
-
-            EXAMPLE
-              tenon recover approve plan.json --certs ./alice > alice.approval
-            """)
+            """,
+        example: "tenon recover approve plan.json --certs ./alice > alice.approval")
 
     @Argument(help: "The file of `tenon recover plan`, or the output of `tenon recover --json`.")
     var plan: String

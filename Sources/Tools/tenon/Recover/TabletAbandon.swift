@@ -18,10 +18,8 @@ extension TabletCommand {
                 An open transaction with this tablet commits if a surviving tablet has its commit. \
                 Otherwise it aborts, even if its client was told of a commit. Its writes in this \
                 tablet are lost in both cases, so check the rules that span tablets.
-
-                EXAMPLE
-                  tenon tablet abandon 7 --yes
-                """)
+                """,
+            example: "tenon tablet abandon 7 --yes")
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var wait: WaitOptions

@@ -34,10 +34,8 @@ extension ApprovalCommand {
             discussion: """
                 Each person needs a certificate and a duty. Name three or more: a recovery needs \
                 two of them. The command needs the role security.
-
-                EXAMPLE
-                  tenon approval on alice bob carol
-                """)
+                """,
+            example: "tenon approval on alice bob carol")
 
         @OptionGroup var change: AccessChangeOptions
         @Argument(help: "The principals who may approve and act.") var persons: [NameArgument]
@@ -66,7 +64,7 @@ extension ApprovalCommand {
     struct Off: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Switch the two-person rule off. This needs an approval.",
-            discussion: "EXAMPLE\n  tenon approval off --dry-run")
+            example: "tenon approval off --dry-run")
 
         @OptionGroup var change: AccessChangeOptions
         @Flag(help: "Print the effect, and change nothing.") var dryRun = false
@@ -138,7 +136,7 @@ extension ApprovalCommand {
     struct Withdraw: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete all approvals of an action.",
-            discussion: "EXAMPLE\n  tenon approval withdraw drop accounts")
+            example: "tenon approval withdraw drop accounts")
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var words: ActionArguments
@@ -165,7 +163,7 @@ extension ApprovalCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the persons of the rule, and the approvals that count.",
-            discussion: "EXAMPLE\n  tenon approval list --json")
+            example: "tenon approval list --json")
 
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false

@@ -51,10 +51,8 @@ extension KeyspaceCommand {
                 Expiry, deletes, drop, destroy and the pruning of backups stop. Puts continue, and \
                 the replaced values stay on disk for `tenon history` and `tenon export --at`. A \
                 keyspace can have several holds. The command needs the role security.
-
-                EXAMPLE
-                  tenon keyspace hold accounts case-17
-                """)
+                """,
+            example: "tenon keyspace hold accounts case-17")
 
         @OptionGroup var change: AccessChangeOptions
         @Argument(help: "The name of the keyspace.") var name: String
@@ -79,10 +77,8 @@ extension KeyspaceCommand {
             discussion: """
                 After the last hold, replaced and overdue values are deleted at once. The \
                 command needs the role security.
-
-                EXAMPLE
-                  tenon keyspace release accounts case-17 --dry-run
-                """)
+                """,
+            example: "tenon keyspace release accounts case-17 --dry-run")
 
         @OptionGroup var change: AccessChangeOptions
         @Flag(help: "Print the effect, and change nothing.") var dryRun = false
@@ -123,10 +119,8 @@ extension KeyspaceCommand {
                 Clients sign by themselves, with the keys of their certificates. Tokens and HTTP \
                 can no longer write. Each write waits until the audit log has its signature, for \
                 `tenon proof`. The command needs the role security.
-
-                EXAMPLE
-                  tenon keyspace signatures orders on
-                """)
+                """,
+            example: "tenon keyspace signatures orders on")
 
         @OptionGroup var change: AccessChangeOptions
         @Argument(help: "The name of the keyspace.") var name: String
@@ -143,7 +137,7 @@ extension KeyspaceCommand {
         static let configuration = CommandConfiguration(
             commandName: "safeguards",
             abstract: "Show default lifetimes, legal holds and signatures.",
-            discussion: "EXAMPLE\n  tenon keyspace safeguards --json")
+            example: "tenon keyspace safeguards --json")
 
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false

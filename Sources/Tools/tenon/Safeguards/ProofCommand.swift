@@ -30,10 +30,8 @@ extension ProofCommand {
                 The command needs the role auditor, and the right to read the key. The exit code is \
                 1 if the key has no signed value. To prove a value that the cluster no longer has, \
                 give both --value-file and --at.
-
-                EXAMPLE
-                  tenon proof orders 4711 > proof.json
-                """)
+                """,
+            example: "tenon proof orders 4711 > proof.json")
 
         @OptionGroup var connection: ConnectionOptions
         @Option(
@@ -95,10 +93,8 @@ extension ProofCommand {
             discussion: """
                 The exit code is 1 if the proof fails. For a transaction over tablets, the proof \
                 shows only the signature, and the JSON has provesCommit: false.
-
-                EXAMPLE
-                  tenon proof verify proof.json --authorities ca.pem
-                """)
+                """,
+            example: "tenon proof verify proof.json --authorities ca.pem")
 
         @Argument(help: "A file from `tenon proof`.") var file: String
         @Option(help: ArgumentHelp("The CAs to trust.", valueName: "file")) var authorities =

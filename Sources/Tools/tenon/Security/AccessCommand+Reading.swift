@@ -10,10 +10,7 @@ extension AccessCommand {
     struct List: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show all grants, roles, tokens and revocations.",
-            discussion: """
-                EXAMPLE
-                  tenon access list --json
-                """)
+            example: "tenon access list --json")
 
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false
@@ -28,10 +25,7 @@ extension AccessCommand {
     struct Show: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the grants, rules, tokens and revocations of a principal.",
-            discussion: """
-                EXAMPLE
-                  tenon access show payments
-                """)
+            example: "tenon access show payments")
 
         @OptionGroup var connection: ConnectionOptions
         @Argument(help: "The name in the client's certificate.") var principal: NameArgument
@@ -49,10 +43,8 @@ extension AccessCommand {
             abstract: "Show whether a principal may use a key, and the rule that decides.",
             discussion: """
                 For scan and export, the key is a prefix. The exit code is 0 for yes and 1 for no.
-
-                EXAMPLE
-                  tenon access test payments write accounts sh/4711
-                """)
+                """,
+            example: "tenon access test payments write accounts sh/4711")
 
         @OptionGroup var connection: ConnectionOptions
         @Argument(help: "The name in the client's certificate.") var principal: NameArgument

@@ -32,10 +32,7 @@ extension AccessCommand {
         static let configuration = CommandConfiguration(
             commandName: "grant",
             abstract: "Give a principal a role.",
-            discussion: """
-                EXAMPLE
-                  tenon access grant payments clearing --until 2037-06-30
-                """)
+            example: "tenon access grant payments clearing --until 2037-06-30")
 
         @OptionGroup var change: AccessChangeOptions
         @Argument(help: "The name in the client's certificate.") var principal: NameArgument
@@ -56,10 +53,8 @@ extension AccessCommand {
             discussion: """
                 After exit code 0, no write that needed the role commits, and no linearizable read \
                 succeeds. Exit code 1 lists the tablets that have not confirmed this yet.
-
-                EXAMPLE
-                  tenon access revoke payments clearing
-                """)
+                """,
+            example: "tenon access revoke payments clearing")
 
         @OptionGroup var change: AccessChangeOptions
         @Argument(help: "The name in the client's certificate.") var principal: NameArgument
@@ -86,10 +81,8 @@ extension AccessCommand {
                 A token lets a program act as a principal. Over HTTP, the program sends the header \
                 `Authorization: Bearer TOKEN`. The command `tenon` takes a token from TENON_TOKEN, \
                 beside its own certificate.
-
-                EXAMPLE
-                  tenon access token create payments --for 30d
                 """,
+            example: "tenon access token create payments --for 30d",
             subcommands: [Create.self, Revoke.self])
     }
 }
@@ -98,10 +91,7 @@ extension AccessCommand.Token {
     struct Create: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Print a new token. The cluster keeps only its digest.",
-            discussion: """
-                EXAMPLE
-                  tenon access token create payments --for 30d > payments.token
-                """)
+            example: "tenon access token create payments --for 30d > payments.token")
 
         @OptionGroup var change: AccessChangeOptions
         @Argument(help: "The principal as which the token acts.") var principal: NameArgument
@@ -123,10 +113,7 @@ extension AccessCommand.Token {
     struct Revoke: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Revoke all tokens of a principal.",
-            discussion: """
-                EXAMPLE
-                  tenon access token revoke payments
-                """)
+            example: "tenon access token revoke payments")
 
         @OptionGroup var change: AccessChangeOptions
         @Argument(help: "The principal.") var principal: NameArgument

@@ -70,10 +70,8 @@ extension AuditCommand {
             discussion: """
                 `tenon audit verify FILE` checks the file without a cluster. With --follow, the \
                 file gets a signed line each time that it has caught up.
-
-                EXAMPLE
-                  tenon audit export > audit.log
-                """)
+                """,
+            example: "tenon audit export > audit.log")
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var range: RecordRange

@@ -30,10 +30,8 @@ extension AuditCommand {
             discussion: """
                 Store the line outside the cluster. `tenon audit verify --head` then finds any \
                 change up to this record, even by somebody who controls all nodes.
-
-                EXAMPLE
-                  tenon audit head
-                """)
+                """,
+            example: "tenon audit head")
 
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false
@@ -55,10 +53,8 @@ extension AuditCommand {
             discussion: """
                 With writes and all, a killed node can lose the events of its last second. With \
                 strict, each answer waits until its event is recorded.
-
-                EXAMPLE
-                  tenon audit mode accounts strict
-                """)
+                """,
+            example: "tenon audit mode accounts strict")
 
         @OptionGroup var change: AccessChangeOptions
         @Argument(help: "The keyspace.") var keyspace: String
@@ -76,10 +72,8 @@ extension AuditCommand {
             abstract: "Delete old records. The audit log records this.",
             discussion: """
                 The command needs the role security. An auditor should export the records first.
-
-                EXAMPLE
-                  tenon audit trim --before 100000 --dry-run
-                """)
+                """,
+            example: "tenon audit trim --before 100000 --dry-run")
 
         @OptionGroup var change: AccessChangeOptions
         @Option(help: "The number of the first record that stays.") var before: UInt64

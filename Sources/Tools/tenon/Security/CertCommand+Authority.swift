@@ -25,10 +25,8 @@ extension CertCommand.CA {
             abstract: "Create a CA and the client admin.",
             discussion: """
                 The owner of ca.key can act as any client. Keep the folder safe, and keep a copy.
-
-                EXAMPLE
-                  tenon cert ca --ca ./tenon-ca
-                """)
+                """,
+            example: "tenon cert ca --ca ./tenon-ca")
 
         @OptionGroup var authority: AuthorityOptions
 
@@ -49,10 +47,8 @@ extension CertCommand.CA {
             discussion: """
                 All nodes must run. Clients of the old CA keep working until `tenon cert ca \
                 finish`. If the command is interrupted, repeat it.
-
-                EXAMPLE
-                  tenon cert ca rotate
-                """)
+                """,
+            example: "tenon cert ca rotate")
 
         @OptionGroup var options: OfficeOptions
 
@@ -65,12 +61,8 @@ extension CertCommand.CA {
     struct Finish: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Stop trusting the old CA.",
-            discussion: """
-                The command refuses while a node or a client still needs the old CA.
-
-                EXAMPLE
-                  tenon cert ca finish
-                """)
+            discussion: "The command refuses while a node or a client still needs the old CA.",
+            example: "tenon cert ca finish")
 
         @OptionGroup var options: OfficeOptions
         @Flag(help: "Lock out the clients of the old CA, because its key was stolen.") var now =

@@ -12,12 +12,8 @@ extension CertCommand {
     struct Show: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show this client's certificate, and those of the nodes.",
-            discussion: """
-                Without endpoints, the command shows only the folder of --certs.
-
-                EXAMPLE
-                  tenon cert show --certs /var/lib/tenon/certs
-                """)
+            discussion: "Without endpoints, the command shows only the folder of --certs.",
+            example: "tenon cert show --certs /var/lib/tenon/certs")
 
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false

@@ -1,5 +1,6 @@
 import ArgumentParser
 import TenonCore
+import TenonTerminal
 import TenonText
 import TenonWire
 
@@ -47,10 +48,7 @@ extension RoleCommand {
     struct Alter: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Replace all rules of a role.",
-            discussion: """
-                EXAMPLE
-                  tenon access role alter clearing --allow 'accounts:sh/ read'
-                """)
+            example: "tenon access role alter clearing --allow 'accounts:sh/ read'")
 
         @OptionGroup var change: AccessChangeOptions
         @OptionGroup var definition: RoleDefinition
@@ -65,10 +63,7 @@ extension RoleCommand {
     struct Drop: AsyncParsableCommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete a role, and take it from all principals.",
-            discussion: """
-                EXAMPLE
-                  tenon access role drop clearing
-                """)
+            example: "tenon access role drop clearing")
 
         @OptionGroup var change: AccessChangeOptions
         @Argument(help: "The role.") var name: NameArgument

@@ -18,10 +18,8 @@ struct Verify: AsyncParsableCommand {
 
             The exit code is 1 if a replica differs, is damaged, or does not answer. The cluster \
             keeps the last result for `tenon report`.
-
-            EXAMPLE
-              tenon verify --json
-            """)
+            """,
+        example: "tenon verify --json")
 
     @OptionGroup var connection: ConnectionOptions
     @Option(

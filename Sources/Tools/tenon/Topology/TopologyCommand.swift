@@ -13,7 +13,7 @@ struct TopologyCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
         commandName: "topology",
         abstract: "Show which losses each keyspace survives.",
-        discussion: "EXAMPLE\n  tenon topology check",
+        example: "tenon topology check",
         subcommands: [Check.self])
 }
 
@@ -35,10 +35,8 @@ extension TopologyCommand {
 
                 The exit code is 1 if a keyspace is AT RISK: a tablet has too few voters, or would \
                 not survive a loss that its policy names.
-
-                EXAMPLE
-                  tenon topology check --json
-                """)
+                """,
+            example: "tenon topology check --json")
 
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.")
