@@ -12,3 +12,11 @@ extension CommandConfiguration {
             discussion: text + "EXAMPLE\n  " + example, subcommands: subcommands)
     }
 }
+
+/// The help of options whose values are of a common kind.
+extension ArgumentHelp {
+    package static func time(_ text: String) -> Self { Self(text, valueName: "time") }
+    package static func size(_ text: String) -> Self { Self(text, valueName: "size") }
+    package static func file(_ text: String) -> Self { Self(text, valueName: "file") }
+    package static func dir(_ text: String) -> Self { Self(text, valueName: "dir") }
+}

@@ -14,12 +14,10 @@ package struct ConnectionOptions: ParsableArguments {
             valueName: "host:port,…"))
     package var endpoints: String?
 
-    @Option(help: ArgumentHelp("The longest time for a request: 500ms, 5s, 2m.", valueName: "time"))
+    @Option(help: .time("The longest time for a request: 500ms, 5s, 2m."))
     package var timeout: TimeOption?
 
-    @Option(
-        help: ArgumentHelp(
-            "The folder with the client's certificates (default: TENON_CERTS).", valueName: "dir"))
+    @Option(help: .dir("The folder with the client's certificates (default: TENON_CERTS)."))
     package var certs: String?
 
     @Flag(help: "Connect without TLS, to nodes that run with --insecure.") package var insecure =

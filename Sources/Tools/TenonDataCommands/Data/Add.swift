@@ -25,7 +25,7 @@ struct Add: AsyncParsableCommand {
     @Option(parsing: .unconditional, help: ArgumentHelp("The highest sum.", valueName: "n"))
     var max: Int64?
     @Option(
-        help: ArgumentHelp("Delete the sum after this time: 500ms, 30s, 2h.", valueName: "time"),
+        help: .time("Delete the sum after this time: 500ms, 30s, 2h."),
         transform: TimeOption.lifetime)
     var expiresIn: TimeSpan?
     @Flag(help: "Keep the lifetime of the current value, if it has one.")

@@ -24,7 +24,7 @@ struct Put: AsyncParsableCommand {
     @OptionGroup var form: ByteForm
     @OptionGroup var condition: ConditionOptions
     @Option(
-        help: ArgumentHelp("Delete the value after this time: 500ms, 30s, 2h.", valueName: "time"),
+        help: .time("Delete the value after this time: 500ms, 30s, 2h."),
         transform: TimeOption.lifetime)
     var expiresIn: TimeSpan?
     @Flag(help: "Print JSON.")

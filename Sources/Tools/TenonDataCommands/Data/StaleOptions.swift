@@ -29,10 +29,7 @@ struct LocalityOption: ParsableArguments {
 
 /// The largest accepted age of the data that a command reads.
 struct StaleOptions: ParsableArguments {
-    @Option(
-        help: ArgumentHelp(
-            "Read from the nearest replica whose data is at most this old: 500ms, 2s.",
-            valueName: "time"))
+    @Option(help: .time("Read from the nearest replica whose data is at most this old: 500ms, 2s."))
     var staleWithin: TimeOption?
     @Flag(help: "Read from the nearest replica, however old its data is; this needs no majority.")
     var stale = false

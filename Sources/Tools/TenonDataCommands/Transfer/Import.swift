@@ -33,7 +33,7 @@ struct Import: AsyncParsableCommand {
     var skipBad = false
     @Option(help: "The largest number of records in flight.")
     var inFlight = 32_768
-    @Argument(help: ArgumentHelp("The file; - reads standard input.", valueName: "file"))
+    @Argument(help: .file("The file; - reads standard input."))
     var file: String
 
     func validate() throws {

@@ -19,9 +19,7 @@ struct PseudonymOptions: ParsableArguments {
     var pseudonymize: [String] = []
     @Flag(help: "Replace each key behind --prefix by a pseudonym.")
     var pseudonymizeKeys = false
-    @Option(
-        help: ArgumentHelp(
-            "The secret of the pseudonyms, from `openssl rand -hex 32`.", valueName: "file"))
+    @Option(help: .file("The secret of the pseudonyms, from `openssl rand -hex 32`."))
     var pseudonymSecret: String?
 
     private var fields: [String] {

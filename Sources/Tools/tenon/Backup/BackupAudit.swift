@@ -18,7 +18,7 @@ extension BackupCommand {
             example: "tenon backup audit --from /srv/backup --authorities ca.pem")
 
         @OptionGroup var location: BackupLocation
-        @Option(help: ArgumentHelp("The CAs of the backup's cluster.", valueName: "file"))
+        @Option(help: .file("The CAs of the backup's cluster."))
         var authorities: String?
         @Option(
             help: "Print the log as it was in this epoch, before a recovery (default: the last).")

@@ -31,9 +31,8 @@ struct BackupLocation: ParsableArguments {
     var from: String
     @Option(
         parsing: .singleValue,
-        help: ArgumentHelp(
-            "The recovery key or a key export, if the backup is encrypted. May be repeated.",
-            valueName: "file"))
+        help: .file(
+            "The recovery key or a key export, if the backup is encrypted. May be repeated."))
     var keys: [String] = []
 
     /// - Parameter stored: the content of ``keys``, if the caller has read it.
@@ -161,9 +160,7 @@ extension BackupCommand {
             example: "tenon backup prune --from /srv/backup --keep 30d --dry-run")
 
         @OptionGroup var location: BackupLocation
-        @Option(
-            help: ArgumentHelp(
-                "The time before the end of the backup that stays restorable.", valueName: "time"))
+        @Option(help: .time("The time before the end of the backup that stays restorable."))
         var keep: TimeOption
         @Flag(help: "Only count the rounds.") var dryRun = false
         @OptionGroup var connection: ConnectionOptions

@@ -25,20 +25,13 @@ extension BackupCommand {
         @OptionGroup var connection: ConnectionOptions
         @Option(help: ArgumentHelp("A folder, or s3://BUCKET/PATH.", valueName: "location"))
         var to: String
-        @Option(
-            help: ArgumentHelp(
-                "The time between rounds, up to 10m (default: 60s).", valueName: "time"))
+        @Option(help: .time("The time between rounds, up to 10m (default: 60s)."))
         var every: TimeOption?
-        @Option(
-            help: ArgumentHelp("The time between full backups (default: 24h).", valueName: "time"))
+        @Option(help: .time("The time between full backups (default: 24h)."))
         var fullEvery: TimeOption?
-        @Option(
-            help: ArgumentHelp(
-                "Remove rounds that only older times need (default: keep all).", valueName: "time"))
+        @Option(help: .time("Remove rounds that only older times need (default: keep all)."))
         var keep: TimeOption?
-        @Option(
-            help: ArgumentHelp(
-                "The data that is copied per second (default: 50MiB).", valueName: "size"))
+        @Option(help: .size("The data that is copied per second (default: 50MiB)."))
         var rate: SizeOption?
         @Option(help: "The name of a new backup, for a cluster with several backups.")
         var name = "main"

@@ -27,10 +27,7 @@ struct RestoreCommand: AsyncParsableCommand {
 
     @OptionGroup var location: BackupLocation
     @OptionGroup var connection: ConnectionOptions
-    @Option(
-        help: ArgumentHelp(
-            "A time with its zone, or a version (default: the last round).",
-            valueName: "time"))
+    @Option(help: .time("A time with its zone, or a version (default: the last round)."))
     var at: String?
     @Option(help: "Restore only this keyspace.") var keyspace: String?
     @Option(help: "The name of the restored keyspace (default: its old name).") var into: String?

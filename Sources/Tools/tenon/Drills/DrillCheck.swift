@@ -28,9 +28,9 @@ struct DrillCheck: AsyncParsableCommand {
 
     @OptionGroup var connection: ConnectionOptions
     @Argument(help: "The JSON, the page or the picture of a report.") var file: String
-    @Option(help: ArgumentHelp("Read this export instead of the cluster's log.", valueName: "file"))
+    @Option(help: .file("Read this export instead of the cluster's log."))
     var audit: String?
-    @Option(help: ArgumentHelp("The CAs to trust (default: those of --certs).", valueName: "file"))
+    @Option(help: .file("The CAs to trust (default: those of --certs)."))
     var authorities: String?
     @Flag(help: "Print JSON.") var json = false
 

@@ -18,7 +18,7 @@ struct ApplicationOptions: ParsableArguments {
         help: ArgumentHelp("Run this check at the end. It must exit with 0.", valueName: "command"))
     var check: String?
 
-    @Option(help: ArgumentHelp("The longest time for a command (default: 5m).", valueName: "time"))
+    @Option(help: .time("The longest time for a command (default: 5m)."))
     var commandTimeout: TimeOption?
 
     func validate() throws { try requireText(["--load": load, "--check": check]) }
@@ -82,16 +82,13 @@ struct CustomDrillOptions: ParsableArguments {
         help: ArgumentHelp("Also run this workload of a bank, or all.", valueName: "name"))
     var workloads: [String] = []
 
-    @Option(
-        help: ArgumentHelp(
-            "The longest wait for the loss (default: 60s; for a person, 10m).", valueName: "time"))
+    @Option(help: .time("The longest wait for the loss (default: 60s; for a person, 10m)."))
     var detectTimeout: TimeOption?
 
     @Option(
-        help: ArgumentHelp(
+        help: .time(
             "The longest wait for a switch-over, and for a whole cluster after the repair "
-                + "(default: 5m).",
-            valueName: "time"))
+                + "(default: 5m)."))
     var recoveryTimeout: TimeOption?
 
     @Flag(help: "Check the cluster and print the plan, but change nothing.")
@@ -240,10 +237,7 @@ struct DrillFinish: AsyncParsableCommand {
         help: ArgumentHelp("Run this repair, with the drill's variables.", valueName: "command"))
     var heal: String?
 
-    @Option(
-        help: ArgumentHelp(
-            "The longest wait for a whole cluster (default: 10s; after --heal, 5m).",
-            valueName: "time"))
+    @Option(help: .time("The longest wait for a whole cluster (default: 10s; after --heal, 5m)."))
     var recoveryTimeout: TimeOption?
 
     @Flag(help: "Print JSON.")

@@ -183,7 +183,7 @@ struct KeyCommand: AsyncParsableCommand {
             example: "tenon key export --out backup.keys")
 
         @OptionGroup var connection: ConnectionOptions
-        @Option(help: ArgumentHelp("The new file.", valueName: "file")) var out: String
+        @Option(help: .file("The new file.")) var out: String
         @Flag(help: "Show what the command would do, and change nothing.") var dryRun = false
 
         func run() async throws {

@@ -34,7 +34,7 @@ struct KeyChangeOptions: ParsableArguments {
         """
 
     @OptionGroup var connection: ConnectionOptions
-    @Option(help: ArgumentHelp("How long to wait for the end (default: 1h).", valueName: "time"))
+    @Option(help: .time("How long to wait for the end (default: 1h)."))
     var wait: TimeOption?
     @Flag(help: "Show what the command would do, and change nothing.") var dryRun = false
     @Flag(help: "Print JSON.") var json = false

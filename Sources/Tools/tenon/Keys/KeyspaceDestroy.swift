@@ -32,10 +32,7 @@ extension KeyspaceCommand {
         @OptionGroup var change: KeyChangeOptions
         @OptionGroup var backups: ReachableBackups
         @Flag(help: "Confirm that the keyspace and its backups become unreadable.") var yes = false
-        @Option(
-            help: ArgumentHelp(
-                "The new file for the certificate (default: NAME.destroyed.json).",
-                valueName: "file"))
+        @Option(help: .file("The new file for the certificate (default: NAME.destroyed.json)."))
         var out: String?
         @Option(help: "The number of the keyspace, if dropped keyspaces had the same name.")
         var number: UInt32?

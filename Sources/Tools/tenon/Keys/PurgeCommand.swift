@@ -31,7 +31,7 @@ struct PurgeCommand: AsyncParsableCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var backups: ReachableBackups
-        @Option(help: ArgumentHelp("The new file.", valueName: "file")) var out: String
+        @Option(help: .file("The new file.")) var out: String
         @Option(help: "The number of the keyspace (default: the last one with this name).")
         var number: UInt32?
         @Flag(help: "Print JSON.") var json = false
@@ -69,8 +69,7 @@ struct PurgeCommand: AsyncParsableCommand {
 
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var master: MasterKeyOption
-        @Option(
-            help: ArgumentHelp("The trusted CAs (default: those of --certs).", valueName: "file"))
+        @Option(help: .file("The trusted CAs (default: those of --certs)."))
         var authorities: String?
         @Option(parsing: .singleValue, help: "A folder of a node or a backup. May be repeated.")
         var data: [String] = []

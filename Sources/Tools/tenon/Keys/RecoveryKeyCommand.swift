@@ -33,7 +33,7 @@ struct RecoveryKeyCommand: AsyncParsableCommand {
             example: "tenon key recovery create --out recovery.key")
 
         @OptionGroup var options: RecoveryKeyOptions
-        @Option(help: ArgumentHelp("The new file.", valueName: "file")) var out: String
+        @Option(help: .file("The new file.")) var out: String
 
         func run() async throws {
             try await options.change.connection.withClient { client in
@@ -78,7 +78,7 @@ struct RecoveryKeyCommand: AsyncParsableCommand {
             example: "tenon key recovery show --check recovery.key")
 
         @OptionGroup var connection: ConnectionOptions
-        @Option(help: ArgumentHelp("Compare a stored key with the cluster's.", valueName: "file"))
+        @Option(help: .file("Compare a stored key with the cluster's."))
         var check: String?
         @Flag(help: "Print JSON.") var json = false
 

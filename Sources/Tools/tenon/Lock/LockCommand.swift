@@ -28,17 +28,11 @@ struct LockCommand: AsyncParsableCommand {
             """)
 
     @OptionGroup var options: KeyspaceOptions
-    @Option(
-        help: ArgumentHelp(
-            "The time after which a dead holder loses the lock (default: 10s).", valueName: "time"))
+    @Option(help: .time("The time after which a dead holder loses the lock (default: 10s)."))
     var lease: TimeOption?
-    @Option(
-        help: ArgumentHelp("The longest wait for the lock (default: no limit).", valueName: "time"))
+    @Option(help: .time("The longest wait for the lock (default: no limit)."))
     var wait: TimeOption?
-    @Option(
-        help: ArgumentHelp(
-            "The time from SIGTERM to SIGKILL, while the lock is held (default: 10s).",
-            valueName: "time"))
+    @Option(help: .time("The time from SIGTERM to SIGKILL, while the lock is held (default: 10s)."))
     var grace: TimeOption?
     @Argument(help: "The key of the lock.")
     var key: String

@@ -27,9 +27,7 @@ struct ConsoleCommand: AsyncParsableCommand {
     @OptionGroup var change: AccessChangeOptions
     @Option(help: "The node that serves the page (default: the first that answers).")
     var node: String?
-    @Option(
-        name: .customLong("for"),
-        help: ArgumentHelp("The lifetime of the link (default: 12h).", valueName: "time"))
+    @Option(name: .customLong("for"), help: .time("The lifetime of the link (default: 12h)."))
     var lifetime: TimeOption?
 
     func run() async throws {

@@ -28,8 +28,7 @@ extension KeyspaceCommand {
         private static let pace = Duration.milliseconds(500)
 
         @OptionGroup var connection: ConnectionOptions
-        @Option(
-            help: ArgumentHelp("How long to wait for the end (default: 1h).", valueName: "time"))
+        @Option(help: .time("How long to wait for the end (default: 1h)."))
         var wait: TimeOption?
         @Flag(help: "Print JSON.")
         var json = false

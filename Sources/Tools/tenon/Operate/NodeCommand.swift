@@ -125,7 +125,7 @@ extension NodeCommand {
             example: "tenon node wait n2")
 
         @OptionGroup var connection: ConnectionOptions
-        @Option(help: ArgumentHelp("How long to wait (default: 10m).", valueName: "time"))
+        @Option(help: .time("How long to wait (default: 10m)."))
         var wait: TimeOption?
         /// Released programs declare this flag, and refuse it too.
         @Flag(help: .hidden) var noWait = false

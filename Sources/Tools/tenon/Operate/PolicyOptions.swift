@@ -52,10 +52,9 @@ struct PolicyOptions: ParsableArguments {
                 + "(--stale-within) in their own city: 500ms, 2s.", valueName: "age"))
     var localReadsWithin: TimeOption?
     @Option(
-        help: ArgumentHelp(
+        help: .size(
             "The size on disk at which a tablet is split: 512MiB, 1GiB, never (default: 1GiB). "
-                + "never also turns --split-by-load off.",
-            valueName: "size"))
+                + "never also turns --split-by-load off."))
     var splitAbove: SizeOption?
     @Option(
         help: ArgumentHelp(

@@ -12,9 +12,9 @@ struct QuotaOptions: ParsableArguments {
         transform: { try limit($0, UInt64($0), "a number above 0") })
     var maxRate: UInt64?
     @Option(
-        help: ArgumentHelp(
+        help: .size(
             "The size of one copy of the live data: 10GiB, none (default: none). Above it, writes "
-                + "get `quotaExceeded`; reads and deletes still work.", valueName: "size"),
+                + "get `quotaExceeded`; reads and deletes still work."),
         transform: { try limit($0, ByteSize.bytes(of: $0), "a size such as 512MiB or 10GiB") })
     var maxBytes: UInt64?
     @Option(help: "The share of a busy node beside other keyspaces, from 1 to 100 (default: 1).")

@@ -65,9 +65,7 @@ struct RepairCommand: AsyncParsableCommand {
             example: "tenon repair on --after 15m")
 
         @OptionGroup var options: Options
-        @Option(
-            help: ArgumentHelp(
-                "The silence after which a node counts as dead (default: 5m).", valueName: "time"))
+        @Option(help: .time("The silence after which a node counts as dead (default: 5m)."))
         var after: TimeOption?
 
         private var delay: TimeSpan { after?.span ?? RepairRecord().delay }
@@ -98,9 +96,7 @@ struct RepairCommand: AsyncParsableCommand {
             example: "tenon repair pause --for 4h")
 
         @OptionGroup var options: Options
-        @Option(
-            name: .customLong("for"),
-            help: ArgumentHelp("The length of the pause, at most 7d.", valueName: "time"))
+        @Option(name: .customLong("for"), help: .time("The length of the pause, at most 7d."))
         var length: TimeOption
 
         func validate() throws {

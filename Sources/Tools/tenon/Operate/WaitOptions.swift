@@ -8,8 +8,7 @@ import TenonWire
 
 /// The options of a command that orders a change of the cluster and waits for the result.
 struct WaitOptions: ParsableArguments {
-    @Option(
-        help: ArgumentHelp("How long to wait for the change (default: 10m).", valueName: "time"))
+    @Option(help: .time("How long to wait for the change (default: 10m)."))
     var wait: TimeOption?
     @Flag(help: "Return immediately; the change continues in the background.")
     var noWait = false

@@ -31,10 +31,7 @@ struct RecoverApply: AsyncParsableCommand {
     @OptionGroup var confirmation: ConfirmationOptions
     @OptionGroup var consent: ConsentOptions
 
-    @Option(
-        help: ArgumentHelp(
-            "The node's certificates, to check approvals (default: certs in --data).",
-            valueName: "dir"))
+    @Option(help: .dir("The node's certificates, to check approvals (default: certs in --data)."))
     var nodeCerts: String?
 
     @Flag(help: "Print JSON.")

@@ -22,7 +22,7 @@ struct RecoverApprove: AsyncParsableCommand {
 
     @Argument(help: "The file of `tenon recover plan`, or the output of `tenon recover --json`.")
     var plan: String
-    @Option(help: ArgumentHelp("The folder with your certificates.", valueName: "dir"))
+    @Option(help: .dir("The folder with your certificates."))
     var certs: String
 
     func run() async throws {
@@ -46,8 +46,7 @@ struct RecoverApprove: AsyncParsableCommand {
 struct ConsentOptions: ParsableArguments {
     @Option(
         parsing: .singleValue,
-        help: ArgumentHelp(
-            "A file of `tenon recover approve`. The two-person rule needs two.", valueName: "file"))
+        help: .file("A file of `tenon recover approve`. The two-person rule needs two."))
     var approval: [String] = []
     @Flag(help: "Check the plan and the approvals, and change nothing.") var dryRun = false
 

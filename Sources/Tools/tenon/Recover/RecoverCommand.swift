@@ -71,10 +71,7 @@ struct LossOptions: ParsableArguments {
     @Option(help: "The nodes that are destroyed or disconnected for ever: n1,n3,n4")
     var lost: String
 
-    @Option(
-        help: ArgumentHelp(
-            "The latest time of the loss: 2026-01-31T08:15:00Z (default: now).",
-            valueName: "time"))
+    @Option(help: .time("The latest time of the loss: 2026-01-31T08:15:00Z (default: now)."))
     var lostAt: String?
 
     @Option(help: "Give up the data of tablets without a surviving copy: 7,9")

@@ -103,8 +103,7 @@ extension ApprovalCommand {
         @OptionGroup var words: ActionArguments
         @Option(
             name: .customLong("for"),
-            help: ArgumentHelp(
-                "How long the approval counts, at most 7d (default: 1h).", valueName: "time"))
+            help: .time("How long the approval counts, at most 7d (default: 1h)."))
         var lifetime: TimeOption?
 
         func run() async throws {

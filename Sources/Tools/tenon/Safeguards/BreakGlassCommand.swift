@@ -28,7 +28,7 @@ struct BreakGlassCommand: AsyncParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @OptionGroup var authority: AuthorityOptions
     @Option(help: "The reason, for the audit log.") var reason: String
-    @Option(help: ArgumentHelp("Approve this plan of a recovery instead.", valueName: "file"))
+    @Option(help: .file("Approve this plan of a recovery instead."))
     var plan: String?
 
     func validate() throws {

@@ -38,9 +38,7 @@ extension ProofCommand {
             help: ArgumentHelp(
                 "Prove the value that was current at this version.", valueName: "version"))
         var at: UInt64?
-        @Option(
-            help: ArgumentHelp(
-                "The exact bytes that the write of version --at has put.", valueName: "file"))
+        @Option(help: .file("The exact bytes that the write of version --at has put."))
         var valueFile: String?
         @Flag(help: "The key is in base64.") var base64 = false
         @Argument(help: "The keyspace.") var keyspace: String
@@ -97,7 +95,7 @@ extension ProofCommand {
             example: "tenon proof verify proof.json --authorities ca.pem")
 
         @Argument(help: "A file from `tenon proof`.") var file: String
-        @Option(help: ArgumentHelp("The CAs to trust.", valueName: "file")) var authorities =
+        @Option(help: .file("The CAs to trust.")) var authorities =
             "ca.pem"
         @Flag(help: "Print JSON.") var json = false
 

@@ -95,9 +95,7 @@ extension AccessCommand.Token {
 
         @OptionGroup var change: AccessChangeOptions
         @Argument(help: "The principal as which the token acts.") var principal: NameArgument
-        @Option(
-            name: .customLong("for"),
-            help: ArgumentHelp("The lifetime (default: 30d).", valueName: "time"))
+        @Option(name: .customLong("for"), help: .time("The lifetime (default: 30d)."))
         var lifetime: TimeOption?
 
         func run() async throws {

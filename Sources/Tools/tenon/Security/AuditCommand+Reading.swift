@@ -111,8 +111,7 @@ extension AuditCommand {
             help: "An earlier output of `tenon audit head`. The option may be repeated.",
             transform: Verify.head)
         var head: [AuditHead] = []
-        @Option(
-            help: ArgumentHelp("The CAs to trust (default: those of --certs).", valueName: "file"))
+        @Option(help: .file("The CAs to trust (default: those of --certs)."))
         var authorities: String?
         @Flag(help: "Print JSON.") var json = false
 

@@ -54,9 +54,7 @@ extension CertCommand {
             name: .customLong("host"),
             help: "A host name or address for browsers. The option may be repeated.")
         var hosts: [String] = []
-        @Option(
-            name: .customLong("for"),
-            help: ArgumentHelp("The lifetime (default: that of the CA).", valueName: "time"))
+        @Option(name: .customLong("for"), help: .time("The lifetime (default: that of the CA)."))
         var lifetime: TimeOption?
 
         func validate() throws {
@@ -130,13 +128,9 @@ extension CertCommand {
         @OptionGroup var authority: AuthorityOptions
         @Argument(help: "The name of the principal: letters, digits, - and _.") var name:
             NameArgument
-        @Option(
-            name: .customLong("for"),
-            help: ArgumentHelp("The lifetime (default: 365d).", valueName: "time"))
+        @Option(name: .customLong("for"), help: .time("The lifetime (default: 365d)."))
         var lifetime: TimeOption?
-        @Option(
-            help: ArgumentHelp(
-                "The folder for the files (default: NAME in the CA's folder).", valueName: "dir"))
+        @Option(help: .dir("The folder for the files (default: NAME in the CA's folder)."))
         var out: String?
         @Option(
             name: .customLong("host"),

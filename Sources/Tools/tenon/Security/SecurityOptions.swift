@@ -13,9 +13,8 @@ struct AuthorityOptions: ParsableArguments {
     private static let ownFolder = "./tenon-ca"
 
     @Option(
-        help: ArgumentHelp(
-            "The folder of the CA (default: TENON_CA, ./tenon-ca, or that of the local cluster).",
-            valueName: "dir"))
+        help: .dir(
+            "The folder of the CA (default: TENON_CA, ./tenon-ca, or that of the local cluster)."))
     var ca: String?
 
     private var named: String? { ca ?? ProcessInfo.processInfo.environment["TENON_CA"] }
@@ -56,9 +55,7 @@ struct AccessChangeOptions: ParsableArguments {
     private static let tabletsNamedMax = 20
 
     @OptionGroup var connection: ConnectionOptions
-    @Option(
-        help: ArgumentHelp(
-            "How long to wait until all tablets follow (default: 30s).", valueName: "time"))
+    @Option(help: .time("How long to wait until all tablets follow (default: 30s)."))
     var wait: TimeOption?
 
     /// Connects, and calls ``carryOut(_:_:saying:)``.

@@ -22,8 +22,7 @@ struct Verify: AsyncParsableCommand {
         example: "tenon verify --json")
 
     @OptionGroup var connection: ConnectionOptions
-    @Option(
-        help: ArgumentHelp("The longest time for one tablet (default: 60s).", valueName: "time"))
+    @Option(help: .time("The longest time for one tablet (default: 60s)."))
     var patience: TimeOption?
     @Flag(help: "Print JSON.")
     var json = false

@@ -8,13 +8,9 @@ import TenonWire
 
 /// The options of `tenon explain` for nodes that do not exist yet.
 struct PlanOptions: ParsableArguments {
-    @Option(
-        help: ArgumentHelp(
-            "The planned nodes and round trips, as in deploy/topologies.", valueName: "file"))
+    @Option(help: .file("The planned nodes and round trips, as in deploy/topologies."))
     var topology: String?
-    @Option(
-        help: ArgumentHelp(
-            "The keys and values that are written in a second (default: 1MiB).", valueName: "size"))
+    @Option(help: .size("The keys and values that are written in a second (default: 1MiB)."))
     var writeRate: SizeOption?
     @Option(
         help: ArgumentHelp(
