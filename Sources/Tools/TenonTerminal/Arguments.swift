@@ -20,3 +20,10 @@ extension ArgumentHelp {
     package static func file(_ text: String) -> Self { Self(text, valueName: "file") }
     package static func dir(_ text: String) -> Self { Self(text, valueName: "dir") }
 }
+
+extension ParsableArguments {
+    /// Refuses the command line with `problem`, unless `condition` holds.
+    package func require(_ condition: Bool, _ problem: @autoclosure () -> String) throws {
+        guard condition else { throw ValidationError(problem()) }
+    }
+}

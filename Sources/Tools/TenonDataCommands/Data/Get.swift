@@ -38,9 +38,7 @@ struct Get: AsyncParsableCommand {
     var key: String
 
     func validate() throws {
-        guard !lifetime || at == nil else {
-            throw ValidationError("Use only one of --lifetime and --at.")
-        }
+        try require(!lifetime || at == nil, "Use only one of --lifetime and --at.")
     }
 
     /// Reads the key, and prints the notes that belong to the value.
@@ -104,12 +102,8 @@ struct Delete: AsyncParsableCommand {
     var key: String?
 
     func validate() throws {
-        guard (key == nil) != (prefix == nil) else {
-            throw ValidationError("Give either a key or --prefix.")
-        }
-        guard prefix != "" else {
-            throw ValidationError("--prefix is empty, and would delete all keys: give a prefix.")
-        }
+        try require((key == nil) != (prefix == nil), "Give either a key or --prefix.")
+        try require(prefix != "", "--prefix is empty, and would delete all keys: give a prefix.")
         guard try prefix == nil || condition.condition(form) == .none else {
             throw ValidationError("A condition needs a key: omit it, or omit --prefix.")
         }

@@ -28,9 +28,7 @@ struct Pipe: AsyncParsableCommand {
     var inFlight = 1_024
 
     func validate() throws {
-        guard (1...10_000).contains(inFlight) else {
-            throw ValidationError("--in-flight must be from 1 to 10000.")
-        }
+        try require((1...10_000).contains(inFlight), "--in-flight must be from 1 to 10000.")
     }
 
     func run() async throws {

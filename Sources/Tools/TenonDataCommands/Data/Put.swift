@@ -78,9 +78,7 @@ struct ConditionOptions: ParsableArguments {
 
     func validate() throws {
         let given = [ifAbsent, ifVersion != nil, ifValue != nil].count { $0 }
-        guard given <= 1 else {
-            throw ValidationError("Use only one of --if-absent, --if-version and --if-value.")
-        }
+        try require(given <= 1, "Use only one of --if-absent, --if-version and --if-value.")
     }
 
     /// The condition that the options state.

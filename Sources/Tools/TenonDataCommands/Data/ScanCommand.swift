@@ -52,14 +52,12 @@ struct ScanCommand: AsyncParsableCommand {
     private var keysMax: Int { limit ?? (count ? .max : 1_000) }
 
     func validate() throws {
-        guard prefix == nil || (from == nil && to == nil) else {
-            throw ValidationError("Use either --prefix, or --from and --to.")
-        }
-        guard keysMax > 0 else { throw ValidationError("--limit must be at least 1.") }
-        guard page == nil || json else { throw ValidationError("--page needs --json.") }
-        guard !count || page == nil && !keysOnly else {
-            throw ValidationError("Use --count without --page and --keys-only.")
-        }
+        try require(
+            prefix == nil || (from == nil && to == nil), "Use either --prefix, or --from and --to.")
+        try require(keysMax > 0, "--limit must be at least 1.")
+        try require(page == nil || json, "--page needs --json.")
+        try require(
+            !count || page == nil && !keysOnly, "Use --count without --page and --keys-only.")
     }
 
     func run() async throws {

@@ -36,9 +36,7 @@ struct StaleOptions: ParsableArguments {
     @OptionGroup var place: LocalityOption
 
     func validate() throws {
-        guard staleWithin == nil || !stale else {
-            throw ValidationError("Use either --stale-within or --stale.")
-        }
+        try require(staleWithin == nil || !stale, "Use either --stale-within or --stale.")
     }
 
     /// The age that the options allow.

@@ -41,10 +41,8 @@ struct WatchCommand: AsyncParsableCommand {
     var json = false
 
     func validate() throws {
-        guard prefix == nil || key == nil else {
-            throw ValidationError("Use either --prefix or --key.")
-        }
-        guard limit ?? 1 > 0 else { throw ValidationError("--limit must be at least 1.") }
+        try require(prefix == nil || key == nil, "Use either --prefix or --key.")
+        try require(limit ?? 1 > 0, "--limit must be at least 1.")
     }
 
     func run() async throws {
@@ -113,7 +111,7 @@ struct HistoryCommand: AsyncParsableCommand {
     var key: String
 
     func validate() throws {
-        guard limit > 0 else { throw ValidationError("--limit must be at least 1.") }
+        try require(limit > 0, "--limit must be at least 1.")
     }
 
     func run() async throws {

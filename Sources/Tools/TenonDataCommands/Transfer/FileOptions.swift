@@ -1,4 +1,5 @@
 import ArgumentParser
+import TenonTerminal
 import TenonTransfer
 
 extension TransferFormat: ExpressibleByArgument {
@@ -56,13 +57,12 @@ struct FileOptions: ParsableArguments {
         if let bytes = delimiterBytes, bytes.count != 1 || "\"\r\n".utf8.contains(bytes[0]) {
             throw ValidationError("--delimiter must be `tab`, or one ASCII character but a quote.")
         }
-        guard skipLines >= 0 else { throw ValidationError("--skip-lines must be at least 0.") }
+        try require(skipLines >= 0, "--skip-lines must be at least 0.")
         let hasColumns = key != nil || value != nil || records != nil || reading("").describesTable
-        guard dialect != .export || format ?? .tsv == .tsv && !hasColumns else {
-            throw ValidationError(
-                "Use --dialect export only for TSV, and without options for tables, such as "
-                    + "--key, --header and --trim.")
-        }
+        try require(
+            dialect != .export || format ?? .tsv == .tsv && !hasColumns,
+            "Use --dialect export only for TSV, and without options for tables, such as "
+                + "--key, --header and --trim.")
     }
 
     /// Returns the options for the reader of the file at `path`.

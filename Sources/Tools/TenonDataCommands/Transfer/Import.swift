@@ -37,9 +37,7 @@ struct Import: AsyncParsableCommand {
     var file: String
 
     func validate() throws {
-        guard (1...1_000_000).contains(inFlight) else {
-            throw ValidationError("--in-flight must be from 1 to 1000000.")
-        }
+        try require((1...1_000_000).contains(inFlight), "--in-flight must be from 1 to 1000000.")
     }
 
     /// The number of records that a dry run prints.

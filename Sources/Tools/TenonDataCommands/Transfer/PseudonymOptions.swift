@@ -28,13 +28,10 @@ struct PseudonymOptions: ParsableArguments {
     }
 
     func validate() throws {
-        guard (pseudonymizeKeys || !fields.isEmpty) == (pseudonymSecret != nil) else {
-            throw ValidationError(
-                "Give --pseudonym-secret together with --pseudonymize or --pseudonymize-keys.")
-        }
-        guard !fields.contains("") else {
-            throw ValidationError("--pseudonymize has an empty field.")
-        }
+        try require(
+            (pseudonymizeKeys || !fields.isEmpty) == (pseudonymSecret != nil),
+            "Give --pseudonym-secret together with --pseudonymize or --pseudonymize-keys.")
+        try require(!fields.contains(""), "--pseudonymize has an empty field.")
     }
 
     /// Returns the function that changes each record of an export; nil for a plain export.

@@ -42,9 +42,9 @@ extension BackupCommand {
         @Flag(help: "Print a line of JSON for each round.") var json = false
 
         func validate() throws {
-            guard every?.span ?? .zero <= .seconds(600) else {
-                throw ValidationError("--every must be at most 10m. For rare backups, use --once.")
-            }
+            try require(
+                every?.span ?? .zero <= .seconds(600),
+                "--every must be at most 10m. For rare backups, use --once.")
         }
 
         private var settings: BackupAgent.Settings {

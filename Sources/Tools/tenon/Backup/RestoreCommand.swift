@@ -50,15 +50,10 @@ struct RestoreCommand: AsyncParsableCommand {
                 "--at \(at): write a time with its zone, such as 2026-11-23T09:14:59Z or "
                     + "2026-11-23T17:14:59+08:00.")
         }
-        guard into == nil || keyspace != nil else {
-            throw ValidationError("--into needs --keyspace.")
-        }
-        guard without.isEmpty || keyspace == nil else {
-            throw ValidationError("Give either --keyspace or --without.")
-        }
-        guard into.map(Limits.isName) ?? true else {
-            throw ValidationError("--into needs a name of letters, digits, - and _.")
-        }
+        try require(into == nil || keyspace != nil, "--into needs --keyspace.")
+        try require(without.isEmpty || keyspace == nil, "Give either --keyspace or --without.")
+        try require(
+            into.map(Limits.isName) ?? true, "--into needs a name of letters, digits, - and _.")
     }
 
     private func options() throws -> Restore.Options {

@@ -110,10 +110,10 @@ struct InjectLink: AsyncParsableCommand {
     @Flag(help: "Drop all messages, but keep connections open.") var cut = false
 
     func validate() throws {
-        guard loss <= 1_000 else { throw ValidationError("--loss must be at most 1000.") }
-        guard cut || delay != nil || jitter != nil || loss > 0 || bytesPerSecond > 0 else {
-            throw ValidationError("Use --cut, --delay, --jitter, --loss or --bytes-per-second.")
-        }
+        try require(loss <= 1_000, "--loss must be at most 1000.")
+        try require(
+            cut || delay != nil || jitter != nil || loss > 0 || bytesPerSecond > 0,
+            "Use --cut, --delay, --jitter, --loss or --bytes-per-second.")
     }
 
     func run() async throws {
@@ -158,9 +158,7 @@ struct InjectDisk: AsyncParsableCommand {
 
     func validate() throws {
         let count = (stall == nil ? 0 : 1) + [hang, fail, fill].count { $0 }
-        guard count == 1 else {
-            throw ValidationError("Use one of --stall, --hang, --fail and --fill.")
-        }
+        try require(count == 1, "Use one of --stall, --hang, --fail and --fill.")
     }
 
     func run() async throws {
@@ -231,7 +229,7 @@ struct InjectClients: AsyncParsableCommand {
     @Flag(help: "Drop all requests of clients.") var cut = false
 
     func validate() throws {
-        guard cut else { throw ValidationError("Use --cut.") }
+        try require(cut, "Use --cut.")
     }
 
     func run() async throws { try await options.order { _ in .clientsCut } }

@@ -10,9 +10,9 @@ extension DrillRun {
             let known = BusinessScenario.allCases.map { "\($0.rawValue) (\($0.summary))" }
             throw ValidationError("Name a scenario, or all: \(known.joined(separator: "; "))")
         }
-        guard (seconds ?? 1) > 0, (minutes ?? 1) > 0, (minutes ?? 1) <= 600 else {
-            throw ValidationError("A fault must last from 1 s to 600 minutes.")
-        }
+        try require(
+            (seconds ?? 1) > 0 && (minutes ?? 1) > 0 && (minutes ?? 1) <= 600,
+            "A fault must last from 1 s to 600 minutes.")
         guard drill == DeployedDrill.name else { return try validateBuiltIn() }
         _ = try custom.drill(of: self)
     }
@@ -22,11 +22,10 @@ extension DrillRun {
             let known = (DrillPlan.all.map(\.name) + [DeployedDrill.name]).joined(separator: ", ")
             throw ValidationError("drill \(drill) does not exist; the drills are: \(known)")
         }
-        guard (drill == DrillPlan.upgrade.name) == (previous != nil) else {
-            throw ValidationError(
-                "The drill upgrade, and no other, needs --previous. deploy/drills/upgrade builds "
-                    + "the program of the previous release.")
-        }
+        try require(
+            (drill == DrillPlan.upgrade.name) == (previous != nil),
+            "The drill upgrade, and no other, needs --previous. deploy/drills/upgrade builds "
+                + "the program of the previous release.")
         if let option = custom.firstGiven {
             throw ValidationError(
                 "\(drill) takes no \(option). Only `tenon drill run custom` "
@@ -38,7 +37,7 @@ extension DrillRun {
         if negativeControl, application.isGiven {
             throw ValidationError("A negative control must fail without --load and --check.")
         }
-        guard rounds > 0 else { throw ValidationError("--rounds must be at least 1.") }
+        try require(rounds > 0, "--rounds must be at least 1.")
         if let injection, !plan.injections.map(\.rawValue).contains(injection) {
             let known = plan.injections.map(\.rawValue).joined(separator: ", ")
             throw ValidationError("\(drill) has no fault \(injection); its faults are: \(known)")

@@ -39,10 +39,9 @@ extension KeyspaceCommand {
         @Argument(help: "The name of the keyspace.") var name: String
 
         func validate() throws {
-            guard yes || change.dryRun else {
-                throw ValidationError(
-                    "This destroys all data of \(name), also in backups. Add --yes to confirm.")
-            }
+            try require(
+                yes || change.dryRun,
+                "This destroys all data of \(name), also in backups. Add --yes to confirm.")
         }
 
         func run() async throws {

@@ -79,9 +79,9 @@ struct PurgeCommand: AsyncParsableCommand {
 
         func validate() throws {
             guard let canary else { return }
-            guard !data.isEmpty, canary.utf8.count >= 8 else {
-                throw ValidationError("--canary needs at least 8 bytes, and a folder in --data.")
-            }
+            try require(
+                !data.isEmpty && canary.utf8.count >= 8,
+                "--canary needs at least 8 bytes, and a folder in --data.")
         }
 
         func run() async throws {

@@ -40,7 +40,7 @@ struct LockCommand: AsyncParsableCommand {
     var program: [String] = []
 
     func validate() throws {
-        guard !program.isEmpty else { throw ValidationError("Name a program after --.") }
+        try require(!program.isEmpty, "Name a program after --.")
     }
 
     func run() async throws {

@@ -13,7 +13,7 @@ struct JournalOptions: ParsableArguments {
     @Flag(help: "Print JSON, one object in each line.") var json = false
 
     func validate() throws {
-        guard last > 0 else { throw ValidationError("--last must be at least 1.") }
+        try require(last > 0, "--last must be at least 1.")
     }
 
     /// Asks all nodes for their records. Returns the newest, oldest first.

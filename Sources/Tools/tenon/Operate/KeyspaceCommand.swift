@@ -105,12 +105,12 @@ extension KeyspaceCommand {
         var name: String
 
         func validate() throws {
-            guard settings != KeyspaceSettings() else {
-                throw ValidationError("Name a setting to change, for example --survive city.")
-            }
-            guard !force || settings == KeyspaceSettings(acknowledgement: .majority) else {
-                throw ValidationError("--force needs --ack majority, and no other setting.")
-            }
+            try require(
+                settings != KeyspaceSettings(),
+                "Name a setting to change, for example --survive city.")
+            try require(
+                !force || settings == KeyspaceSettings(acknowledgement: .majority),
+                "--force needs --ack majority, and no other setting.")
             guard !noHomes || options.home.isEmpty, !noThen || options.failover == nil,
                 !noOnlyIn || options.onlyIn == nil, !noLocalReads || options.localReadsWithin == nil
             else {
@@ -216,9 +216,7 @@ extension KeyspaceCommand {
         var name: String
 
         func validate() throws {
-            guard yes || dryRun else {
-                throw ValidationError("This deletes all data of \(name). Add --yes to confirm.")
-            }
+            try require(yes || dryRun, "This deletes all data of \(name). Add --yes to confirm.")
         }
 
         func run() async throws {

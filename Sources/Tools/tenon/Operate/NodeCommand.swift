@@ -133,7 +133,7 @@ extension NodeCommand {
         var node: String
 
         func validate() throws {
-            guard !noWait else { throw ValidationError("For a single look, give --wait 1s.") }
+            try require(!noWait, "For a single look, give --wait 1s.")
         }
 
         func run() async throws {

@@ -37,9 +37,7 @@ struct QuotaOptions: ParsableArguments {
     }
 
     func validate() throws {
-        guard weight != 0 else {
-            throw ValidationError("--weight: give 1 to \(KeyspaceQuota.weightBound)")
-        }
+        try require(weight != 0, "--weight: give 1 to \(KeyspaceQuota.weightBound)")
         if let problem = KeyspaceQuota.problem(in: changes) { throw ValidationError(problem) }
     }
 }

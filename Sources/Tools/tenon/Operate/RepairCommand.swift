@@ -71,9 +71,7 @@ struct RepairCommand: AsyncParsableCommand {
         private var delay: TimeSpan { after?.span ?? RepairRecord().delay }
 
         func validate() throws {
-            guard RepairRecord.delays.contains(delay) else {
-                throw ValidationError("--after: give a time from 1s to 30d.")
-            }
+            try require(RepairRecord.delays.contains(delay), "--after: give a time from 1s to 30d.")
         }
 
         func run() async throws { try await options.run(.delay(delay)) }
@@ -100,7 +98,7 @@ struct RepairCommand: AsyncParsableCommand {
         var length: TimeOption
 
         func validate() throws {
-            guard length.span > .zero else { throw ValidationError("--for: give a time above 0.") }
+            try require(length.span > .zero, "--for: give a time above 0.")
         }
 
         func run() async throws { try await options.run(.pause(length.span)) }

@@ -33,9 +33,9 @@ extension TabletCommand {
         var tablet: String
 
         func validate() throws {
-            guard at != nil || UInt64(tablet) != nil else {
-                throw ValidationError("Give the number of a tablet, or a keyspace with --at.")
-            }
+            try require(
+                at != nil || UInt64(tablet) != nil,
+                "Give the number of a tablet, or a keyspace with --at.")
         }
 
         func run() async throws {

@@ -38,7 +38,7 @@ struct RecoverApply: AsyncParsableCommand {
     var json = false
 
     func validate() throws {
-        guard !data.isEmpty else { throw ValidationError("Name the data folder with --data DIR.") }
+        try require(!data.isEmpty, "Name the data folder with --data DIR.")
     }
 
     func run() async throws {

@@ -33,7 +33,7 @@ struct RecoverInspect: AsyncParsableCommand {
     var json = false
 
     func validate() throws {
-        guard !data.isEmpty else { throw ValidationError("Name the data folder with --data DIR.") }
+        try require(!data.isEmpty, "Name the data folder with --data DIR.")
     }
 
     func run() async throws {

@@ -28,9 +28,7 @@ extension TabletCommand {
         @Argument(help: "The number of the tablet.") var tablet: UInt64
 
         func validate() throws {
-            guard yes else {
-                throw ValidationError("This gives up tablet \(tablet). Add --yes to confirm.")
-            }
+            try require(yes, "This gives up tablet \(tablet). Add --yes to confirm.")
         }
 
         func run() async throws {

@@ -41,9 +41,9 @@ extension ApprovalCommand {
         @Argument(help: "The principals who may approve and act.") var persons: [NameArgument]
 
         func validate() throws {
-            guard (2...Safeguards.personsMax).contains(persons.count) else {
-                throw ValidationError("Name 2 to \(Safeguards.personsMax) persons.")
-            }
+            try require(
+                (2...Safeguards.personsMax).contains(persons.count),
+                "Name 2 to \(Safeguards.personsMax) persons.")
         }
 
         func run() async throws {

@@ -32,13 +32,12 @@ struct BreakGlassCommand: AsyncParsableCommand {
     var plan: String?
 
     func validate() throws {
-        guard BreakGlass.isReason(reason) else {
-            throw ValidationError(
-                "--reason takes one line of 1 to \(BreakGlass.reasonBytesMax) bytes.")
-        }
-        guard ProcessInfo.processInfo.environment["TENON_TOKEN"] == nil || plan != nil else {
-            throw ValidationError("Unset TENON_TOKEN: the key of the CA takes its place.")
-        }
+        try require(
+            BreakGlass.isReason(reason),
+            "--reason takes one line of 1 to \(BreakGlass.reasonBytesMax) bytes.")
+        try require(
+            ProcessInfo.processInfo.environment["TENON_TOKEN"] == nil || plan != nil,
+            "Unset TENON_TOKEN: the key of the CA takes its place.")
     }
 
     func run() async throws {

@@ -24,10 +24,9 @@ extension KeyspaceCommand {
 
         func validate() throws {
             // A plain number could mean days, and would delete the values after seconds.
-            guard lifetime == "none" || TimeSpan(text: lifetime, atMost: Limits.lifetimeMax) != nil
-            else {
-                throw ValidationError("Give a time with its unit from 1ms to 11574d, or none.")
-            }
+            try require(
+                lifetime == "none" || TimeSpan(text: lifetime, atMost: Limits.lifetimeMax) != nil,
+                "Give a time with its unit from 1ms to 11574d, or none.")
         }
 
         func run() async throws {

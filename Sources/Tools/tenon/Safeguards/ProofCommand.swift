@@ -45,9 +45,7 @@ extension ProofCommand {
         @Argument(help: "The key.") var key: String
 
         func validate() throws {
-            guard valueFile == nil || at != nil else {
-                throw ValidationError("--value-file needs --at.")
-            }
+            try require(valueFile == nil || at != nil, "--value-file needs --at.")
         }
 
         func run() async throws {

@@ -80,7 +80,7 @@ extension AuditCommand {
         @Flag(help: "Print the effect, and change nothing.") var dryRun = false
 
         func validate() throws {
-            guard before > 1 else { throw ValidationError("--before must be at least 2.") }
+            try require(before > 1, "--before must be at least 2.")
         }
 
         func run() async throws {

@@ -70,7 +70,7 @@ extension CertCommand {
         var hosts: [String] = []
 
         func validate() throws {
-            guard all == names.isEmpty else { throw ValidationError("Name nodes, or give --all.") }
+            try require(all == names.isEmpty, "Name nodes, or give --all.")
         }
 
         func run() async throws {
@@ -171,12 +171,10 @@ extension NodeCommand {
         var out: String?
 
         func validate() throws {
-            guard out == nil || !nameOnly else {
-                throw ValidationError("Give --out or --name-only.")
-            }
-            guard !consent || (out == nil && !nameOnly && !replace && hosts.isEmpty) else {
-                throw ValidationError("--consent invites no node: give it only the member's name.")
-            }
+            try require(out == nil || !nameOnly, "Give --out or --name-only.")
+            try require(
+                !consent || (out == nil && !nameOnly && !replace && hosts.isEmpty),
+                "--consent invites no node: give it only the member's name.")
         }
 
         private func giveConsent(_ client: TenonClient) async throws {

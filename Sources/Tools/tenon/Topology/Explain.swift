@@ -35,9 +35,9 @@ struct Explain: AsyncParsableCommand {
     @OptionGroup(title: "Without a cluster") var plan: PlanOptions
 
     func validate() throws {
-        guard (keyspace == nil) != (plan.topology == nil) else {
-            throw ValidationError("Give either the name of a keyspace, or --topology FILE.")
-        }
+        try require(
+            (keyspace == nil) != (plan.topology == nil),
+            "Give either the name of a keyspace, or --topology FILE.")
     }
 
     func run() async throws {

@@ -39,9 +39,9 @@ struct PlanOptions: ParsableArguments {
     }
 
     func validate() throws {
-        guard topology != nil || settings == KeyspaceSettings() && writeRate == nil else {
-            throw ValidationError("These options need --topology FILE.")
-        }
+        try require(
+            topology != nil || settings == KeyspaceSettings() && writeRate == nil,
+            "These options need --topology FILE.")
     }
 
     /// Reads the file, and compares the policies that its nodes could keep.
