@@ -19,6 +19,14 @@ package enum Exit {
     package static let usage = ExitCode(64)
 }
 
+extension ExitCode {
+    /// Writes an error message, and returns this code for the caller to throw.
+    package func reporting(_ message: String) -> ExitCode {
+        Console.error(message)
+        return self
+    }
+}
+
 extension TenonError {
     /// The exit code for this error and the outcome of its request.
     package var exitCode: ExitCode {
@@ -57,20 +65,18 @@ package func reportingErrors(isOrder: Bool, _ body: () async throws -> Void) asy
         Console.error(error.description + (error.advice(isOrder: isOrder).map { "; " + $0 } ?? ""))
         throw error.exitCode
     } catch let flaw as AuditFlaw {
-        Console.error("the audit log cannot be trusted: \(flaw)")
-        throw Exit.negative
+        throw Exit.negative.reporting("the audit log cannot be trusted: \(flaw)")
     } catch let error as BackupError {
         Console.error(error.description)
         throw error.kind == .damaged ? Exit.negative : Exit.notApplied
     } catch let error where error is InputError || error is SecurityError {
-        Console.error("\(error)")
-        throw Exit.notApplied
+        throw Exit.notApplied.reporting("\(error)")
     } catch OutputFailure.closed {
         // The reader of the output, such as `head`, has read enough.
         throw ExitCode.success
     } catch OutputFailure.failed(let reason) {
-        Console.error("cannot write to standard output: \(reason); the output is incomplete")
-        throw Exit.notApplied
+        throw Exit.notApplied.reporting(
+            "cannot write to standard output: \(reason); the output is incomplete")
     }
 }
 

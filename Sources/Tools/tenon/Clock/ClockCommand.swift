@@ -68,8 +68,8 @@ struct ClockAccept: AsyncParsableCommand {
                 }
             }
             guard told > 0 else {
-                Console.error("no node has accepted: start the nodes, or correct --endpoints")
-                throw Exit.notApplied
+                throw Exit.notApplied.reporting(
+                    "no node has accepted: start the nodes, or correct --endpoints")
             }
             let clocks = try await runningClocks(client)
             print("accepted on \(told) of \(directory.nodes.count) nodes")
@@ -91,10 +91,9 @@ struct ClockAccept: AsyncParsableCommand {
             if !clocks.isEmpty, clocks.allSatisfy(\.isRunning) { return clocks }
             guard ContinuousClock.now < deadline else {
                 print(report.clockTable)
-                Console.error(
+                throw Exit.negative.reporting(
                     "the time does not run on all nodes: start the missing nodes, and finish an "
                         + "upgrade that is under way")
-                throw Exit.negative
             }
             try await Task.sleep(for: .milliseconds(200))
         }

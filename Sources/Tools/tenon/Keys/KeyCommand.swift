@@ -147,9 +147,8 @@ struct KeyCommand: AsyncParsableCommand {
                     let obstacles =
                         report.obstacles(to: plan.cipher) + late.map(KeyCommand.lateness)
                     guard obstacles.isEmpty else {
-                        Console.error(
+                        throw Exit.negative.reporting(
                             "a rewrap would not end: " + obstacles.joined(separator: "; "))
-                        throw Exit.negative
                     }
                     let count = report.nodes.count
                     return change.showIntention("let \(count) nodes ask for their master key again")
@@ -164,10 +163,9 @@ struct KeyCommand: AsyncParsableCommand {
                 }
                 if same.isEmpty, !report.unsettled.isEmpty { throw Exit.negative }
                 guard !same.isEmpty else { return }
-                Console.error(
+                throw Exit.negative.reporting(
                     "the master key of \(same.map(\.name).joined(separator: ", ")) is the same as "
                         + "before: keep each key that the table names")
-                throw Exit.negative
             }
         }
     }

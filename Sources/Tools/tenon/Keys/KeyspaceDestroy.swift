@@ -61,10 +61,9 @@ extension KeyspaceCommand {
                     try await Certifier(change.connection, client, report, reachable: reachable)
                         .issue(for: name, id, to: file, asJSON: change.json)
                 } catch let error where !(error is ExitCode) {
-                    Console.error(
+                    throw Exit.negative.reporting(
                         "\(name) is being destroyed, but has no certificate (\(error)): run "
                             + "`tenon purge certify \(name)`")
-                    throw Exit.negative
                 }
             }
         }

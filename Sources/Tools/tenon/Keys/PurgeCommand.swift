@@ -114,8 +114,7 @@ struct PurgeCommand: AsyncParsableCommand {
                 return try DestructionCertificate.verify(
                     JSONFile.parse(bytes), trusting: trusted)
             } catch {
-                Console.error("\(certificate) cannot be trusted: \(error)")
-                throw Exit.negative
+                throw Exit.negative.reporting("\(certificate) cannot be trusted: \(error)")
             }
         }
 

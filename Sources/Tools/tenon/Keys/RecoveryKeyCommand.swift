@@ -91,8 +91,7 @@ struct RecoveryKeyCommand: AsyncParsableCommand {
                 print(json ? fields(custody).text : text(custody))
                 guard let present = custody.recipient?.fingerprint else { throw Exit.negative }
                 guard let check, let stored, stored != present else { return }
-                Console.error("\(check) has another recovery key: \(stored)")
-                throw Exit.negative
+                throw Exit.negative.reporting("\(check) has another recovery key: \(stored)")
             }
         }
 
@@ -146,8 +145,7 @@ struct RecoveryKeyOptions: ParsableArguments {
             }
             let verdict = try await change.connection.verdict(on: GuardedAction(.exportKey), client)
             guard verdict.isAllowed else {
-                Console.error(verdict.text ?? "the nodes would refuse")
-                throw Exit.negative
+                throw Exit.negative.reporting(verdict.text ?? "the nodes would refuse")
             }
         }
         if change.dryRun { change.showIntention("let this recovery key open all later backups") }
@@ -172,9 +170,8 @@ struct RecoveryKeyOptions: ParsableArguments {
                     + "rounds from before a recovery. If it was exposed, run `tenon key rotate`")
         }
         guard !late.isEmpty else { return }
-        Console.error(
+        throw Exit.negative.reporting(
             "\(late.joined(separator: ", ")) did not confirm the key, and a recovery from there would "
                 + "forget it: see `tenon key status`")
-        throw Exit.negative
     }
 }

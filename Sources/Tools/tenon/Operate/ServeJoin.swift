@@ -36,8 +36,7 @@ extension Serve {
             Console.note("tenon: \(error)")
             throw error.exitCode
         } catch let error as TenonError {
-            Console.error("cannot join: \(error.message)")
-            throw Exit.notApplied
+            throw Exit.notApplied.reporting("cannot join: \(error.message)")
         }
     }
 

@@ -82,8 +82,7 @@ struct UpgradeCommand: AsyncParsableCommand {
                 let state = try await UpgradeState(of: client)
                 var version = state.directory.logic.inForce
                 guard state.behind.isEmpty else {
-                    Console.error(state.summary)
-                    throw Exit.notApplied
+                    throw Exit.notApplied.reporting(state.summary)
                 }
                 guard version < state.newest else { return print(state.summary) }
                 guard !dryRun else {

@@ -75,8 +75,8 @@ struct WaitOptions: ParsableArguments {
             try await Task.sleep(for: WaitOptions.pace)
         }
         Console.progressEnded()
-        Console.error("\(failure) after \(Int(limit)) s: \(rest). The change continues.")
-        throw Exit.negative
+        throw Exit.negative.reporting(
+            "\(failure) after \(Int(limit)) s: \(rest). The change continues.")
     }
 
     /// Returns the first obstacle of the cluster's moves, as the end of a line of progress.

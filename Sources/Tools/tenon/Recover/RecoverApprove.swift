@@ -74,8 +74,7 @@ struct ConsentOptions: ParsableArguments {
             }
         } catch {
             guard dryRun else { throw InputError("nothing was changed: \(error)") }
-            Console.error("the recovery would be refused: \(error)")
-            throw Exit.negative
+            throw Exit.negative.reporting("the recovery would be refused: \(error)")
         }
     }
 }

@@ -50,18 +50,15 @@ func reportingRecoveryErrors(_ body: () async throws -> Void) async throws {
     do {
         try await body()
     } catch let error as BegunRecoveryError {
-        Console.error("the recovery has begun, but failed: \(error.cause)")
-        throw Exit.unknown
+        throw Exit.unknown.reporting("the recovery has begun, but failed: \(error.cause)")
     } catch let error as RecoveryError {
         Console.error("\(error)")
         if case .nothingToDo = error { throw Exit.negative }
         throw Exit.notApplied
     } catch let error as InputError {
-        Console.error("\(error)")
-        throw Exit.notApplied
+        throw Exit.notApplied.reporting("\(error)")
     } catch let error as ClusterError {
-        Console.error("\(error)")
-        throw Exit.notApplied
+        throw Exit.notApplied.reporting("\(error)")
     }
 }
 

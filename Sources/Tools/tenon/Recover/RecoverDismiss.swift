@@ -44,14 +44,12 @@ struct RecoverDismiss: AsyncParsableCommand {
     func run() async throws {
         if confirm == FolderStanding.statement { return try acceptOldFolder() }
         guard confirm == RecoverDismiss.statement else {
-            Console.error(
+            throw Exit.notApplied.reporting(
                 "nothing was changed: confirm with --confirm '\(RecoverDismiss.statement)'")
-            throw Exit.notApplied
         }
         let folder = LocalFile.absolute(data)
         guard let epoch = try dismissFence(in: folder) else {
-            Console.error("\(folder): the node has met no higher epoch")
-            throw Exit.negative
+            throw Exit.negative.reporting("\(folder): the node has met no higher epoch")
         }
         print("\(Console.field(folder)): epoch \(epoch) is dismissed; start the node")
     }
@@ -63,12 +61,10 @@ struct RecoverDismiss: AsyncParsableCommand {
             isAccepted = try FolderStanding.accept(
                 folder, fileSystem: PosixFileSystem(), masterKey: masterKey)
         } catch {
-            Console.error("\(error)")
-            throw Exit.notApplied
+            throw Exit.notApplied.reporting("\(error)")
         }
         guard isAccepted else {
-            Console.error("\(folder): the folder belongs to no cluster")
-            throw Exit.negative
+            throw Exit.negative.reporting("\(folder): the folder belongs to no cluster")
         }
         print(
             "\(Console.field(folder)): the folder is accepted; start the nodes, and run `tenon verify`"
@@ -81,8 +77,7 @@ struct RecoverDismiss: AsyncParsableCommand {
             return try NodeFolder.dismissFence(
                 in: folder, fileSystem: PosixFileSystem(), masterKey: masterKey)
         } catch {
-            Console.error("\(error)")
-            throw Exit.notApplied
+            throw Exit.notApplied.reporting("\(error)")
         }
     }
 }

@@ -148,8 +148,8 @@ extension ApprovalCommand {
                 if !action.kind.concernsData {
                     try await client.direct(.access(order))
                 } else if try await client.changeAccess(order)?.tabletsBehind.isEmpty == false {
-                    Console.error("some tablets may still allow it: see `tenon status`")
-                    throw Exit.negative
+                    throw Exit.negative.reporting(
+                        "some tablets may still allow it: see `tenon status`")
                 }
                 guard known.contains(where: { action.covers($0.action) }) else {
                     throw InputError("\"\(action)\" had no approval: see `tenon approval list`")

@@ -59,10 +59,9 @@ extension ProofCommand {
                 let proof = try await search.run(as: auditor) { Console.progress("record \($0)") }
                 Console.progressEnded()
                 guard let proof else {
-                    Console.error(
+                    throw Exit.negative.reporting(
                         "the audit log has no signed put of this value: it is older than `tenon "
                             + "keyspace signatures`, it is a sum, or its record was trimmed")
-                    throw Exit.negative
                 }
                 print(proof.json.text)
             }
@@ -76,8 +75,7 @@ extension ProofCommand {
             guard
                 let value = try await client.keyspace(keyspace).get(key, at: at.map { Version($0) })
             else {
-                Console.error("the key has no value")
-                throw Exit.negative
+                throw Exit.negative.reporting("the key has no value")
             }
             return value
         }
@@ -113,8 +111,7 @@ extension ProofCommand {
                     if json {
                         print((["valid": false, "problem": .string("\(flaw)")] as JSON).text)
                     }
-                    Console.error("the proof fails: \(flaw)")
-                    throw Exit.negative
+                    throw Exit.negative.reporting("the proof fails: \(flaw)")
                 }
             }
         }

@@ -70,10 +70,9 @@ struct AccessChangeOptions: ParsableArguments {
     {
         let report = try await client.changeAccess(order, patience: wait?.duration ?? .seconds(30))
         guard let report else {
-            Console.error(
+            throw Exit.unknown.reporting(
                 "the change is committed, but this client may no longer ask whether all tablets "
                     + "follow: repeat the command as another principal with the role security")
-            throw Exit.unknown
         }
         await report.warnOfSafeguards(after: order, client)
         try present(report)
@@ -91,11 +90,10 @@ struct AccessChangeOptions: ParsableArguments {
         guard !report.tabletsBehind.isEmpty else { return }
         let named = report.tabletsBehind.prefix(Self.tabletsNamedMax).map { "\($0)" }.joined(
             separator: ", ")
-        Console.error(
+        throw Exit.negative.reporting(
             "the change is committed, but \(report.tabletsBehind.count) tablets may still "
                 + "serve by the "
                 + "old rules: \(named). See `tenon status`, then repeat the command")
-        throw Exit.negative
     }
 }
 

@@ -37,8 +37,8 @@ struct Status: AsyncParsableCommand {
                 print(json ? report.json.text : report.table)
             }
             guard report.nodes.contains(where: { $0.status != nil }) else {
-                Console.error("no node answers: start the nodes, or correct --endpoints")
-                throw Exit.notApplied
+                throw Exit.notApplied.reporting(
+                    "no node answers: start the nodes, or correct --endpoints")
             }
         }
     }
@@ -49,8 +49,7 @@ struct Status: AsyncParsableCommand {
         } catch {
             // The usual advice for this error is to run `tenon status`, which is this command.
             guard error.kind == .unavailable else { throw error }
-            Console.error("\(error); start the nodes, or correct --endpoints")
-            throw Exit.notApplied
+            throw Exit.notApplied.reporting("\(error); start the nodes, or correct --endpoints")
         }
     }
 }
