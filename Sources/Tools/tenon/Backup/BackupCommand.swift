@@ -204,7 +204,7 @@ extension BackupCommand {
         }
     }
 
-    struct End: AsyncParsableCommand {
+    struct End: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Make the cluster forget a backup. The files stay.",
             discussion: """
@@ -216,17 +216,15 @@ extension BackupCommand {
         @OptionGroup var connection: ConnectionOptions
         @Argument(help: "The name of the backup.") var name: String
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let names = try await client.describe(notBefore: .zero).backups.map(\.name)
-                guard names.contains(name) else {
-                    throw InputError(
-                        "the cluster has no backup \(name); it has: \(names.joined(separator: ", "))"
-                    )
-                }
-                try await client.direct(.backup(.end(name)))
-                print("the backup \(name) has ended")
+        func run(with client: TenonClient) async throws {
+            let names = try await client.describe(notBefore: .zero).backups.map(\.name)
+            guard names.contains(name) else {
+                throw InputError(
+                    "the cluster has no backup \(name); it has: \(names.joined(separator: ", "))"
+                )
             }
+            try await client.direct(.backup(.end(name)))
+            print("the backup \(name) has ended")
         }
     }
 }

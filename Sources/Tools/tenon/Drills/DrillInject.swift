@@ -236,7 +236,7 @@ struct InjectClients: AsyncParsableCommand {
 }
 
 /// `tenon drill clear`: ends injected faults.
-struct DrillClear: AsyncParsableCommand {
+struct DrillClear: ClientCommand {
     static let configuration = CommandConfiguration(
         commandName: "clear",
         abstract: "End all injected faults.",
@@ -245,22 +245,19 @@ struct DrillClear: AsyncParsableCommand {
     @OptionGroup var connection: ConnectionOptions
     @Option(help: "The name of the node, or `all`.") var node = "all"
 
-    func run() async throws {
-        try await connection.withClient { client in
-            let directory = try await client.describe()
-            let targets =
-                node == "all" ? directory.nodes : [try directory.node(named: node)]
-            var failure: TenonError?
-            for target in targets {
-                do throws(TenonError) {
-                    try await client.clearFaults(on: target.id)
-                    print("\(target.name) has no faults")
-                } catch {
-                    Console.error("cannot clear the faults of \(target.name): \(error)")
-                    failure = error
-                }
+    func run(with client: TenonClient) async throws {
+        let directory = try await client.describe()
+        let targets = node == "all" ? directory.nodes : [try directory.node(named: node)]
+        var failure: TenonError?
+        for target in targets {
+            do throws(TenonError) {
+                try await client.clearFaults(on: target.id)
+                print("\(target.name) has no faults")
+            } catch {
+                Console.error("cannot clear the faults of \(target.name): \(error)")
+                failure = error
             }
-            if let failure { throw failure.exitCode }
         }
+        if let failure { throw failure.exitCode }
     }
 }

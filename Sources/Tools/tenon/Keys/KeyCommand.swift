@@ -170,7 +170,7 @@ struct KeyCommand: AsyncParsableCommand {
         }
     }
 
-    struct Export: AsyncParsableCommand {
+    struct Export: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Write the keys that open the backups to a file.",
             discussion: """
@@ -184,23 +184,21 @@ struct KeyCommand: AsyncParsableCommand {
         @Option(help: .file("The new file.")) var out: String
         @Flag(help: "Show what the command would do, and change nothing.") var dryRun = false
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let file = try PrivateFile(new: out)
-                let directory = try await client.encryptedDirectory()
-                guard !dryRun else {
-                    print("would write the keys of all backups to \(Console.field(out))")
-                    return try await connection.rehearse(GuardedAction(.exportKey), client)
-                }
-                try await client.direct(.key(.export))
-                let count = try await save(to: file, directory, client)
-                let path = Console.field(out)
-                print("\(count) keys are in \(path): keep it secret, and apart from the backups")
-                guard directory.epoch > .first else { return }
-                Console.note(
-                    "note: keep the exports from before the recovery, because the cluster may have "
-                        + "lost keys; give --keys once for each file")
+        func run(with client: TenonClient) async throws {
+            let file = try PrivateFile(new: out)
+            let directory = try await client.encryptedDirectory()
+            guard !dryRun else {
+                print("would write the keys of all backups to \(Console.field(out))")
+                return try await connection.rehearse(GuardedAction(.exportKey), client)
             }
+            try await client.direct(.key(.export))
+            let count = try await save(to: file, directory, client)
+            let path = Console.field(out)
+            print("\(count) keys are in \(path): keep it secret, and apart from the backups")
+            guard directory.epoch > .first else { return }
+            Console.note(
+                "note: keep the exports from before the recovery, because the cluster may have "
+                    + "lost keys; give --keys once for each file")
         }
 
         /// The most attempts while the directory's leader or the keys change.

@@ -7,7 +7,7 @@ import TenonText
 import TenonWire
 
 /// `tenon console`: the address of the web console, with a token that opens it.
-struct ConsoleCommand: AsyncParsableCommand {
+struct ConsoleCommand: AccessChangeCommand {
     static let configuration = CommandConfiguration(
         commandName: "console",
         abstract: "Print a link that opens the web console.",
@@ -30,28 +30,26 @@ struct ConsoleCommand: AsyncParsableCommand {
     @Option(name: .customLong("for"), help: .time("The lifetime of the link (default: 12h)."))
     var lifetime: TimeOption?
 
-    func run() async throws {
-        try await change.connection.withClient { client in
-            let status = try await servingNode(client)
-            let page = "\(status.httpOrigin)/console"
-            guard status.security != NodeStatus.insecure else { return print(page) }
-            let grant = Grant(principal: Self.principal, role: Duty.monitor.rawValue, until: .never)
-            let report = try await client.accessReport()
-            let others = report.rules.grants.filter {
-                $0.principal == Self.principal && $0 != grant
-            }
-            guard others.allSatisfy({ $0.role == grant.role }) else {
-                throw InputError(
-                    "the principal console has further roles, which a link must not give away: "
-                        + "run `tenon access revoke console`")
-            }
-            if !report.rules.grants.contains(grant) {
-                try await change.carryOut(.grant(grant), client, saying: nil)
-            }
-            let until = report.time.later(by: lifetime?.span ?? .seconds(12 * 3_600))
-            let (text, token) = ServiceToken.new(for: Self.principal, until: until)
-            try await change.carryOut(.addToken(token), client, saying: "\(page)#token=\(text)")
+    func run(with client: TenonClient) async throws {
+        let status = try await servingNode(client)
+        let page = "\(status.httpOrigin)/console"
+        guard status.security != NodeStatus.insecure else { return print(page) }
+        let grant = Grant(principal: Self.principal, role: Duty.monitor.rawValue, until: .never)
+        let report = try await client.accessReport()
+        let others = report.rules.grants.filter {
+            $0.principal == Self.principal && $0 != grant
         }
+        guard others.allSatisfy({ $0.role == grant.role }) else {
+            throw InputError(
+                "the principal console has further roles, which a link must not give away: "
+                    + "run `tenon access revoke console`")
+        }
+        if !report.rules.grants.contains(grant) {
+            try await change.carryOut(.grant(grant), client, saying: nil)
+        }
+        let until = report.time.later(by: lifetime?.span ?? .seconds(12 * 3_600))
+        let (text, token) = ServiceToken.new(for: Self.principal, until: until)
+        try await change.carryOut(.addToken(token), client, saying: "\(page)#token=\(text)")
     }
 
     private func servingNode(_ client: TenonClient) async throws -> NodeStatus {

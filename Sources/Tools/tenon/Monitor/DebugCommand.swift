@@ -17,7 +17,7 @@ struct DebugCommand: AsyncParsableCommand {
 }
 
 extension DebugCommand {
-    struct Bundle: AsyncParsableCommand {
+    struct Bundle: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Pack status, metrics, events and logs of all nodes into a tar file.",
             discussion: """
@@ -33,37 +33,34 @@ extension DebugCommand {
         @OptionGroup var connection: ConnectionOptions
         @Option(help: "The file to write.") var out = "tenon-bundle.tar"
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let (directory, status) = (
-                    try await client.describe(), try await StatusReport(asking: client)
-                )
-                var archive = TarArchive(at: .now)
-                archive.add("status.txt", in: Self.root, Array(status.table.utf8))
-                archive.add("status.json", in: Self.root, status.json.bytes)
-                let check = TopologyCheck(directory, as: status)
-                archive.add("topology.txt", in: Self.root, Array(check.text.utf8))
-                let answers = await client.askEach(directory.nodes) { node throws(TenonError) in
-                    try await Self.files(of: node, client)
-                }
-                var complete = 0
-                for (node, answer) in zip(directory.nodes, answers) {
-                    // A node chooses its own name, which must not lead out of the folder.
-                    let folder =
-                        "\(Self.root)/\(Limits.isName(node.name) ? node.name : "\(node.id)")"
-                    do {
-                        for (name, bytes) in try answer.get() {
-                            archive.add(name, in: folder, bytes)
-                        }
-                        complete += 1
-                    } catch {
-                        Console.note("note: \(node.name) is missing: \(error)")
-                        archive.add("missing.txt", in: folder, Array("\(error)\n".utf8))
-                    }
-                }
-                try PrivateFile(path: out).write(Bytes(archive.bytes))
-                print("\(Console.field(out)): \(complete) of \(answers.count) nodes")
+        func run(with client: TenonClient) async throws {
+            let (directory, status) = (
+                try await client.describe(), try await StatusReport(asking: client)
+            )
+            var archive = TarArchive(at: .now)
+            archive.add("status.txt", in: Self.root, Array(status.table.utf8))
+            archive.add("status.json", in: Self.root, status.json.bytes)
+            let check = TopologyCheck(directory, as: status)
+            archive.add("topology.txt", in: Self.root, Array(check.text.utf8))
+            let answers = await client.askEach(directory.nodes) { node throws(TenonError) in
+                try await Self.files(of: node, client)
             }
+            var complete = 0
+            for (node, answer) in zip(directory.nodes, answers) {
+                // A node chooses its own name, which must not lead out of the folder.
+                let folder = "\(Self.root)/\(Limits.isName(node.name) ? node.name : "\(node.id)")"
+                do {
+                    for (name, bytes) in try answer.get() {
+                        archive.add(name, in: folder, bytes)
+                    }
+                    complete += 1
+                } catch {
+                    Console.note("note: \(node.name) is missing: \(error)")
+                    archive.add("missing.txt", in: folder, Array("\(error)\n".utf8))
+                }
+            }
+            try PrivateFile(path: out).write(Bytes(archive.bytes))
+            print("\(Console.field(out)): \(complete) of \(answers.count) nodes")
         }
 
         private static func files(of node: Directory.Node, _ client: TenonClient)

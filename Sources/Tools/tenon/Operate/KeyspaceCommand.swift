@@ -29,7 +29,7 @@ struct KeyspaceCommand: AsyncParsableCommand {
 }
 
 extension KeyspaceCommand {
-    struct Create: AsyncParsableCommand {
+    struct Create: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Create an empty keyspace.",
             discussion: """
@@ -48,25 +48,23 @@ extension KeyspaceCommand {
         @Argument(help: "The name: letters, digits, - and _.")
         var name: String
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let version = try await client.commit(.createKeyspace(name: name, options.settings))
-                try await WaitOptions.short.wait(
-                    "keyspace \(name) has no leader", success: "keyspace \(name) is ready", client,
-                    after: version
-                ) { directory in
-                    guard let own = directory.keyspace(named: name) else {
-                        return "the keyspace does not exist yet"
-                    }
-                    let tablets = directory.tablets.filter { $0.keyspace == own.id }
-                    let isServed = !tablets.isEmpty && tablets.allSatisfy { $0.leader != NodeID(0) }
-                    return isServed ? nil : "its tablets are being created"
+        func run(with client: TenonClient) async throws {
+            let version = try await client.commit(.createKeyspace(name: name, options.settings))
+            try await WaitOptions.short.wait(
+                "keyspace \(name) has no leader", success: "keyspace \(name) is ready", client,
+                after: version
+            ) { directory in
+                guard let own = directory.keyspace(named: name) else {
+                    return "the keyspace does not exist yet"
                 }
+                let tablets = directory.tablets.filter { $0.keyspace == own.id }
+                let isServed = !tablets.isEmpty && tablets.allSatisfy { $0.leader != NodeID(0) }
+                return isServed ? nil : "its tablets are being created"
             }
         }
     }
 
-    struct Alter: AsyncParsableCommand {
+    struct Alter: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Change the policy or the quota of a keyspace.",
             discussion: """
@@ -128,21 +126,19 @@ extension KeyspaceCommand {
             return settings
         }
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let order = DirectoryOrder.alterKeyspace(name: name, force ? .lift : settings)
-                let version = try await client.commit(order)
-                print("the policy is changed; `tenon explain \(name)` shows the progress")
-                guard let rule = settings.acknowledgement else { return }
-                // A plain majority needs no copying, so only a lost site delays it for long.
-                let isQuick = rule == .majority && wait.wait == nil && !wait.noWait
-                try await RuleChange(name: name, rule: force ? nil : rule)
-                    .confirm(with: client, after: version, isQuick ? .short : wait)
-            }
+        func run(with client: TenonClient) async throws {
+            let order = DirectoryOrder.alterKeyspace(name: name, force ? .lift : settings)
+            let version = try await client.commit(order)
+            print("the policy is changed; `tenon explain \(name)` shows the progress")
+            guard let rule = settings.acknowledgement else { return }
+            // A plain majority needs no copying, so only a lost site delays it for long.
+            let isQuick = rule == .majority && wait.wait == nil && !wait.noWait
+            try await RuleChange(name: name, rule: force ? nil : rule)
+                .confirm(with: client, after: version, isQuick ? .short : wait)
         }
     }
 
-    struct List: AsyncParsableCommand {
+    struct List: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the keyspaces.", example: "tenon keyspace list --json")
 
@@ -150,24 +146,22 @@ extension KeyspaceCommand {
         @Flag(help: "Print JSON.")
         var json = false
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let directory = try await client.describe()
-                let rows = directory.keyspaces.filter { !$0.id.isSystem }.map {
-                    KeyspaceRow($0, in: directory)
-                }
-                if json { return print(JSON.array(rows.map(\.json)).text) }
-                print(
-                    TextTable(
-                        header: [
-                            "keyspace", "survives", "replicas", "retention", "tablets", "state",
-                        ],
-                        rows: rows.map(\.cells)))
+        func run(with client: TenonClient) async throws {
+            let directory = try await client.describe()
+            let rows = directory.keyspaces.filter { !$0.id.isSystem }.map {
+                KeyspaceRow($0, in: directory)
             }
+            if json { return print(JSON.array(rows.map(\.json)).text) }
+            print(
+                TextTable(
+                    header: [
+                        "keyspace", "survives", "replicas", "retention", "tablets", "state",
+                    ],
+                    rows: rows.map(\.cells)))
         }
     }
 
-    struct Describe: AsyncParsableCommand {
+    struct Describe: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show a keyspace, its policy and its tablets.",
             example: "tenon keyspace describe default")
@@ -178,30 +172,28 @@ extension KeyspaceCommand {
         @Argument(help: "The name of the keyspace.")
         var name: String
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let directory = try await client.describe()
-                let keyspace = try directory.requireKeyspace(named: name)
-                let tablets = directory.tablets.filter { $0.keyspace == keyspace.id }
-                    .map { TabletRow($0, in: directory) }
-                let row = KeyspaceRow(keyspace, in: directory)
-                if json {
-                    print(row.json(with: tablets).text)
-                } else {
-                    print(
-                        "\(keyspace.name): \(keyspace.replicas) replicas, retention "
-                            + "\(row.retention), split above \(row.splitAbove), \(row.state)\n"
-                            + keyspace.policyText)
-                    print("split by load: \(keyspace.allowsLoadSplits ? "on" : "off")")
-                    print("quota: \(keyspace.quota.text)")
-                    if let line = directory.safeguards[keyspace.id].text { print(line) }
-                    print(TextTable(header: TabletRow.header, rows: tablets.map(\.cells)))
-                }
+        func run(with client: TenonClient) async throws {
+            let directory = try await client.describe()
+            let keyspace = try directory.requireKeyspace(named: name)
+            let tablets = directory.tablets.filter { $0.keyspace == keyspace.id }
+                .map { TabletRow($0, in: directory) }
+            let row = KeyspaceRow(keyspace, in: directory)
+            if json {
+                print(row.json(with: tablets).text)
+            } else {
+                print(
+                    "\(keyspace.name): \(keyspace.replicas) replicas, retention "
+                        + "\(row.retention), split above \(row.splitAbove), \(row.state)\n"
+                        + keyspace.policyText)
+                print("split by load: \(keyspace.allowsLoadSplits ? "on" : "off")")
+                print("quota: \(keyspace.quota.text)")
+                if let line = directory.safeguards[keyspace.id].text { print(line) }
+                print(TextTable(header: TabletRow.header, rows: tablets.map(\.cells)))
             }
         }
     }
 
-    struct Drop: AsyncParsableCommand {
+    struct Drop: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Delete a keyspace and all its data.",
             example: "tenon keyspace drop accounts --yes")
@@ -219,17 +211,15 @@ extension KeyspaceCommand {
             try require(yes || dryRun, "This deletes all data of \(name). Add --yes to confirm.")
         }
 
-        func run() async throws {
-            try await connection.withClient { client in
-                guard !dryRun else {
-                    let directory = try await client.describe()
-                    let id = try directory.requireKeyspace(named: name).id
-                    let tablets = directory.tablets.count { $0.keyspace == id }
-                    print("this deletes all data of \(name) for good (tablets: \(tablets))")
-                    return try await connection.rehearse(GuardedAction(.drop, name), client)
-                }
-                try await drop(client)
+        func run(with client: TenonClient) async throws {
+            guard !dryRun else {
+                let directory = try await client.describe()
+                let id = try directory.requireKeyspace(named: name).id
+                let tablets = directory.tablets.count { $0.keyspace == id }
+                print("this deletes all data of \(name) for good (tablets: \(tablets))")
+                return try await connection.rehearse(GuardedAction(.drop, name), client)
             }
+            try await drop(client)
         }
 
         private func drop(_ client: TenonClient) async throws {

@@ -8,7 +8,7 @@ import TenonWire
 
 extension KeyspaceCommand {
     /// `tenon keyspace compact`: lets all replicas remove their garbage, and waits for them.
-    struct Compact: AsyncParsableCommand {
+    struct Compact: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Remove the deleted, expired and overwritten data of a keyspace now.",
             discussion: """
@@ -35,21 +35,19 @@ extension KeyspaceCommand {
         @Argument(help: "The name of the keyspace.")
         var name: String
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let directory = try await client.describe()
-                guard directory.logic.inForce >= .aging else {
-                    throw InputError(
-                        "the cluster cannot compact yet: upgrade all nodes, and run "
-                            + "`tenon upgrade finish`")
-                }
-                let result = try await compact(directory.requireKeyspace(named: name), client)
-                print(json ? result.json.text : result.text)
-                if !result.isOver {
-                    Console.error("the wait is over, with \(result.progress). The nodes continue.")
-                }
-                guard result.isComplete else { throw Exit.negative }
+        func run(with client: TenonClient) async throws {
+            let directory = try await client.describe()
+            guard directory.logic.inForce >= .aging else {
+                throw InputError(
+                    "the cluster cannot compact yet: upgrade all nodes, and run "
+                        + "`tenon upgrade finish`")
             }
+            let result = try await compact(directory.requireKeyspace(named: name), client)
+            print(json ? result.json.text : result.text)
+            if !result.isOver {
+                Console.error("the wait is over, with \(result.progress). The nodes continue.")
+            }
+            guard result.isComplete else { throw Exit.negative }
         }
 
         private func compact(_ keyspace: Directory.Keyspace, _ client: TenonClient) async throws

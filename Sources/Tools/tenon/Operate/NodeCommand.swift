@@ -25,7 +25,7 @@ struct NodeCommand: AsyncParsableCommand {
 }
 
 extension NodeCommand {
-    struct List: AsyncParsableCommand {
+    struct List: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show each node with its replicas and the tablets that it leads.",
             example: "tenon node list --json")
@@ -34,25 +34,23 @@ extension NodeCommand {
         @Flag(help: "Print JSON.")
         var json = false
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let directory = try await client.describeWithLeaders()
-                let rows = directory.nodes.map { NodeRow($0, in: directory) }
-                if json {
-                    print(JSON.array(rows.map(\.json)).text)
-                } else {
-                    print(
-                        TextTable(
-                            header: [
-                                "id", "node", "address", "locality", "state", "replicas",
-                                "leads",
-                            ], rows: rows.map(\.cells)))
-                }
+        func run(with client: TenonClient) async throws {
+            let directory = try await client.describeWithLeaders()
+            let rows = directory.nodes.map { NodeRow($0, in: directory) }
+            if json {
+                print(JSON.array(rows.map(\.json)).text)
+            } else {
+                print(
+                    TextTable(
+                        header: [
+                            "id", "node", "address", "locality", "state", "replicas",
+                            "leads",
+                        ], rows: rows.map(\.cells)))
             }
         }
     }
 
-    struct Drain: AsyncParsableCommand {
+    struct Drain: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Move leadership off a node, for example before maintenance.",
             discussion: """
@@ -70,31 +68,28 @@ extension NodeCommand {
         @Argument(help: "The node's name.")
         var node: String
 
-        func run() async throws {
-            try await connection.withClient { client in
-                // Without the wait, the command does not say that the node may stop.
-                let version = try await client.commit(
-                    .drain(node: node), force: force || wait.noWait)
-                for warning in (try? await client.describeAtLeader())?.drainWarnings ?? [] {
-                    Console.note("warning: \(warning)")
+        func run(with client: TenonClient) async throws {
+            // Without the wait, the command does not say that the node may stop.
+            let version = try await client.commit(.drain(node: node), force: force || wait.noWait)
+            for warning in (try? await client.describeAtLeader())?.drainWarnings ?? [] {
+                Console.note("warning: \(warning)")
+            }
+            try await wait.wait(
+                "\(node) must not stop yet", success: "\(node) leads no tablet", client,
+                after: version, needsLeaders: true
+            ) { directory in
+                guard let own = directory.node(named: node) else { return nil }
+                let led = directory.tablets.count { $0.leader == own.id }
+                guard led == 0 else {
+                    return "\(led) tablets still have to change their leader"
                 }
-                try await wait.wait(
-                    "\(node) must not stop yet", success: "\(node) leads no tablet", client,
-                    after: version, needsLeaders: true
-                ) { directory in
-                    guard let own = directory.node(named: node) else { return nil }
-                    let led = directory.tablets.count { $0.leader == own.id }
-                    guard led == 0 else {
-                        return "\(led) tablets still have to change their leader"
-                    }
-                    guard !force else { return nil }
-                    guard let status = try? await StatusReport(asking: client) else {
-                        return "no node reports its status"
-                    }
-                    return TopologyCheck(directory, as: status).obstacle(
-                        toStopping: own.id,
-                        beside: directory.nodes.filter { $0.state == .draining }.map(\.id))
+                guard !force else { return nil }
+                guard let status = try? await StatusReport(asking: client) else {
+                    return "no node reports its status"
                 }
+                return TopologyCheck(directory, as: status).obstacle(
+                    toStopping: own.id,
+                    beside: directory.nodes.filter { $0.state == .draining }.map(\.id))
             }
         }
     }
@@ -114,7 +109,7 @@ extension NodeCommand {
         }
     }
 
-    struct Wait: AsyncParsableCommand {
+    struct Wait: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Wait until a node is ready, for example after its restart.",
             discussion: """
@@ -136,26 +131,24 @@ extension NodeCommand {
             try require(!noWait, "For a single look, give --wait 1s.")
         }
 
-        func run() async throws {
-            try await connection.withClient { client in
-                var (check, wait) = (CatchUpCheck(), WaitOptions.short)
-                wait.wait = self.wait
-                try await wait.wait("\(node) is not ready", success: "\(node) is ready", client) {
-                    guard let id = $0.node(named: node)?.id else {
-                        throw InputError("there is no node \(node): see `tenon node list`")
-                    }
-                    do throws(TenonError) {
-                        return try await check.obstacle(of: id, in: $0, asking: client)
-                    } catch {
-                        guard error.kind == .unavailable else { throw error }
-                        return "the node does not answer"
-                    }
+        func run(with client: TenonClient) async throws {
+            var (check, wait) = (CatchUpCheck(), WaitOptions.short)
+            wait.wait = self.wait
+            try await wait.wait("\(node) is not ready", success: "\(node) is ready", client) {
+                guard let id = $0.node(named: node)?.id else {
+                    throw InputError("there is no node \(node): see `tenon node list`")
+                }
+                do throws(TenonError) {
+                    return try await check.obstacle(of: id, in: $0, asking: client)
+                } catch {
+                    guard error.kind == .unavailable else { throw error }
+                    return "the node does not answer"
                 }
             }
         }
     }
 
-    struct Remove: AsyncParsableCommand {
+    struct Remove: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract:
                 "Move a node's replicas to other nodes, then remove the node from the cluster.",
@@ -173,14 +166,12 @@ extension NodeCommand {
         @Argument(help: "The node's name.")
         var node: String
 
-        func run() async throws {
-            try await connection.withClient {
-                try await NodeCommand.remove(node, replacement: nil, force: force, $0, wait)
-            }
+        func run(with client: TenonClient) async throws {
+            try await NodeCommand.remove(node, replacement: nil, force: force, client, wait)
         }
     }
 
-    struct Replace: AsyncParsableCommand {
+    struct Replace: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Move a node's replicas to another node, then remove the first node.",
             discussion: """
@@ -197,10 +188,8 @@ extension NodeCommand {
         @Argument(help: "The node that takes over the replicas.")
         var replacement: String
 
-        func run() async throws {
-            try await connection.withClient {
-                try await NodeCommand.remove(node, replacement: replacement, force: force, $0, wait)
-            }
+        func run(with client: TenonClient) async throws {
+            try await NodeCommand.remove(node, replacement: replacement, force: force, client, wait)
         }
     }
 

@@ -34,7 +34,7 @@ extension TabletCommand {
             "tablet \(id) was merged or dropped meanwhile: see `tenon tablet list`")
     }
 
-    struct List: AsyncParsableCommand {
+    struct List: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show each tablet with its keys, replicas, leader and load.",
             example: "tenon tablet list --keyspace accounts --json")
@@ -45,22 +45,20 @@ extension TabletCommand {
         @Flag(help: "Print JSON.")
         var json = false
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let described = try await client.describe()
-                let statuses = try await StatusReport(asking: client).nodes.map(\.status)
-                let directory = described.led(as: statuses)
-                let replicas = statuses.flatMap { $0?.tablets ?? [] }
-                let rates = Dictionary(
-                    replicas.map { ($0.tablet, UInt64($0.requestsPerSecond)) }, uniquingKeysWith: +)
-                let rows = directory.tablets.map { TabletRow($0, in: directory) }
-                    .filter { keyspace == nil || $0.keyspace == keyspace }
-                if json {
-                    return print(JSON.array(rows.map { $0.json(rate: rates[$0.tablet.id]) }).text)
-                }
-                let cells = rows.map { $0.cells + [rates[$0.tablet.id].map { "\($0)" } ?? "-"] }
-                print(TextTable(header: TabletRow.header + ["requests/s"], rows: cells))
+        func run(with client: TenonClient) async throws {
+            let described = try await client.describe()
+            let statuses = try await StatusReport(asking: client).nodes.map(\.status)
+            let directory = described.led(as: statuses)
+            let replicas = statuses.flatMap { $0?.tablets ?? [] }
+            let rates = Dictionary(
+                replicas.map { ($0.tablet, UInt64($0.requestsPerSecond)) }, uniquingKeysWith: +)
+            let rows = directory.tablets.map { TabletRow($0, in: directory) }
+                .filter { keyspace == nil || $0.keyspace == keyspace }
+            if json {
+                return print(JSON.array(rows.map { $0.json(rate: rates[$0.tablet.id]) }).text)
             }
+            let cells = rows.map { $0.cells + [rates[$0.tablet.id].map { "\($0)" } ?? "-"] }
+            print(TextTable(header: TabletRow.header + ["requests/s"], rows: cells))
         }
     }
 

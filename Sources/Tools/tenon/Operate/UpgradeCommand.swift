@@ -22,7 +22,7 @@ struct UpgradeCommand: AsyncParsableCommand {
             """,
         subcommands: [Check.self, Status.self, Finish.self])
 
-    struct Check: AsyncParsableCommand {
+    struct Check: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Check that a node may be restarted, and print the order of the nodes.",
             discussion: "The exit code is 1 if a node is down, not ready or damaged.",
@@ -31,24 +31,22 @@ struct UpgradeCommand: AsyncParsableCommand {
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let state = try await UpgradeState(of: client)
-                if json {
-                    print(state.json.text)
-                } else if state.problems.isEmpty {
-                    print("all nodes are ready; \(state.backupText)")
-                    print("order: " + state.members.map(\.node.name).joined(separator: " "))
-                }
-                guard !state.problems.isEmpty else { return }
-                for problem in state.problems { Console.error(problem) }
-                Console.note("restart no node now: see `tenon status`")
-                throw Exit.negative
+        func run(with client: TenonClient) async throws {
+            let state = try await UpgradeState(of: client)
+            if json {
+                print(state.json.text)
+            } else if state.problems.isEmpty {
+                print("all nodes are ready; \(state.backupText)")
+                print("order: " + state.members.map(\.node.name).joined(separator: " "))
             }
+            guard !state.problems.isEmpty else { return }
+            for problem in state.problems { Console.error(problem) }
+            Console.note("restart no node now: see `tenon status`")
+            throw Exit.negative
         }
     }
 
-    struct Status: AsyncParsableCommand {
+    struct Status: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the release and the logic version of each node.",
             example: "tenon upgrade status --json")
@@ -56,15 +54,13 @@ struct UpgradeCommand: AsyncParsableCommand {
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let state = try await UpgradeState(of: client)
-                print(json ? state.json.text : "\(state.table)\n\n\(state.summary)")
-            }
+        func run(with client: TenonClient) async throws {
+            let state = try await UpgradeState(of: client)
+            print(json ? state.json.text : "\(state.table)\n\n\(state.summary)")
         }
     }
 
-    struct Finish: AsyncParsableCommand {
+    struct Finish: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Raise the logic version. Afterwards, the old program no longer starts.",
             discussion: """
@@ -77,23 +73,21 @@ struct UpgradeCommand: AsyncParsableCommand {
         @OptionGroup var wait: WaitOptions
         @Flag(help: "Only check whether the command would succeed.") var dryRun = false
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let state = try await UpgradeState(of: client)
-                var version = state.directory.logic.inForce
-                guard state.behind.isEmpty else {
-                    throw Exit.notApplied.reporting(state.summary)
-                }
-                guard version < state.newest else { return print(state.summary) }
-                guard !dryRun else {
-                    return print("would raise the logic version from \(version) to \(state.newest)")
-                }
-                while version < state.newest {
-                    version = version.next
-                    try await client.direct(.raiseLogic(to: version))
-                    try await awaitInForce(version, client)
-                    if wait.noWait { return print("logic version \(version) is required") }
-                }
+        func run(with client: TenonClient) async throws {
+            let state = try await UpgradeState(of: client)
+            var version = state.directory.logic.inForce
+            guard state.behind.isEmpty else {
+                throw Exit.notApplied.reporting(state.summary)
+            }
+            guard version < state.newest else { return print(state.summary) }
+            guard !dryRun else {
+                return print("would raise the logic version from \(version) to \(state.newest)")
+            }
+            while version < state.newest {
+                version = version.next
+                try await client.direct(.raiseLogic(to: version))
+                try await awaitInForce(version, client)
+                if wait.noWait { return print("logic version \(version) is required") }
             }
         }
 

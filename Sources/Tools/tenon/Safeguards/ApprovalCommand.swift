@@ -28,7 +28,7 @@ struct ApprovalCommand: AsyncParsableCommand {
 }
 
 extension ApprovalCommand {
-    struct On: AsyncParsableCommand {
+    struct On: AccessChangeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Switch the two-person rule on.",
             discussion: """
@@ -46,22 +46,20 @@ extension ApprovalCommand {
                 "Name 2 to \(Safeguards.personsMax) persons.")
         }
 
-        func run() async throws {
-            try await change.connection.withClient { client in
-                try await change.carryOut(
-                    .safeguard(.setPersons(persons.map(\.description))), client,
-                    saying: "the two-person rule is on")
-                let agents = try await client.describeAtLeader().encryption?.agents ?? []
-                for case .client(let name)? in agents.map({ Holder($0.name) }) {
-                    Console.note(
-                        "note: backups by \(name) need `tenon approval give backup \(name)` from two persons"
-                    )
-                }
+        func run(with client: TenonClient) async throws {
+            try await change.carryOut(
+                .safeguard(.setPersons(persons.map(\.description))), client,
+                saying: "the two-person rule is on")
+            let agents = try await client.describeAtLeader().encryption?.agents ?? []
+            for case .client(let name)? in agents.map({ Holder($0.name) }) {
+                Console.note(
+                    "note: backups by \(name) need `tenon approval give backup \(name)` from two persons"
+                )
             }
         }
     }
 
-    struct Off: AsyncParsableCommand {
+    struct Off: AccessChangeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Switch the two-person rule off. This needs an approval.",
             example: "tenon approval off --dry-run")
@@ -69,19 +67,17 @@ extension ApprovalCommand {
         @OptionGroup var change: AccessChangeOptions
         @Flag(help: "Print the effect, and change nothing.") var dryRun = false
 
-        func run() async throws {
-            try await change.connection.withClient { client in
-                let (all, keyspaces) = try await client.safeguards()
-                for cover in all.covers(of: keyspaces) {
-                    Console.note("note: a new rule needs `tenon approval cover \(cover)` again")
-                }
-                guard dryRun else {
-                    return try await change.carryOut(
-                        .safeguard(.setPersons([])), client, saying: "the two-person rule is off")
-                }
-                print("this lets one person act alone, and deletes all approvals")
-                try await change.connection.rehearse(GuardedAction(.switchOff), client)
+        func run(with client: TenonClient) async throws {
+            let (all, keyspaces) = try await client.safeguards()
+            for cover in all.covers(of: keyspaces) {
+                Console.note("note: a new rule needs `tenon approval cover \(cover)` again")
             }
+            guard dryRun else {
+                return try await change.carryOut(
+                    .safeguard(.setPersons([])), client, saying: "the two-person rule is off")
+            }
+            print("this lets one person act alone, and deletes all approvals")
+            try await change.connection.rehearse(GuardedAction(.switchOff), client)
         }
     }
 
@@ -159,7 +155,7 @@ extension ApprovalCommand {
         }
     }
 
-    struct List: AsyncParsableCommand {
+    struct List: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the persons of the rule, and the approvals that count.",
             example: "tenon approval list --json")
@@ -167,11 +163,9 @@ extension ApprovalCommand {
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let (all, keyspaces) = try await client.safeguards()
-                present(all, covering: all.covers(of: keyspaces))
-            }
+        func run(with client: TenonClient) async throws {
+            let (all, keyspaces) = try await client.safeguards()
+            present(all, covering: all.covers(of: keyspaces))
         }
 
         private func present(_ safeguards: Safeguards, covering covers: [String]) {

@@ -43,7 +43,7 @@ extension KeyspaceCommand {
         }
     }
 
-    struct Hold: AsyncParsableCommand {
+    struct Hold: AccessChangeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Place a legal hold: keep all values of a keyspace, and its backups.",
             discussion: """
@@ -57,20 +57,18 @@ extension KeyspaceCommand {
         @Argument(help: "The name of the keyspace.") var name: String
         @Argument(help: "The name of the hold: letters, digits, - and _.") var hold: NameArgument
 
-        func run() async throws {
-            try await change.connection.withClient { client in
-                try await client.requireNoGateway(in: name, "keep a backup without --keep instead")
-                try await change.carryOut(
-                    .safeguard(.hold(keyspace: name, name: "\(hold)")), client,
-                    saying: "\(name) is under the legal hold \(hold)")
-                guard let since = try? await client.safeguards(of: name).heldSince, since != .zero
-                else { return }
-                print("all values since version \(since) stay: see `tenon history`")
-            }
+        func run(with client: TenonClient) async throws {
+            try await client.requireNoGateway(in: name, "keep a backup without --keep instead")
+            try await change.carryOut(
+                .safeguard(.hold(keyspace: name, name: "\(hold)")), client,
+                saying: "\(name) is under the legal hold \(hold)")
+            guard let since = try? await client.safeguards(of: name).heldSince, since != .zero
+            else { return }
+            print("all values since version \(since) stay: see `tenon history`")
         }
     }
 
-    struct Release: AsyncParsableCommand {
+    struct Release: AccessChangeCommand {
         static let configuration = CommandConfiguration(
             abstract: "End a legal hold.",
             discussion: """
@@ -84,25 +82,23 @@ extension KeyspaceCommand {
         @Argument(help: "The name of the keyspace.") var name: String
         @Argument(help: "The name of the hold.") var hold: NameArgument
 
-        func run() async throws {
-            try await change.connection.withClient { client in
-                let holds = try await client.safeguards(of: name).holds
-                guard holds.contains("\(hold)") else {
-                    throw InputError("\(name) has no hold \(hold): see `tenon keyspace safeguards`")
-                }
-                let others = holds.filter { $0 != "\(hold)" }.joined(separator: ", ")
-                let effect =
-                    others.isEmpty
-                    ? "values of \(name) expire again" : "\(name) stays under \(others)"
-                guard !dryRun else {
-                    print("without \(hold), \(effect)")
-                    return try await change.connection.rehearse(
-                        GuardedAction(.release, name, "\(hold)"), client)
-                }
-                try await change.carryOut(
-                    .safeguard(.release(keyspace: name, name: "\(hold)")), client,
-                    saying: "\(hold) is released; \(effect)")
+        func run(with client: TenonClient) async throws {
+            let holds = try await client.safeguards(of: name).holds
+            guard holds.contains("\(hold)") else {
+                throw InputError("\(name) has no hold \(hold): see `tenon keyspace safeguards`")
             }
+            let others = holds.filter { $0 != "\(hold)" }.joined(separator: ", ")
+            let effect =
+                others.isEmpty
+                ? "values of \(name) expire again" : "\(name) stays under \(others)"
+            guard !dryRun else {
+                print("without \(hold), \(effect)")
+                return try await change.connection.rehearse(
+                    GuardedAction(.release, name, "\(hold)"), client)
+            }
+            try await change.carryOut(
+                .safeguard(.release(keyspace: name, name: "\(hold)")), client,
+                saying: "\(hold) is released; \(effect)")
         }
     }
 
@@ -132,7 +128,7 @@ extension KeyspaceCommand {
         }
     }
 
-    struct ListSafeguards: AsyncParsableCommand {
+    struct ListSafeguards: ClientCommand {
         static let configuration = CommandConfiguration(
             commandName: "safeguards",
             abstract: "Show default lifetimes, legal holds and signatures.",
@@ -141,20 +137,18 @@ extension KeyspaceCommand {
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let (safeguards, keyspaces) = try await client.safeguards()
-                if json {
-                    let rows = keyspaces.map {
-                        [JSON.Member("name", .string($0.name))] + safeguards[$0.id].json
-                    }
-                    return print(JSON.array(rows.map(JSON.object)).text)
+        func run(with client: TenonClient) async throws {
+            let (safeguards, keyspaces) = try await client.safeguards()
+            if json {
+                let rows = keyspaces.map {
+                    [JSON.Member("name", .string($0.name))] + safeguards[$0.id].json
                 }
-                print(
-                    TextTable(
-                        header: ["keyspace"] + KeyspaceSafeguards.header,
-                        rows: keyspaces.map { [$0.name] + safeguards[$0.id].cells }))
+                return print(JSON.array(rows.map(JSON.object)).text)
             }
+            print(
+                TextTable(
+                    header: ["keyspace"] + KeyspaceSafeguards.header,
+                    rows: keyspaces.map { [$0.name] + safeguards[$0.id].cells }))
         }
     }
 }

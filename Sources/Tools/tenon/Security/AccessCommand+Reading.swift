@@ -7,7 +7,7 @@ import TenonWire
 
 /// The commands that read the access rules. They need the role `security` or `auditor`.
 extension AccessCommand {
-    struct List: AsyncParsableCommand {
+    struct List: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show all grants, roles, tokens and revocations.",
             example: "tenon access list --json")
@@ -15,14 +15,12 @@ extension AccessCommand {
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false
 
-        func run() async throws {
-            try await connection.withClient {
-                AccessTables(try await $0.accessReport()).show(asJSON: json)
-            }
+        func run(with client: TenonClient) async throws {
+            AccessTables(try await client.accessReport()).show(asJSON: json)
         }
     }
 
-    struct Show: AsyncParsableCommand {
+    struct Show: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Show the grants, rules, tokens and revocations of a principal.",
             example: "tenon access show payments")
@@ -31,10 +29,8 @@ extension AccessCommand {
         @Argument(help: "The name in the client's certificate.") var principal: NameArgument
         @Flag(help: "Print JSON.") var json = false
 
-        func run() async throws {
-            try await connection.withClient {
-                AccessTables(try await $0.accessReport(), of: "\(principal)").show(asJSON: json)
-            }
+        func run(with client: TenonClient) async throws {
+            AccessTables(try await client.accessReport(), of: "\(principal)").show(asJSON: json)
         }
     }
 

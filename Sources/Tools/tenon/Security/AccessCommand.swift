@@ -88,7 +88,7 @@ extension AccessCommand {
 }
 
 extension AccessCommand.Token {
-    struct Create: AsyncParsableCommand {
+    struct Create: AccessChangeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Print a new token. The cluster keeps only its digest.",
             example: "tenon access token create payments --for 30d > payments.token")
@@ -98,13 +98,10 @@ extension AccessCommand.Token {
         @Option(name: .customLong("for"), help: .time("The lifetime (default: 30d)."))
         var lifetime: TimeOption?
 
-        func run() async throws {
-            try await change.connection.withClient { client in
-                let until = try await client.accessReport().time.later(
-                    by: lifetime?.span ?? .days(30))
-                let (text, token) = ServiceToken.new(for: "\(principal)", until: until)
-                try await change.carryOut(.addToken(token), client, saying: text)
-            }
+        func run(with client: TenonClient) async throws {
+            let until = try await client.accessReport().time.later(by: lifetime?.span ?? .days(30))
+            let (text, token) = ServiceToken.new(for: "\(principal)", until: until)
+            try await change.carryOut(.addToken(token), client, saying: text)
         }
     }
 

@@ -9,7 +9,7 @@ import TenonWire
 
 /// The commands that read the records. They need the role `auditor`.
 extension AuditCommand {
-    struct List: AsyncParsableCommand {
+    struct List: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Print events, oldest first.",
             discussion: """
@@ -30,23 +30,21 @@ extension AuditCommand {
         @Flag(help: "Print only denials.") var denied = false
         @Flag(help: "Print a line of JSON for each event.") var json = false
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let digest = try await keyDigest(client)
-                let keyspaces = Dictionary(
-                    try await client.accessReport().keyspaces.map { ($0.id, $0.name) }
-                ) { first, _ in first }
-                let output = OutputStream()
-                try await range.read(client) { stored in
-                    let record = try AuditRecord(stored: stored.bytes, number: stored.number)
-                    for event in record.events where isWanted(event, digest) {
-                        let line = EventLine(event: event, record: record, keyspaces: keyspaces)
-                        try await output.write(
-                            Array((json ? line.json.text : line.text).utf8) + [UInt8(ascii: "\n")])
-                    }
+        func run(with client: TenonClient) async throws {
+            let digest = try await keyDigest(client)
+            let keyspaces = Dictionary(
+                try await client.accessReport().keyspaces.map { ($0.id, $0.name) }
+            ) { first, _ in first }
+            let output = OutputStream()
+            try await range.read(client) { stored in
+                let record = try AuditRecord(stored: stored.bytes, number: stored.number)
+                for event in record.events where isWanted(event, digest) {
+                    let line = EventLine(event: event, record: record, keyspaces: keyspaces)
+                    try await output.write(
+                        Array((json ? line.json.text : line.text).utf8) + [UInt8(ascii: "\n")])
                 }
-                try await output.flush()
             }
+            try await output.flush()
         }
 
         private func keyDigest(_ client: TenonClient) async throws -> Bytes? {
@@ -64,7 +62,7 @@ extension AuditCommand {
         }
     }
 
-    struct Export: AsyncParsableCommand {
+    struct Export: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Write the signed records to standard output.",
             discussion: """
@@ -76,20 +74,18 @@ extension AuditCommand {
         @OptionGroup var connection: ConnectionOptions
         @OptionGroup var range: RecordRange
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let (folder, output) = (try connection.certificateFolder(), OutputStream())
-                var (first, unsigned): (UInt64?, AuditLog.Stored?) = (nil, nil)
-                try await range.read(client) { stored in
-                    (first, unsigned) = (first ?? stored.number, stored)
-                    try await output.write(AuditExport.line(of: stored.bytes))
-                } caughtUp: {
-                    guard let first, let last = unsigned.take() else { return }
-                    try await output.write(
-                        AuditExport.lastLine(first: first, head: last.head, as: folder.load()))
-                }
-                try await output.flush()
+        func run(with client: TenonClient) async throws {
+            let (folder, output) = (try connection.certificateFolder(), OutputStream())
+            var (first, unsigned): (UInt64?, AuditLog.Stored?) = (nil, nil)
+            try await range.read(client) { stored in
+                (first, unsigned) = (first ?? stored.number, stored)
+                try await output.write(AuditExport.line(of: stored.bytes))
+            } caughtUp: {
+                guard let first, let last = unsigned.take() else { return }
+                try await output.write(
+                    AuditExport.lastLine(first: first, head: last.head, as: folder.load()))
             }
+            try await output.flush()
         }
     }
 

@@ -24,7 +24,7 @@ struct AuditCommand: AsyncParsableCommand {
 }
 
 extension AuditCommand {
-    struct Head: AsyncParsableCommand {
+    struct Head: ClientCommand {
         static let configuration = CommandConfiguration(
             abstract: "Print the number and the digest of the last record.",
             discussion: """
@@ -36,14 +36,12 @@ extension AuditCommand {
         @OptionGroup var connection: ConnectionOptions
         @Flag(help: "Print JSON.") var json = false
 
-        func run() async throws {
-            try await connection.withClient { client in
-                let head = try await AuditLog(client).head()
-                print(
-                    json
-                        ? (["number": .integer(head.number), "head": .string(head.text)] as JSON)
-                            .text : head.text)
-            }
+        func run(with client: TenonClient) async throws {
+            let head = try await AuditLog(client).head()
+            print(
+                json
+                    ? (["number": .integer(head.number), "head": .string(head.text)] as JSON)
+                        .text : head.text)
         }
     }
 

@@ -83,7 +83,7 @@ extension CertCommand {
         }
     }
 
-    struct Revoke: AsyncParsableCommand {
+    struct Revoke: AccessChangeCommand {
         static let configuration = CommandConfiguration(
             abstract: "Revoke all certificates that a client or a node has so far.",
             discussion: """
@@ -100,18 +100,16 @@ extension CertCommand {
         @Argument(help: "The name of a client or a node, or client/NAME, or node/NUMBER.") var name:
             String
 
-        func run() async throws {
-            try await change.connection.withClient { client in
-                let report = try await client.accessReport()
-                let issued = authority.existing.exists ? try authority.existing.issued() : []
-                let holder = try holder(in: await client.describe(), report.rules, issued)
-                // The clock of the issuing machine may have been ahead.
-                let newest = issued.first { $0.holder == holder }?.issuedAt ?? .now
-                let revocation = Revocation(holder, issuedThrough: max(.now, report.time, newest))
-                try await change.carryOut(
-                    .revokeCertificates(revocation), client,
-                    saying: "all certificates of \(holder) are revoked")
-            }
+        func run(with client: TenonClient) async throws {
+            let report = try await client.accessReport()
+            let issued = authority.existing.exists ? try authority.existing.issued() : []
+            let holder = try holder(in: await client.describe(), report.rules, issued)
+            // The clock of the issuing machine may have been ahead.
+            let newest = issued.first { $0.holder == holder }?.issuedAt ?? .now
+            let revocation = Revocation(holder, issuedThrough: max(.now, report.time, newest))
+            try await change.carryOut(
+                .revokeCertificates(revocation), client,
+                saying: "all certificates of \(holder) are revoked")
         }
 
         /// Returns the holder that the argument names. A misspelled name must not look like a
