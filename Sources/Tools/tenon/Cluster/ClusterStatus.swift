@@ -24,7 +24,7 @@ struct ClusterStatus: AsyncParsableCommand {
             if json {
                 print(JSON.object([.init("nodes", .array(rows.map(\.json)))]).text)
             } else {
-                print(Row.table(rows))
+                print(rows.table)
                 for (row, node) in zip(rows, cluster.layout.nodes) {
                     if let advice = row.advice(log: cluster.logPath(of: node)) {
                         Console.note(advice)
@@ -36,7 +36,9 @@ struct ClusterStatus: AsyncParsableCommand {
     }
 
     /// The state of a node.
-    struct Row: Hashable {
+    struct Row: Hashable, ListRow {
+        static let header = ["node", "address", "pid", "process", "answers", "leads", "tablets"]
+
         var name: String
         var address: String
         var pid: Int32?
@@ -73,13 +75,6 @@ struct ClusterStatus: AsyncParsableCommand {
             }
         }
 
-        static func table(_ rows: [Row]) -> String {
-            TextTable(
-                header: ["node", "address", "pid", "process", "answers", "leads", "tablets"],
-                rows: rows.map(\.cells)
-            ).description
-        }
-
         /// The members are in alphabetical order. Unknown values are left out.
         var json: JSON {
             var members: [JSON.Member] = [
@@ -93,7 +88,7 @@ struct ClusterStatus: AsyncParsableCommand {
             return .object(members)
         }
 
-        private var cells: [String] {
+        var cells: [String] {
             [
                 name, address, pid.map { String($0) } ?? "-", process.rawValue,
                 answers ? "yes" : "no", leads.map { String($0) } ?? "-",

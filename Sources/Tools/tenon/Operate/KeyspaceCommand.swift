@@ -148,16 +148,8 @@ extension KeyspaceCommand {
 
         func run(with client: TenonClient) async throws {
             let directory = try await client.describe()
-            let rows = directory.keyspaces.filter { !$0.id.isSystem }.map {
-                KeyspaceRow($0, in: directory)
-            }
-            if json { return print(JSON.array(rows.map(\.json)).text) }
-            print(
-                TextTable(
-                    header: [
-                        "keyspace", "survives", "replicas", "retention", "tablets", "state",
-                    ],
-                    rows: rows.map(\.cells)))
+            let keyspaces = directory.keyspaces.filter { !$0.id.isSystem }
+            keyspaces.map { KeyspaceRow($0, in: directory) }.show(asJSON: json)
         }
     }
 
@@ -188,7 +180,7 @@ extension KeyspaceCommand {
                 print("split by load: \(keyspace.allowsLoadSplits ? "on" : "off")")
                 print("quota: \(keyspace.quota.text)")
                 if let line = directory.safeguards[keyspace.id].text { print(line) }
-                print(TextTable(header: TabletRow.header, rows: tablets.map(\.cells)))
+                print(tablets.table)
             }
         }
     }
@@ -253,7 +245,9 @@ extension KeyspaceCommand {
 }
 
 /// A keyspace as a row of the list.
-private struct KeyspaceRow {
+private struct KeyspaceRow: ListRow {
+    static let header = ["keyspace", "survives", "replicas", "retention", "tablets", "state"]
+
     let keyspace: Directory.Keyspace
     let tablets: Int
 

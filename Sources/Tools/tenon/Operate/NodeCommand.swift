@@ -36,17 +36,7 @@ extension NodeCommand {
 
         func run(with client: TenonClient) async throws {
             let directory = try await client.describeWithLeaders()
-            let rows = directory.nodes.map { NodeRow($0, in: directory) }
-            if json {
-                print(JSON.array(rows.map(\.json)).text)
-            } else {
-                print(
-                    TextTable(
-                        header: [
-                            "id", "node", "address", "locality", "state", "replicas",
-                            "leads",
-                        ], rows: rows.map(\.cells)))
-            }
+            directory.nodes.map { NodeRow($0, in: directory) }.show(asJSON: json)
         }
     }
 
@@ -223,7 +213,9 @@ extension NodeCommand {
 }
 
 /// A node as a row of the list.
-private struct NodeRow {
+private struct NodeRow: ListRow {
+    static let header = ["id", "node", "address", "locality", "state", "replicas", "leads"]
+
     let node: Directory.Node
     let replicas: Int
     let leads: Int

@@ -165,7 +165,7 @@ extension TabletCommand {
 }
 
 /// A tablet as a row of a list.
-struct TabletRow {
+struct TabletRow: ListRow {
     let tablet: TabletDescriptor
     let keyspace: String
     private let directory: Directory

@@ -54,8 +54,7 @@ extension TabletCommand {
                 let directory = if let merged { merged } else { try await client.describe() }
                 let holder = directory.tablet(of: source.keyspace, holding: source.lower)
                 let rows = holder.map { [TabletRow($0, in: directory)] } ?? []
-                if json { return print(JSON.array(rows.map(\.json)).text) }
-                print(TextTable(header: TabletRow.header, rows: rows.map(\.cells)))
+                rows.show(asJSON: json)
             }
         }
 

@@ -113,8 +113,7 @@ extension TabletCommand {
             let newTablet = Split.newTablet(at: key, of: id, in: directory, before)
             let rows = directory.tablets.filter { $0.id == id || $0.id == newTablet?.id }
                 .map { TabletRow($0, in: directory) }
-            if json { return print(JSON.array(rows.map(\.json)).text) }
-            print(TextTable(header: TabletRow.header, rows: rows.map(\.cells)))
+            rows.show(asJSON: json)
         }
     }
 }

@@ -169,16 +169,13 @@ extension ApprovalCommand {
         }
 
         private func present(_ safeguards: Safeguards, covering covers: [String]) {
-            let header = ["action", "person", "until"]
             let rows: [[String]] = safeguards.approvals.filter { $0.until > .now }.map {
                 ["\($0.action)", $0.person, $0.isStanding ? "withdrawn" : $0.until.secondsText]
             }
+            let table = TextTable(header: ["action", "person", "until"], rows: rows)
             if json {
-                let approvals = rows.map {
-                    JSON.object(zip(header, $0).map { JSON.Member($0, .string($1)) })
-                }
                 let answer: JSON = [
-                    "persons": .strings(safeguards.persons), "approvals": .array(approvals),
+                    "persons": .strings(safeguards.persons), "approvals": table.json,
                     "covers": .strings(covers),
                 ]
                 return print(answer.text)
@@ -186,7 +183,7 @@ extension ApprovalCommand {
             guard !safeguards.persons.isEmpty else { return print("the two-person rule is off") }
             print("the two-person rule is on: \(safeguards.persons.joined(separator: ", "))")
             if !covers.isEmpty { print("it also covers: \(covers.joined(separator: ", "))") }
-            if !rows.isEmpty { print(TextTable(header: header, rows: rows)) }
+            if !rows.isEmpty { print(table) }
         }
     }
 }

@@ -163,14 +163,6 @@ private struct AccessTables {
             let filled = tables.filter { !$0.table.rows.isEmpty }.map { "\($0.name):\n\($0.table)" }
             return print(filled.isEmpty ? "no grants" : filled.joined(separator: "\n\n"))
         }
-        let members = tables.map { name, table in
-            JSON.Member(
-                name,
-                .array(
-                    table.rows.map {
-                        .object(zip(table.header, $0).map { JSON.Member($0, .string($1)) })
-                    }))
-        }
-        print(JSON.object(members).text)
+        print(JSON.object(tables.map { JSON.Member($0.name, $0.table.json) }).text)
     }
 }

@@ -24,12 +24,7 @@ extension CertCommand {
                 rows = [CertificateRow(try connection.certificateFolder().load())]
             }
             // The own certificate matters most when the cluster refuses it.
-            defer {
-                print(
-                    json
-                        ? JSON.array(rows.map(\.json)).text
-                        : "\(TextTable(header: CertificateRow.header, rows: rows.map(\.cells)))")
-            }
+            defer { rows.show(asJSON: json) }
             guard connection.hasEndpoints, !rows[0].holder.isNode else { return }
             try await connection.withClient { client in
                 for node in try await client.describe().nodes {
@@ -215,7 +210,7 @@ extension NodeCommand {
 }
 
 /// A certificate as a row of `tenon cert show`.
-private struct CertificateRow {
+private struct CertificateRow: ListRow {
     static let header = ["name", "serial", "expires", "issued by", "trusts"]
 
     let holder: Holder
