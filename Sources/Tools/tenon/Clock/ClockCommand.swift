@@ -103,14 +103,13 @@ struct ClockAccept: AsyncParsableCommand {
 extension StatusReport {
     /// The clocks of all nodes, for scripts.
     var clockJSON: JSON {
-        .array(
-            nodes.map { node in
-                .object([
-                    .init("name", .string(node.node.name)),
-                    .init("reachable", .bool(node.status != nil)),
-                    .init("clock", node.status?.clock.json ?? .null),
-                ])
-            })
+        let rows = nodes.map { node -> JSON in
+            [
+                "name": .string(node.node.name), "reachable": .bool(node.status != nil),
+                "clock": node.status?.clock.json ?? .null,
+            ]
+        }
+        return .array(rows)
     }
 
     /// The clocks of all nodes for a person, with a row for each node.

@@ -31,10 +31,8 @@ struct DrillList: ParsableCommand {
 
     func run() throws {
         if json {
-            let drills = DrillPlan.all.map {
-                JSON.object([
-                    .init("name", .string($0.name)), .init("summary", .string($0.summary)),
-                ])
+            let drills: [JSON] = DrillPlan.all.map {
+                ["name": .string($0.name), "summary": .string($0.summary)]
             }
             print(JSON.object([.init("drills", .array(drills))]).text)
         } else {

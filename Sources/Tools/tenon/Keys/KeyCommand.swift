@@ -60,11 +60,7 @@ struct KeyCommand: AsyncParsableCommand {
 
         func run() async throws {
             try await change.connection.withClient { client in
-                guard try await client.describe().logic.inForce >= .aging else {
-                    throw InputError(
-                        "the cluster cannot encrypt yet: upgrade all nodes, and run "
-                            + "`tenon upgrade finish`")
-                }
+                try await client.describe().requireLogic(.aging, or: "cannot encrypt")
                 let (report, late) = try await client.checkMasterKeys()
                 let cipher = chosen ?? report.plan?.cipher ?? .aes256GCM
                 let down = report.nodes.filter { $0.status == nil && !allowDown }.map {

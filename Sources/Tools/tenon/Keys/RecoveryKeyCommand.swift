@@ -133,11 +133,7 @@ struct RecoveryKeyOptions: ParsableArguments {
     /// - Parameter key: nil for a new key.
     func prepare(for key: RecoveryKey?, _ client: TenonClient) async throws -> Bool {
         let directory = try await client.encryptedDirectory()
-        guard directory.logic.inForce >= .combining else {
-            throw InputError(
-                "the cluster takes no recovery key yet: upgrade all nodes, and run "
-                    + "`tenon upgrade finish`")
-        }
+        try directory.requireLogic(.combining, or: "takes no recovery key")
         let present = directory.custody.recipient?.fingerprint
         if key == nil || present != key?.recipient.fingerprint {
             if let present, !replace {

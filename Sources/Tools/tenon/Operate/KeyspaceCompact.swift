@@ -37,11 +37,7 @@ extension KeyspaceCommand {
 
         func run(with client: TenonClient) async throws {
             let directory = try await client.describe()
-            guard directory.logic.inForce >= .aging else {
-                throw InputError(
-                    "the cluster cannot compact yet: upgrade all nodes, and run "
-                        + "`tenon upgrade finish`")
-            }
+            try directory.requireLogic(.aging, or: "cannot compact")
             let result = try await compact(directory.requireKeyspace(named: name), client)
             print(json ? result.json.text : result.text)
             if !result.isOver {

@@ -102,3 +102,12 @@ struct UpgradeCommand: AsyncParsableCommand {
         }
     }
 }
+
+extension Directory {
+    /// Throws unless `version` is in force. `lack` completes the sentence "the cluster … yet".
+    func requireLogic(_ version: LogicVersion, or lack: String) throws(InputError) {
+        guard logic.inForce < version else { return }
+        throw InputError(
+            "the cluster \(lack) yet: upgrade all nodes, and run `tenon upgrade finish`")
+    }
+}

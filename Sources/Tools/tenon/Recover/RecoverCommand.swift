@@ -55,9 +55,7 @@ func reportingRecoveryErrors(_ body: () async throws -> Void) async throws {
         Console.error("\(error)")
         if case .nothingToDo = error { throw Exit.negative }
         throw Exit.notApplied
-    } catch let error as InputError {
-        throw Exit.notApplied.reporting("\(error)")
-    } catch let error as ClusterError {
+    } catch let error where error is InputError || error is ClusterError {
         throw Exit.notApplied.reporting("\(error)")
     }
 }

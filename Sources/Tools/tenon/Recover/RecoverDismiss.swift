@@ -42,27 +42,18 @@ struct RecoverDismiss: AsyncParsableCommand {
     private static let statement = "no recovery took place"
 
     func run() async throws {
-        if confirm == FolderStanding.statement { return try acceptOldFolder() }
-        guard confirm == RecoverDismiss.statement else {
-            throw Exit.notApplied.reporting(
-                "nothing was changed: confirm with --confirm '\(RecoverDismiss.statement)'")
+        do {
+            if confirm == FolderStanding.statement { return try acceptOldFolder() }
+            try dismissFence()
+        } catch let error as FolderError {
+            throw Exit.notApplied.reporting("\(error)")
         }
-        let folder = LocalFile.absolute(data)
-        guard let epoch = try dismissFence(in: folder) else {
-            throw Exit.negative.reporting("\(folder): the node has met no higher epoch")
-        }
-        print("\(Console.field(folder)): epoch \(epoch) is dismissed; start the node")
     }
 
     private func acceptOldFolder() throws {
-        let (folder, masterKey) = (LocalFile.absolute(data), try master.provider())
-        let isAccepted: Bool
-        do throws(FolderError) {
-            isAccepted = try FolderStanding.accept(
-                folder, fileSystem: PosixFileSystem(), masterKey: masterKey)
-        } catch {
-            throw Exit.notApplied.reporting("\(error)")
-        }
+        let folder = LocalFile.absolute(data)
+        let isAccepted = try FolderStanding.accept(
+            folder, fileSystem: PosixFileSystem(), masterKey: master.provider())
         guard isAccepted else {
             throw Exit.negative.reporting("\(folder): the folder belongs to no cluster")
         }
@@ -71,13 +62,17 @@ struct RecoverDismiss: AsyncParsableCommand {
         )
     }
 
-    private func dismissFence(in folder: String) throws -> Epoch? {
-        let masterKey = try master.provider()
-        do throws(FolderError) {
-            return try NodeFolder.dismissFence(
-                in: folder, fileSystem: PosixFileSystem(), masterKey: masterKey)
-        } catch {
-            throw Exit.notApplied.reporting("\(error)")
+    private func dismissFence() throws {
+        guard confirm == RecoverDismiss.statement else {
+            throw Exit.notApplied.reporting(
+                "nothing was changed: confirm with --confirm '\(RecoverDismiss.statement)'")
         }
+        let folder = LocalFile.absolute(data)
+        let epoch = try NodeFolder.dismissFence(
+            in: folder, fileSystem: PosixFileSystem(), masterKey: master.provider())
+        guard let epoch else {
+            throw Exit.negative.reporting("\(folder): the node has met no higher epoch")
+        }
+        print("\(Console.field(folder)): epoch \(epoch) is dismissed; start the node")
     }
 }

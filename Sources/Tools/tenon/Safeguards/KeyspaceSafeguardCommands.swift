@@ -103,11 +103,6 @@ extension KeyspaceCommand {
     }
 
     struct Signatures: AsyncParsableCommand {
-        enum Setting: String, CaseIterable, ExpressibleByArgument {
-            case on
-            case off
-        }
-
         static let configuration = CommandConfiguration(
             abstract: "Require the client's signature on each write.",
             discussion: """
@@ -119,7 +114,7 @@ extension KeyspaceCommand {
 
         @OptionGroup var change: AccessChangeOptions
         @Argument(help: "The name of the keyspace.") var name: String
-        @Argument(help: "Whether writes need signatures.") var setting: Setting
+        @Argument(help: "Whether writes need signatures.") var setting: SwitchOption
 
         func run() async throws {
             try await change.carryOut(

@@ -38,10 +38,8 @@ extension AuditCommand {
 
         func run(with client: TenonClient) async throws {
             let head = try await AuditLog(client).head()
-            print(
-                json
-                    ? (["number": .integer(head.number), "head": .string(head.text)] as JSON)
-                        .text : head.text)
+            let answer: JSON = ["number": .integer(head.number), "head": .string(head.text)]
+            print(json ? answer.text : head.text)
         }
     }
 

@@ -80,20 +80,12 @@ extension CertCommand {
         /// Returns the certificates to issue. A founder also gets its listed hosts, for HTTPS.
         private func targets() throws -> [(holder: Holder, path: String, hosts: [String])] {
             if let data {
-                return [
-                    (
-                        try CertificateFolder(data + "/certs", of: .node).load().holder,
-                        data + "/certs", []
-                    )
-                ]
+                let path = data + "/certs"
+                return [(try CertificateFolder(path, of: .node).load().holder, path, [])]
             }
             if let number {
-                return [
-                    (
-                        .node(NodeID(number)),
-                        try authority.existing.folder(named: "node-\(number)"), []
-                    )
-                ]
+                let path = try authority.existing.folder(named: "node-\(number)")
+                return [(.node(NodeID(number)), path, [])]
             }
             do {
                 let list = try ServeSettings.memberList(cluster ?? "")
