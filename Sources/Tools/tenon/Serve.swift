@@ -187,36 +187,16 @@ struct Serve: AsyncParsableCommand {
         #endif
     }
 
-    private var flags: [String: String] {
+    /// The settings on the command line. The property `logLevel` has the setting `log-level`.
+    var flags: [String: String] {
         var flags: [String: String] = [:]
-        let given = [
-            ("name", name), ("data", data), ("listen", listen), ("cluster", cluster),
-            ("join", join), ("join-token", joinToken), ("node-certs", nodeCerts),
-            ("advertise", advertise), ("master-key", masterKey), ("old-master-key", oldMasterKey),
-            ("locality", locality), ("tablets", tablets), ("retention", retention),
-            ("scan-retention", scanRetention), ("balance-above", balanceAbove),
-            ("assume-hold", assumeHold),
-            ("segment-bytes", segmentBytes), ("segments", segments),
-            ("memtable-bytes", memtableBytes), ("cache-bytes", cacheBytes),
-            ("retained-log-bytes", retainedLogBytes), ("log-level", logLevel),
-            ("memory-bytes", memoryBytes), ("distances", distances),
-            ("compare-every", compareEvery),
-            ("cores", cores), ("io-threads", ioThreads), ("worker-threads", workerThreads),
-            ("read-threads", readThreads), ("flush-threads", flushThreads),
-            ("compaction-threads", compactionThreads), ("worker-threshold", workerThreshold),
-            ("timer-factor", timerFactor), ("founding-wait", foundingWait),
-            ("log-format", logFormat), ("slow", slow), ("http", http), ("http-host", httpHost),
-            ("queue-wait", queueWait), ("compress-links", compressLinks ? "true" : nil),
-            ("replicate-at-once", replicateAtOnce ? "true" : nil),
-            ("http-token-alone", httpTokenAlone ? "true" : nil),
-            ("witness", witness ? "true" : nil),
-            ("insecure", insecure ? "true" : nil),
-            ("allow-core-dumps", allowCoreDumps ? "true" : nil),
-            ("allow-volatile", allowVolatile ? "true" : nil),
-            ("enable-fault-injection", enableFaultInjection ? "true" : nil),
-        ]
-        for (key, value) in given {
-            if let value { flags[key] = value }
+        // The label of a wrapped property begins with an underscore.
+        for case (let label?, let wrapper) in Mirror(reflecting: self).children
+        where label != "_config" {
+            let name = label.dropFirst().map { $0.isUppercase ? "-" + $0.lowercased() : "\($0)" }
+                .joined()
+            if let option = wrapper as? Option<String?> { flags[name] = option.wrappedValue }
+            if (wrapper as? Flag<Bool>)?.wrappedValue == true { flags[name] = "true" }
         }
         return flags
     }
