@@ -95,9 +95,9 @@ struct Bench: AsyncParsableCommand {
     @Option(help: ArgumentHelp("Write n times the live keys of an aging workload.", valueName: "n"))
     var history = 10
     @Option(
-        help: ArgumentHelp(
-            "The time without writes after an aging workload; more than the retention (default: 90s).",
-            valueName: "time"))
+        help: .time(
+            "The time without writes after an aging workload; more than the retention (default: 90s)."
+        ))
     var rest: TimeOption?
     @Option(
         help: ArgumentHelp(
@@ -118,42 +118,35 @@ struct Bench: AsyncParsableCommand {
     var json = false
 
     func validate() throws {
-        guard (1...10_000).contains(clients), keys > 0 else {
-            throw ValidationError("--clients must be from 1 to 10000, and --keys above 0.")
-        }
+        try require(
+            (1...10_000).contains(clients) && keys > 0,
+            "--clients must be from 1 to 10000, and --keys above 0.")
         // With these bounds, all nanoseconds and counts of requests fit into an integer.
-        guard seconds > 0, seconds <= 1e9 else {
-            throw ValidationError("--seconds must be above 0, and at most 1000000000.")
-        }
-        guard (0.001...1e9).contains(rate ?? 1) else {
-            throw ValidationError(
-                "--rate must be from 0.001 to 1000000000. For the highest rate, omit the option.")
-        }
-        guard (1...min(clients, 256)).contains(clientThreads) else {
-            throw ValidationError("--client-threads must be from 1 to 256, and at most --clients.")
-        }
-        guard (clientThreads...min(clients, 256)).contains(connections ?? clientThreads) else {
-            throw ValidationError(
-                "--connections must be from --client-threads to 256, and at most --clients.")
-        }
-        guard (1...Limits.valueBytesMax).contains(valueSize) else {
-            throw ValidationError("--value-size must be from 1 to \(Limits.valueBytesMax).")
-        }
-        guard (0...keys).contains(watches) else {
-            throw ValidationError("--watches must be from 0 to the number of --keys.")
-        }
-        guard (1...9).contains(local ?? 1) else {
-            throw ValidationError("--local must be from 1 to 9.")
-        }
-        guard local == nil || connection.endpoints == nil else {
-            throw ValidationError("Use either --local or --endpoints.")
-        }
-        guard local == nil || keyspace == "default" else {
-            throw ValidationError("A temporary cluster (--local) has only the keyspace default.")
-        }
-        guard keyPrefix.utf8.count + 16 <= Limits.keyBytesMax else {
-            throw ValidationError("--key-prefix may have at most \(Limits.keyBytesMax - 16) bytes.")
-        }
+        try require(
+            seconds > 0 && seconds <= 1e9, "--seconds must be above 0, and at most 1000000000.")
+        try require(
+            (0.001...1e9).contains(rate ?? 1),
+            "--rate must be from 0.001 to 1000000000. For the highest rate, omit the option.")
+        try require(
+            (1...min(clients, 256)).contains(clientThreads),
+            "--client-threads must be from 1 to 256, and at most --clients.")
+        try require(
+            (clientThreads...min(clients, 256)).contains(connections ?? clientThreads),
+            "--connections must be from --client-threads to 256, and at most --clients.")
+        try require(
+            (1...Limits.valueBytesMax).contains(valueSize),
+            "--value-size must be from 1 to \(Limits.valueBytesMax).")
+        try require(
+            (0...keys).contains(watches), "--watches must be from 0 to the number of --keys.")
+        try require((1...9).contains(local ?? 1), "--local must be from 1 to 9.")
+        try require(
+            local == nil || connection.endpoints == nil, "Use either --local or --endpoints.")
+        try require(
+            local == nil || keyspace == "default",
+            "A temporary cluster (--local) has only the keyspace default.")
+        try require(
+            keyPrefix.utf8.count + 16 <= Limits.keyBytesMax,
+            "--key-prefix may have at most \(Limits.keyBytesMax - 16) bytes.")
         if workload.aging != nil { try validateAging() }
     }
 
@@ -163,16 +156,14 @@ struct Bench: AsyncParsableCommand {
                 "Use the workload \(workload.rawValue) without --rate, --probe, --watches and --skewed."
             )
         }
-        guard history > 0, history <= AgingLoad.recordsMax / keys else {
-            throw ValidationError(
-                "--history times --keys must be from 1 to \(AgingLoad.recordsMax).")
-        }
+        try require(
+            history > 0 && history <= AgingLoad.recordsMax / keys,
+            "--history times --keys must be from 1 to \(AgingLoad.recordsMax).")
         // A transaction can contain two values.
-        guard (AgingLoad.digits...Limits.valueBytesMax / 2).contains(valueSize) else {
-            throw ValidationError(
-                "For this workload, --value-size must be from \(AgingLoad.digits) to "
-                    + "\(Limits.valueBytesMax / 2).")
-        }
+        try require(
+            (AgingLoad.digits...Limits.valueBytesMax / 2).contains(valueSize),
+            "For this workload, --value-size must be from \(AgingLoad.digits) to "
+                + "\(Limits.valueBytesMax / 2).")
     }
 
     func run() async throws {
@@ -209,10 +200,9 @@ struct Bench: AsyncParsableCommand {
     func withFolder(_ body: (String) async throws -> Void) async throws {
         let parent = dir ?? FileManager.default.currentDirectoryPath
         if LocalFile.isVolatile(parent), !allowVolatile {
-            Console.error(
+            throw Exit.notApplied.reporting(
                 "\(parent) is on a file system in memory, where a sync costs nothing: name "
                     + "another folder with --dir, or use --allow-volatile")
-            throw Exit.notApplied
         }
         let folder = parent + "/.tenon-bench-\(getpid())"
         try await withInterruptCleanUp {
@@ -254,8 +244,7 @@ struct Bench: AsyncParsableCommand {
         }
         print(json ? report.json.text : report.text)
         guard let violation = report.violation else { return }
-        Console.error("\(violation): keep the data folders")
-        throw Exit.negative
+        throw Exit.negative.reporting("\(violation): keep the data folders")
     }
 
     private func measure(_ kind: AgingLoad.Kind, _ plan: BenchPlan, _ threads: BenchThreads)
@@ -267,7 +256,6 @@ struct Bench: AsyncParsableCommand {
         let report = try await bench.run(threads)
         print(json ? report.json.text : report.text)
         guard let violation = report.violation else { return }
-        Console.error("\(violation): keep the data folders")
-        throw Exit.negative
+        throw Exit.negative.reporting("\(violation): keep the data folders")
     }
 }
