@@ -1,4 +1,3 @@
-internal import TenonCore
 package import TenonLocalCluster
 package import TenonRecovery
 internal import TenonServer

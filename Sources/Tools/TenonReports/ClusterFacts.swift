@@ -1,7 +1,6 @@
 package import TenonClient
 import TenonCore
 package import TenonOperations
-import TenonPlacement
 package import TenonWire
 
 /// The cluster that a report is about, and the principal that has asked.

@@ -1,7 +1,6 @@
 import TenonClient
 import TenonCore
 import TenonTerminal
-import TenonWire
 
 /// The work before and after the measurement: storing the keys, and reading the values back.
 struct BenchData: Sendable {

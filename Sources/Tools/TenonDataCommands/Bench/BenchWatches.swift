@@ -1,6 +1,5 @@
 import Synchronization
 import TenonClient
-import TenonCore
 import TenonTerminal
 
 /// Watches of single keys, which stay open during a benchmark.

@@ -1,4 +1,3 @@
-import TenonCore
 import TenonTerminal
 import TenonText
 import TenonTransfer

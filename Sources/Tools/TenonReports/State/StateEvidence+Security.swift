@@ -1,5 +1,4 @@
 import TenonAudit
-import TenonCore
 import TenonOperations
 import TenonWire
 

@@ -1,4 +1,3 @@
-import TenonCore
 import TenonOperations
 import TenonWire
 

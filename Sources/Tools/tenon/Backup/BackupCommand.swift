@@ -3,7 +3,6 @@ import Foundation
 import TenonBackup
 import TenonClient
 import TenonKeys
-import TenonSecurity
 import TenonTerminal
 import TenonText
 import TenonWire

@@ -1,7 +1,6 @@
 import ArgumentParser
 import Foundation
 import TenonClient
-import TenonCore
 import TenonKeys
 import TenonOperations
 import TenonSecurity

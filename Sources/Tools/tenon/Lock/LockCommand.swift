@@ -1,8 +1,6 @@
 import ArgumentParser
 import TenonClient
-import TenonCore
 import TenonTerminal
-import TenonText
 
 struct LockCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(

@@ -1,6 +1,5 @@
 import ArgumentParser
 import TenonClient
-import TenonCore
 import TenonOperations
 import TenonTerminal
 import TenonText

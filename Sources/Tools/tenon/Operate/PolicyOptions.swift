@@ -1,7 +1,6 @@
 import ArgumentParser
 import TenonCore
 import TenonTerminal
-import TenonText
 import TenonWire
 
 /// The settings of a keyspace, as options of `create` and `alter`.

@@ -1,6 +1,5 @@
 import ArgumentParser
 import TenonAudit
-import TenonCore
 import TenonKeys
 import TenonNode
 import TenonRecovery

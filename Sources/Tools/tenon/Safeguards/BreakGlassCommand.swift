@@ -5,7 +5,6 @@ import TenonClient
 import TenonCore
 import TenonSecurity
 import TenonTerminal
-import TenonText
 import TenonWire
 
 /// `tenon approval break-glass`: the way out of the two-person rule (Rule H5).

@@ -1,8 +1,6 @@
 import ArgumentParser
-import TenonClient
 import TenonCore
 import TenonTerminal
-import TenonText
 import TenonWire
 
 /// `tenon approval cover`: the optional parts of the two-person rule (Rule H4).

@@ -1,5 +1,4 @@
 import TenonClient
-import TenonCore
 import TenonSecurity
 import TenonTerminal
 import TenonText

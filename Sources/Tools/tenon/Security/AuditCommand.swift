@@ -1,7 +1,6 @@
 import ArgumentParser
 import TenonAudit
 import TenonClient
-import TenonCore
 import TenonTerminal
 import TenonText
 import TenonWire

@@ -1,6 +1,5 @@
 import ArgumentParser
 import TenonClient
-import TenonCore
 import TenonLocalCluster
 import TenonTerminal
 import TenonText

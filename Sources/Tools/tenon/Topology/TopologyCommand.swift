@@ -1,7 +1,5 @@
 import ArgumentParser
 import TenonClient
-import TenonCore
-import TenonLocalCluster
 import TenonPlacement
 import TenonTerminal
 import TenonText
