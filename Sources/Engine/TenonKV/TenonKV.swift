@@ -7,7 +7,7 @@
 //
 // ## Inputs
 //
-// - Committed entries, in order, from `Tablet` in TenonNode.
+// - Committed entries, in order, from `Tablet` in TenonReplica.
 // - Reads and scans, at the newest version or at a given version.
 // - Blocks of the store that reader threads have loaded.
 //

@@ -2,7 +2,7 @@ package import TenonCore
 package import TenonNodeBase
 package import TenonWire
 
-/// The door of a node for clients: their connections, their rights, and their turns.
+/// The clients of a node: their connections, their rights, and their turns.
 ///
 ///     request ─▶ memory ─▶ access ─▶ admission ─▶ the node's tablets
 ///                              │        └─▶ waits for its turn, or is refused
@@ -134,7 +134,7 @@ package final class RequestGate {
             && client.admitsRequest(of: bytes)
     }
 
-    /// What becomes of a request that asks for its turn.
+    /// The gate's decision about a request that asks for its turn.
     package enum Turn {
         case now
         case queued

@@ -29,7 +29,7 @@
 //       │ ◀─────────────────────────────── PeerHello ─ │
 //       │ ─── peerMessages or peerBulk ──────────────▶ │
 //
-// TenonNode defines the content of `peerMessages` and `peerBulk`.
+// TenonNodeBase defines the content of `peerMessages` and `peerBulk`.
 //
 // ## Invariants
 //

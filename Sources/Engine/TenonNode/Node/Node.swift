@@ -19,6 +19,7 @@ package final class Node {
     // The shared parts, whose modules hide their state.
 
     let loop: NodeLoop
+    /// This node's view of the cluster. Only the event loop may use it.
     package let cluster: ClusterView
     let clock: NodeClock
     let peers: Peers
@@ -103,7 +104,9 @@ package final class Node {
         peers.beginFormation(now: now)
     }
 
+    /// The settings with which the node has started.
     package var configuration: NodeConfiguration { loop.configuration }
+    /// The number of this node in its cluster.
     package var id: NodeID { loop.id }
     /// The identity in the data folder.
     package var identity: FolderIdentity { peers.identity }

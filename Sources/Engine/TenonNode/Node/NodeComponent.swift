@@ -51,8 +51,8 @@ final class SharedParts {
 
 /// One capability of a node, with private state.
 ///
-/// This class lists all that a component may touch. Each use of another component goes through
-/// ``owner``, so that a reader sees it.
+/// This class lists all that a component may touch. A component reaches other components through
+/// ``owner``, or through properties of its own, so that a reader sees each use.
 class NodeComponent {
     final let configuration: NodeConfiguration
     final let id: NodeID

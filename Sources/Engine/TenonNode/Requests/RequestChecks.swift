@@ -4,8 +4,7 @@ import TenonWire
 /// A single request, or all requests of a batch (Rule Q8), on the way through the checks.
 ///
 /// A batch passes only as a whole, and only if no request of it needs a refusal, a wait or a
-/// record.
-/// If any check stops it, its requests pass the same checks again, one by one.
+/// record. If any check stops the batch, its requests pass the same checks again, one by one.
 protocol Arrival {
     var header: RequestHeader { get }
     /// The logic version that must be in force (Rule U1).

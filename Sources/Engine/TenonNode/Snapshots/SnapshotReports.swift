@@ -6,8 +6,8 @@ import TenonCore
 /// progress message. The transfer would then block other transfers for
 /// ``OutgoingSnapshot/patience``. So the receiver repeats these messages on each new link.
 struct SnapshotReports {
-    /// The highest number of messages. A peer has at most ``Node/outgoingSnapshotsMax`` transfers
-    /// at a time, and ignores messages about other transfers.
+    /// The highest number of messages. A peer has only a few transfers at a time
+    /// (``OutgoingSnapshots/outgoingSnapshotsMax``), and ignores messages about other transfers.
     private static let countMax = 64
 
     /// The messages, oldest first.

@@ -12,6 +12,7 @@ package struct ChangedList {
     package let fileSystem: any FileSystem
     package let keyring: (any Keyring)?
 
+    /// Prepares the check of the data folder `directory`.
     package init(
         configuration: NodeConfiguration, identity: FolderIdentity, directory: String,
         fileSystem: any FileSystem, keyring: (any Keyring)?

@@ -19,6 +19,7 @@ package struct KeyLedger: Hashable, Sendable {
         Dictionary(storeKeys.map { ($0.keyspace, $0) }, uniquingKeysWith: { $1 })
     }
 
+    /// Creates a ledger without keys.
     package init() {}
 
     /// Returns the keys that may still open data of a destroyed keyspace.
@@ -129,6 +130,7 @@ extension KeyLedger: WireValue {
 package struct KeyMaker {
     package let provider: any KeyProvider
 
+    /// Creates a maker whose keys come from `provider`.
     package init(provider: any KeyProvider) {
         self.provider = provider
     }

@@ -7,6 +7,7 @@ package struct KeyUse {
     /// The key with which the log thread writes.
     package internal(set) var logKey = KeyID.plain
 
+    /// Begins with the keys of the log, and without stores.
     package init(log: KeyUsage = KeyUsage(), logKey: KeyID = KeyID.plain) {
         (self.log, self.logKey) = (log, logKey)
     }

@@ -136,6 +136,7 @@ package struct OpenedReplica: @unchecked Sendable {
     /// The damage because of which `openNew` opened an empty replica; nil if there was none.
     package var loss: String?
 
+    /// Creates the result for a replica without damage.
     package init(store: Store, machine: StateMachine) {
         (self.store, self.machine) = (store, machine)
     }

@@ -1,8 +1,8 @@
 package import TenonCore
 package import TenonWire
 
-/// What all parts of a node share on its event loop: the facts that they read, and the work that
-/// they leave to the end of the turn.
+/// The state that all parts of a node share on its event loop: the facts that they read, and the
+/// work that they leave to the end of the turn.
 ///
 /// A part never does I/O. It appends records to ``log``, starts jobs, and fills ``effects``.
 package final class NodeLoop {

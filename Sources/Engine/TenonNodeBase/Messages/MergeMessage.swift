@@ -99,6 +99,7 @@ package struct MergeBan: Hashable, Sendable {
     package internal(set) var keyspace: KeyspaceID
     package internal(set) var lasts: TimeSpan
 
+    /// Creates a ban that lasts from its arrival.
     package init(keyspace: KeyspaceID, lasts: TimeSpan) {
         (self.keyspace, self.lasts) = (keyspace, lasts)
     }

@@ -58,7 +58,7 @@ extension Peers {
     }
 
     /// Whether this node reaches a quorum of `members` directly, and `successor` would need a relay
-    /// for that. Relays carry few bytes, so the followers of such a leader would fall behind.
+    /// for that. Relays carry few bytes, so the followers of such a successor would fall behind.
     package func wouldLoseDirectQuorum(
         of members: Membership, under successor: NodeID, now: Instant
     ) -> Bool {

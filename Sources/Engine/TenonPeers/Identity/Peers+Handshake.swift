@@ -211,6 +211,7 @@ extension Peers {
             identity, in: loop.dataFolder, fileSystem: loop.fileSystem, keys: loop.folderKeys)
     }
 
+    /// Ends this node for good, because a newer directory does not list it.
     package func endAsRemoved() {
         loop.haltForGood(
             "this node was removed from the cluster, or a recovery has lost its join: keep its "

@@ -22,6 +22,7 @@ package struct CopyReporter {
     /// last look.
     private var matches: [TabletID: (voter: LogIndex, leader: LogIndex)] = [:]
 
+    /// Creates a reporter that has sent no report.
     package init() {}
 
     /// Whether ``report(to:space:of:targets:now:copied:reaches:)`` should be called.

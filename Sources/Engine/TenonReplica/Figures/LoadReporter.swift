@@ -18,6 +18,7 @@ package struct LoadReporter {
     /// The last report and its receiver; nil if the node had no requests.
     private var last: (report: LoadReport, receiver: NodeID)?
 
+    /// Creates a reporter that has counted no request.
     package init() {}
 
     /// Counts a request that only the tablet's leader can serve.

@@ -73,6 +73,7 @@ package final class ReplicaCensus {
         queue.append(tablet.id)
     }
 
+    /// Creates a census without replicas.
     package init() {}
 
     /// Removes and returns the tablets that a round counts.

@@ -16,7 +16,8 @@ package struct ReplicaOpening: @unchecked Sendable {
     package let tabletsDirectory: String
     package let cache: BlockCache
     let epoch: Epoch
-    /// The keys that the node uses now; nil while it does not encrypt.
+    /// The keys for the stores that this value opens; nil without encryption. The node's current
+    /// keys are ``NodeLoop/folderKeys``.
     package var folderKeys: FolderKeys?
 
     /// Creates the opening for the replicas of a data folder.

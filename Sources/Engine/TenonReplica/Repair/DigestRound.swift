@@ -105,6 +105,7 @@ package struct DigestComparisons {
     /// Reports about the newest content digest of each tablet.
     private var contents: [TabletID: ContentReports] = [:]
 
+    /// Begins without a round.
     package init() {}
 
     package func reports(of tablet: TabletID) -> ContentReports? { contents[tablet] }

@@ -18,8 +18,8 @@ struct TabletAgenda {
 /// passed. The other tablets cost nothing, however many there are.
 ///
 /// Code that changes a tablet must touch the tablet, so that the next turn visits it.
-/// ``schedule(_:)-(TabletID)`` finds a tablet and touches it. ``peek(_:)`` finds a tablet without
-/// touching it.
+/// ``schedule(_:)`` finds a tablet and touches it. `prepare` also gives it the time for new
+/// entries. ``peek(_:)`` finds a tablet without touching it.
 package final class TabletTable {
     /// All tablets, in rising order of their IDs.
     package private(set) var all: [Tablet] = []

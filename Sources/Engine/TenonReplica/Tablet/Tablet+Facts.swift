@@ -4,7 +4,7 @@ import TenonNodeBase
 package import TenonRaft
 import TenonStore
 
-/// What the node may know about a replica. Nothing here changes the replica.
+/// The facts that the node may know about a replica. Nothing here changes the replica.
 extension Tablet {
     /// The keyspace of the tablet.
     package var keyspace: KeyspaceID { record.keyspace }

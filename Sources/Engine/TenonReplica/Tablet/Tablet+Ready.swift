@@ -53,7 +53,7 @@ extension Tablet {
         return applying.commandCount(through: last) + reads.cost(through: last)
     }
 
-    /// Ends the tablet's turn: applies entries, answers reads, and does the work that follows.
+    /// Ends the tablet's turn: applies entries, answers reads, and starts the jobs that follow.
     package func finishTurn(time: WallTime?, now: Instant, into output: inout TabletOutput) {
         applyCommitted(into: &output)
         if !applying.isPaused {

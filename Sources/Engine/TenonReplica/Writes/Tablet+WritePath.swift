@@ -17,9 +17,9 @@ package import TenonWire
 ///     awaitEntry   pending.draft       the turn ends                      closeEntry
 ///                  proposals           its entry is committed             applyCommitted
 ///
-/// Most writes pass all stages at once. The order puts the waits that can be refused without harm
-/// first: a write that is refused before `closeEntry` has not run, and a later refusal leaves its
-/// outcome unknown. Blocks come last, so that no write keeps them in memory during another wait.
+/// Most writes pass all stages at once. A write that is refused before `closeEntry` has not run,
+/// whereas a later refusal leaves its outcome unknown. Blocks are loaded last, so that no write
+/// keeps them in memory while it waits for links, locks or space.
 ///
 /// The puts of a batch enter the last stage together, but only if none of them would wait.
 extension Tablet {
@@ -72,8 +72,8 @@ extension Tablet {
         wait(locked, into: &output)
     }
 
-    /// Passes a write on, or holds it until the store and the log have space. Deletes
-    /// are not held, because they free space.
+    /// Passes a write on, or holds it until the store and the log have space. Deletes are not held,
+    /// because they free space.
     func awaitSpace(_ write: ArrivingWrite, into output: inout TabletOutput) {
         guard problem == nil, raft.role == .leader, !isWitness else {
             return answer(write.waiter, .refusal(notServing), into: &output)

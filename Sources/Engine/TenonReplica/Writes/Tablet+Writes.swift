@@ -6,6 +6,7 @@ import TenonRaft
 import TenonRequestGate
 import TenonWire
 
+/// The refusals of a replica, and the proposal of its entries.
 extension Tablet {
 
     static let overloaded = Refusal(

@@ -17,6 +17,8 @@ package final class AccessCheck {
     /// The warnings of the server for the status, for example about certificates.
     package var serverWarnings: [NodeWarning] = []
 
+    /// Creates the check with the rules that the node has at its start.
+    ///
     /// - Parameter scanNote: the last note of ``ScanBudgets`` in the log.
     package init(_ loop: NodeLoop, copy: RulesCopy, scanNote: Bytes) {
         (self.loop, cluster, clock, self.copy) = (loop, loop.cluster, loop.clock, copy)

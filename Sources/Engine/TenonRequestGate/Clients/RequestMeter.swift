@@ -199,6 +199,7 @@ extension RequestWaiter {
 package struct ProposalTimes {
     package internal(set) var proposedAt: Instant
 
+    /// Creates the times of an entry that is neither durable nor committed.
     package init(proposedAt: Instant) {
         self.proposedAt = proposedAt
     }
