@@ -1,20 +1,22 @@
-package import TenonCore
+import TenonCore
 internal import TenonDirectory
 internal import TenonNode
-package import TenonWire
+import TenonWire
+
+@testable import TenonSimulator
 
 /// A client connection that sends many requests at once, and reads the answers only on demand.
-package final class RequestPipeline {
+final class RequestPipeline {
     private let cluster: SimulatedCluster
     private var link: ClientLink?
     /// The answers that the client has read, by the number of the request.
-    package private(set) var answers: [Int: Answer] = [:]
+    private(set) var answers: [Int: Answer] = [:]
     /// The welcomes that the node has sent, with the cluster's time.
-    package private(set) var welcomes: [ServerWelcome] = []
-    package private(set) var isClosed = false
+    private(set) var welcomes: [ServerWelcome] = []
+    private(set) var isClosed = false
 
     /// Connects to a node. The client reads nothing before ``read()``.
-    package init(
+    init(
         _ cluster: SimulatedCluster, to node: Int, versions: ProtocolRange = .current
     ) {
         self.cluster = cluster
@@ -31,7 +33,7 @@ package final class RequestPipeline {
     }
 
     /// Sends requests at once. The first request of a pipeline has number 0.
-    package func send(
+    func send(
         _ bodies: [RequestBody], tablet: TabletID = InitialDirectory.firstTablet,
         within timeout: TimeSpan = .seconds(60)
     ) {
@@ -42,10 +44,10 @@ package final class RequestPipeline {
     private var sentCount = 0
 
     /// Bytes of answers that the node holds, because the client does not read.
-    package var unreadBytes: Int { link?.unreadBytes ?? 0 }
+    var unreadBytes: Int { link?.unreadBytes ?? 0 }
 
     /// Begins to read: all waiting and later answers arrive.
-    package func read() { link?.setReading(true) }
+    func read() { link?.setReading(true) }
 
     private func received(_ frame: Frame) {
         let (number, body) = (Int(frame.id.rawValue), frame.body)

@@ -1,12 +1,14 @@
-package import TenonCore
-package import TenonWire
+import TenonCore
+import TenonWire
+
+@testable import TenonSimulator
 
 /// A client that sends requests to one node at a fixed rate, whatever the answers are.
-package final class RequestFlood {
+final class RequestFlood {
     /// The answers within a time, each with its delay.
-    package struct Tally {
-        package var served: [TimeSpan] = []
-        package var refused: [(delay: TimeSpan, refusal: Refusal)] = []
+    struct Tally {
+        var served: [TimeSpan] = []
+        var refused: [(delay: TimeSpan, refusal: Refusal)] = []
     }
 
     private unowned let cluster: SimulatedCluster
@@ -18,7 +20,7 @@ package final class RequestFlood {
     private var tally = Tally()
 
     /// Begins to send the requests that `next` returns. The flood ends with this object.
-    package init(
+    init(
         _ cluster: SimulatedCluster, to node: Int, tablet: TabletID, perSecond: Int,
         as credential: Credential = .insecure, next: @escaping () -> RequestBody
     ) {
@@ -39,7 +41,7 @@ package final class RequestFlood {
 
     /// Returns the answers since the last call.
     @discardableResult
-    package func takeTally() -> Tally { exchange(&tally, with: Tally()) }
+    func takeTally() -> Tally { exchange(&tally, with: Tally()) }
 
     private func send() {
         link?.send([next()], header, from: sentAt.count)

@@ -1,23 +1,25 @@
-package import TenonCore
+import TenonCore
+
+@testable import TenonSimulator
 
 /// Random faults for tests of a cluster: crashes, power cuts, pauses and network cuts, of a single
 /// node or of all nodes.
 ///
 /// A third of the faults continue while the next fault begins. At the end, everything heals, so a
 /// test can check whether the cluster recovers.
-package final class RandomFaults {
+final class RandomFaults {
     private let cluster: SimulatedCluster
     private var generator: SeededGenerator
     /// The faults so far, for the message of a failed test.
-    package private(set) var story: [String] = []
+    private(set) var story: [String] = []
 
-    package init(_ cluster: SimulatedCluster, seed: UInt64) {
+    init(_ cluster: SimulatedCluster, seed: UInt64) {
         self.cluster = cluster
         generator = SeededGenerator(seed: seed)
     }
 
     /// Lets `span` of virtual time pass under faults, and then heals everything.
-    package func run(for span: TimeSpan) {
+    func run(for span: TimeSpan) {
         let end = cluster.now + span
         while cluster.now < end {
             cluster.run(for: .milliseconds(200 + Int(generator.below(1_800))))

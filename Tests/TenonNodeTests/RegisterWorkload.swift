@@ -1,4 +1,6 @@
-package import TenonChecker
+import TenonChecker
+
+@testable import TenonSimulator
 internal import TenonCore
 internal import TenonWire
 
@@ -6,7 +8,7 @@ internal import TenonWire
 /// results.
 ///
 /// Each client has one call under way at a time, and pauses for a random time between two calls.
-package final class RegisterWorkload {
+final class RegisterWorkload {
     private let cluster: SimulatedCluster
     private let clients: [SimulatedClient]
     private let keys: [Bytes]
@@ -16,14 +18,14 @@ package final class RegisterWorkload {
     /// client expects this version.
     private var seen: [[Timestamp?]]
     /// Whether the workload is ending, so that clients start no further calls.
-    package private(set) var isEnding = false
-    package private(set) var history: [HistoryOperation] = []
+    private(set) var isEnding = false
+    private(set) var history: [HistoryOperation] = []
 
     private static let pause = TimeSpan.milliseconds(2)...TimeSpan.milliseconds(60)
     private static let timeout = TimeSpan.seconds(4)
 
     /// Starts `clientCount` clients that use `keyCount` keys, spread over all tablets.
-    package init(_ cluster: SimulatedCluster, clientCount: Int, keyCount: Int, seed: UInt64) {
+    init(_ cluster: SimulatedCluster, clientCount: Int, keyCount: Int, seed: UInt64) {
         self.cluster = cluster
         clients = (0..<clientCount).map { _ in cluster.makeClient() }
         keys = (0..<keyCount).map { Bytes("\(Character(Unicode.Scalar(UInt8(48 + $0 * 9)))) key") }
@@ -33,7 +35,7 @@ package final class RegisterWorkload {
     }
 
     /// Ends the workload, and waits for the calls under way.
-    package func end() {
+    func end() {
         isEnding = true
         _ = cluster.run(within: .seconds(10)) { clients.allSatisfy(\.isIdle) }
     }
