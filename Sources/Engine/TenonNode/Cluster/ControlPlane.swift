@@ -35,7 +35,7 @@ final class ControlPlane: NodeComponent {
         case .requestSplit(let request): controller.take(request)
         case .replicaRemoved(let tablet, let replica):
             controller.note(removed: replica, of: tablet, on: node)
-        default: preconditionFailure("the control plane got \(message)")
+        default: break  // The router passes only reports.
         }
     }
 

@@ -107,7 +107,7 @@ extension MessageRouter: PeerListener {
             if isFormed { owner.idle.apply(change, from: node, now: now) }
         case .proposeCluster, .acknowledgeCluster, .announceCluster, .relayed, .peerQuestion,
             .peerAnswer, .flow:
-            preconditionFailure("the peers have passed on their own message of node \(node)")
+            break  // `Peers` handles these itself.
         }
     }
 

@@ -9,11 +9,13 @@ import TenonWire
 final class ReplicaLifeCycle: NodeComponent {
     /// The replicas that are not open: damaged, removed, or on their way.
     private(set) var inventory: ReplicaInventory
-    let opening: ReplicaOpening
+    /// Has no keys, because these change: each job gets those of the loop.
+    private(set) var opening: ReplicaOpening
 
     /// Begins with the findings of the node's start.
     init(_ parts: SharedParts, start: NodeStart) {
         (inventory, opening) = (start.replicas, start.opening)
+        opening.folderKeys = nil
         super.init(parts)
     }
 

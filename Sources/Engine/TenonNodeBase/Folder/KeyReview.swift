@@ -6,15 +6,15 @@ package struct KeyUse {
     package internal(set) var log = KeyUsage()
     /// The key with which the log thread writes.
     package internal(set) var logKey = KeyID.plain
+    /// An entry for each keyspace that has an open replica.
+    package var stores: [KeyspaceID: KeyUsage] = [:]
+    /// The keyspaces with a snapshot under way, whose files are in no store.
+    package var travelling: Set<KeyspaceID> = []
 
     /// Begins with the keys of the log, and without stores.
     package init(log: KeyUsage = KeyUsage(), logKey: KeyID = KeyID.plain) {
         (self.log, self.logKey) = (log, logKey)
     }
-    /// An entry for each keyspace that has an open replica.
-    package var stores: [KeyspaceID: KeyUsage] = [:]
-    /// The keyspaces with a snapshot under way, whose files are in no store.
-    package var travelling: Set<KeyspaceID> = []
 }
 
 /// Compares the ledger with the use of keys. A ``FolderSurvey`` must confirm that no other files

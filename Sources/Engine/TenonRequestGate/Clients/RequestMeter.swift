@@ -198,12 +198,12 @@ extension RequestWaiter {
 /// The times at which a proposed entry has reached each stage.
 package struct ProposalTimes {
     package internal(set) var proposedAt: Instant
+    /// Nil while the leader's own log does not have the entry on disk.
+    package var durableAt: Instant?
+    package var committedAt: Instant?
 
     /// Creates the times of an entry that is neither durable nor committed.
     package init(proposedAt: Instant) {
         self.proposedAt = proposedAt
     }
-    /// Nil while the leader's own log does not have the entry on disk.
-    package var durableAt: Instant?
-    package var committedAt: Instant?
 }
