@@ -283,13 +283,13 @@ let tests: [Target] = [
         dependencies: [
             "TenonNode", "TenonCore", "TenonRaft", "TenonLog", "TenonStore", "TenonWire", "TenonKV",
             "TenonSimulator", "TenonChecker", "TenonDirectory", "TenonRecovery", "TenonDispatch",
-            "TenonPlacement",
+            "TenonPlacement", "TenonNodeBase", "TenonPeers", "TenonReplica", "TenonRequestGate",
         ]),
     .testTarget(
         name: "TenonMigrationTests",
         dependencies: [
             "TenonNode", "TenonCore", "TenonWire", "TenonSimulator", "TenonDirectory", "TenonKV",
-            "TenonRaft",
+            "TenonRaft", "TenonNodeBase", "TenonReplica",
         ]),
     .testTarget(
         name: "TenonCheckerTests", dependencies: ["TenonChecker", "TenonHistory", "TenonCore"]),
@@ -302,7 +302,7 @@ let tests: [Target] = [
         name: "TenonSimulatorTests",
         dependencies: [
             "TenonSimulator", "TenonChecker", "TenonNode", "TenonWire", "TenonCore",
-            "TenonDirectory", "tenon-sim",
+            "TenonDirectory", "tenon-sim", "TenonLog", "TenonRaft",
         ]),
     .testTarget(
         name: "TenonSecurityTests",
