@@ -1,6 +1,7 @@
 import TenonCore
 import TenonSimulator
 import TenonStore
+import TenonWire
 import Testing
 
 @testable import TenonNode
