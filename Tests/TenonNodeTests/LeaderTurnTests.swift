@@ -174,9 +174,13 @@ import Testing
     }
 
     @Test func `a transfer that ended during its checkpoint stays ended`() throws {
-        let (cluster, node, tablet) = try formed(ClusterOptions(seed: 5))
+        let cluster = SimulatedCluster(ClusterOptions(seed: 5))
+        #expect(cluster.form())
+        let node = try #require(cluster.leader().flatMap { cluster.host($0).node })
+        let tablet = try #require(node.tablets.prepare(TabletID(2)))
+        let follower = try #require(tablet.raft.followers.first).member.replica
         let outgoing = node.snapshots.outgoing
-        outgoing.wanted(tablet, by: tablet.raft.followers[0].member.replica, now: cluster.now)
+        outgoing.wanted(tablet, by: follower, now: cluster.now)
         let key = try #require(outgoing.transfers.first).key
         outgoing.abandon(tablet.id)
         let flush = FlushRecord(index: LogIndex(1), term: Term(1), payload: Bytes())
