@@ -1,7 +1,8 @@
 /// A first-in, first-out queue in two arrays. Appending and removing take amortised O(1) time.
 ///
 /// The queue releases each element when the element is removed, because elements can be large.
-package struct FIFO<Element> {
+/// All code is inlinable, so that other modules specialise it.
+@usableFromInline package struct FIFO<Element> {
     /// The first elements, in reverse order.
     @usableFromInline var front: [Element] = []
     /// The elements after ``front``, in order.

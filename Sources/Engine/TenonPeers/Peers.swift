@@ -188,7 +188,23 @@ package final class Peers {
     package func beat(now: Instant) { links.beat(now: now, wallTime: loop.clock.ownTime) }
 
     /// Sends the changes of the sets of idle groups that this node leads (Rule C9).
-    package func sendIdleChanges() { heartbeats.sendChanges(epoch: identity.epoch, over: &links) }
+    package func sendIdleChanges() {
+        if heartbeats.hasUnsentChanges {
+            heartbeats.sendChanges(epoch: identity.epoch, over: &links)
+        }
+    }
+
+    /// The round trips of the routes to the peers (Rule C1).
+    package var roundTrips: RoundTrips { heartbeats.roundTrips }
+    /// Whether any peer is reached through a relay (Rule C8).
+    package var relaysAny: Bool { heartbeats.relaysAny }
+    /// Whether all groups of this node are idle, and no peer owes an answer.
+    package var isIdle: Bool { heartbeats.isIdle }
+
+    /// Returns the time of the next heartbeat, or at which a peer has been silent for `patience`.
+    package func nextDeadline(patience: TimeSpan) -> Instant {
+        heartbeats.nextDeadline(patience: patience)
+    }
 
     /// Tells the flow control of a link the round trip of a heartbeat.
     package func note(roundTrip: TimeSpan, to node: NodeID) {

@@ -95,15 +95,16 @@ extension Node {
 
     /// The latest time of the next turn, even if no event occurs.
     package var nextDeadline: Instant {
+        let (isFormed, hasSnapshots) = (isFormed, !snapshots.isEmpty)
         let isIdle =
-            peers.heartbeats.isIdle && snapshots.isEmpty && !gate.admission.hasWaiting
+            peers.isIdle && !hasSnapshots && !gate.admission.hasWaiting
             && (cluster.leader != id || control.controller.isCalm)
         var next = loop.schedule.nextDeadline(isFormed: isFormed, isIdle: isIdle)
         if isFormed {
             if let due = tablets.nextDeadline { next = min(next, due) }
             next = min(min(next, idle.nextDeadline), gate.admission.nextDeadline)
         }
-        if !snapshots.isEmpty { next = min(next, snapshots.pace.nextDeadline) }
+        if hasSnapshots { next = min(next, snapshots.pace.nextDeadline) }
         return min(next, loop.log.nextDeadline)
     }
 }

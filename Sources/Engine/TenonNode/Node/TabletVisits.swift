@@ -51,7 +51,7 @@ final class TabletVisits: NodeComponent {
         } else {
             for tablet in visited { visit(tablet, now: now, wallTime: wallTime, time: time) }
         }
-        tablets.recycle(visited)
+        tablets.recycle(consume visited)
     }
 
     /// Visits a tablet without workers.
@@ -67,9 +67,9 @@ final class TabletVisits: NodeComponent {
         into output: inout TabletOutput
     ) {
         let id = tablet.id
-        tablet.observe(access, clock, peers.heartbeats.roundTrips, now: now)
+        tablet.observe(access, clock, peers.roundTrips, now: now)
         tablet.noteLinks(
-            relaysAny: peers.heartbeats.relaysAny, isRelayed: { peers.entryRelay(to: $0) != nil },
+            relaysAny: peers.relaysAny, isRelayed: { peers.entryRelay(to: $0) != nil },
             freeBytes: { peers.freeBytes(for: id, to: peers.entryRelay(to: $0) ?? $0) ?? .max })
         tablet.tick(now: now, wallTime: wallTime) {
             elections.admit(tablet, now: now) { idle.isThere($0, now: now) }

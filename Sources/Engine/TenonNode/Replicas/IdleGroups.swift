@@ -17,7 +17,7 @@ final class IdleGroups: NodeComponent {
     /// Time without work after which a group may become idle. A change to idle and back costs about
     /// two heartbeats of the group.
     private var quietDelay: TimeSpan {
-        configuration.timers.heartbeat * 4 + peers.heartbeats.roundTrips.longestLag * 2
+        configuration.timers.heartbeat * 4 + peers.roundTrips.longestLag * 2
     }
 
     /// The number of idle groups that one turn checks.
@@ -138,7 +138,7 @@ final class IdleGroups: NodeComponent {
     }
 
     /// The time of the next heartbeat, or of the next check for silence.
-    var nextDeadline: Instant { peers.heartbeats.nextDeadline(patience: patience) }
+    var nextDeadline: Instant { peers.nextDeadline(patience: patience) }
 
     // MARK: Messages
 
@@ -207,7 +207,7 @@ final class IdleGroups: NodeComponent {
     /// other nodes wake their replicas.
     func note(_ tablet: Tablet, now: Instant) {
         defer {
-            elections.note(tablet, lag: peers.heartbeats.roundTrips.longestLag, now: now) {
+            elections.note(tablet, lag: peers.roundTrips.longestLag, now: now) {
                 isThere($0, now: now)
             }
             if tablet.isActive { peers.heartbeats.hurry() }

@@ -78,7 +78,7 @@ final class ClientRequests: NodeComponent {
         guard hasMemory else { return gate.answer(waiter, .refusal(Self.tooManyRequests)) }
         let request = try decode()
         gate.meter.began(request, &waiter)
-        var single = SingleRequest(request, waiter, signature: signature, now: now)
+        var single = SingleRequest(consume request, consume waiter, signature: signature, now: now)
         run(&single)
     }
 
@@ -102,12 +102,15 @@ final class ClientRequests: NodeComponent {
     }
 
     private func submit(_ single: SingleRequest, to tablet: Tablet) {
-        let (waiter, now) = (single.waiter, single.now)
+        let now = single.now
         let deadline = now + .milliseconds(Int(single.header.timeoutMilliseconds))
-        if let (command, checked) = single.write {
-            space.accept(command.count)
-            return tablet.submit(command, checked, for: waiter, deadline: deadline, now: now)
+        if single.isWrite {
+            space.accept(single.command.count)
+            return tablet.submit(
+                single.command, reading: single.keysRead, for: single.waiter, deadline: deadline,
+                now: now)
         }
+        let waiter = single.waiter
         func read(_ question: PendingRead.Question, _ staleness: Staleness) {
             tablet.submit(question, staleness, for: waiter, deadline: deadline, now: now)
         }

@@ -6,14 +6,23 @@ import TenonWire
 struct SingleRequest: Arrival {
     private(set) var request: Request
     private(set) var waiter: RequestWaiter
-    /// The checked command of a write, with the terms of its keyspace.
-    private(set) var write: (command: Bytes, checked: CheckedCommand)?
+    /// The checked command of a write, with the terms of its keyspace; empty for other requests.
+    private(set) var command = Bytes()
+    /// The keys that the command reads when it is applied.
+    private(set) var keysRead: [KeyRead] = []
+    private var participants: [Participant] = []
+    private var session: Session?
     /// Nil if the rights were checked before the request waited for its turn.
     private let signature: SignatureVerdict?
     let now: Instant
 
-    init(_ request: Request, _ waiter: RequestWaiter, signature: SignatureVerdict?, now: Instant) {
-        (self.request, self.waiter, self.signature, self.now) = (request, waiter, signature, now)
+    init(
+        _ request: consuming Request, _ waiter: consuming RequestWaiter,
+        signature: SignatureVerdict?, now: Instant
+    ) {
+        self.request = request
+        self.waiter = waiter
+        (self.signature, self.now) = (signature, now)
     }
 
     var header: RequestHeader { request.header }
@@ -64,7 +73,7 @@ struct SingleRequest: Arrival {
     }
 
     mutating func checkCommand(for tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
-        guard case .write(var command) = request.body else { return }
+        if case .write(let sent) = request.body { command = sent }
         var checked: CheckedCommand
         do throws(CommandRefusal) {
             checked = try StateMachine.validate(command, bounds: tablet.bounds)
@@ -75,30 +84,31 @@ struct SingleRequest: Arrival {
         try Stop.ifRefused(
             checked.logicVersion.flatMap(requests.refusal(needing:))
                 ?? tablet.adoptionRefusal(of: checked))
-        write = (command, checked)
+        (keysRead, participants, session) = (
+            checked.keysRead, checked.participants, checked.session
+        )
     }
 
     func checkSpace(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
-        guard let command = write?.command,
-            let refusal = requests.space.refusal(of: command, on: tablet, now: now)
+        guard let refusal = requests.space.refusal(of: command, on: tablet, now: now)
         else { return }
         if refusal.reason == .diskFull { tablet.noteRefusal(of: command) }
         throw .answer(.refusal(refusal))
     }
 
     func checkParticipants(beside tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
-        guard let participants = write?.checked.participants, !participants.isEmpty else { return }
+        guard !participants.isEmpty else { return }
         try Stop.ifRefused(requests.participantRefusal(of: participants, on: tablet))
     }
 
     func checkQuotas(of tablet: Tablet, _ requests: ClientRequests) throws(Stop) {
         let admission = requests.gate.admission
-        guard tablet.isLeader, tablet.sharesSessions || admission.limitsBytes, let write,
-            let refusal = tablet.sessionRefusal(of: write.checked.session, by: waiter, now: now)
+        guard tablet.isLeader, tablet.sharesSessions || admission.limitsBytes,
+            let refusal = tablet.sessionRefusal(of: session, by: waiter, now: now)
                 ?? admission.quotaRefusal(
-                    of: write.command, in: tablet.keyspace, by: waiter.connection.caller)
+                    of: command, in: tablet.keyspace, by: waiter.connection.caller)
         else { return }
-        tablet.noteRefusal(of: write.command)
+        tablet.noteRefusal(of: command)
         reached(.quotaRefused)
         throw .answer(.refusal(refusal))
     }

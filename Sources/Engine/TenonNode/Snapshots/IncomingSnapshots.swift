@@ -53,6 +53,7 @@ final class IncomingSnapshots: NodeComponent {
         guard owner.keys.borrow(records, for: tablet) else { return tell(key, .failed, chunk: 0) }
         transfers.append(
             IncomingSnapshot(key: key, manifest: manifest, lastProgress: now))
+        owner.snapshots.transferBegan()
         notice(
             .info, .snapshotReceiving, tablet: key.tablet,
             "tablet \(key.tablet): receiving a snapshot of \(manifest.bytes) bytes "

@@ -61,6 +61,7 @@ final class OutgoingSnapshots: NodeComponent {
                 key: key, follower: follower,
                 directory: "\(NodeFolder.snapshots(in: loop.dataFolder))/\(tablet.id)-\(transfer)",
                 applied: tablet.appliedIndex, now: now))
+        owner.snapshots.transferBegan()
         tablet.wantFlush()
         notice(
             .info, .snapshotWanted, tablet: tablet.id,

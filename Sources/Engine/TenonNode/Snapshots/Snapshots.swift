@@ -18,6 +18,8 @@ final class Snapshots: NodeComponent {
     let incoming: IncomingSnapshots
     var pace = SnapshotPace()
     private var requests = Requests()
+    /// False if no request and no transfer is known, so that most turns look no further.
+    private var mayHaveWork = false
 
     override init(_ parts: SharedParts) {
         (outgoing, incoming) = (OutgoingSnapshots(parts), IncomingSnapshots(parts))
@@ -25,11 +27,19 @@ final class Snapshots: NodeComponent {
     }
 
     /// Whether no transfer is under way.
-    var isEmpty: Bool { outgoing.transfers.isEmpty && incoming.transfers.isEmpty }
+    var isEmpty: Bool { !mayHaveWork || outgoing.transfers.isEmpty && incoming.transfers.isEmpty }
+
+    /// Notes that a transfer has begun.
+    func transferBegan() { mayHaveWork = true }
 
     /// Keeps the requests in the output of a tablet.
     func take(_ output: TabletOutput, of tablet: TabletID) {
-        if !output.snapshotsWanted.isEmpty { requests.wanted += output.snapshotsWanted }
+        guard
+            !output.snapshotsWanted.isEmpty || output.checkpoint != nil
+                || output.isSnapshotInstalled
+        else { return }
+        mayHaveWork = true
+        requests.wanted += output.snapshotsWanted
         if let made = output.checkpoint, let manifest = made.manifest {
             requests.checkpoints.append((made.key, manifest))
         }
@@ -38,6 +48,7 @@ final class Snapshots: NodeComponent {
 
     /// Acts on the requests of this turn, and continues every transfer as far as possible.
     func update(now: Instant) {
+        guard exchange(&mayHaveWork, with: false) else { return }
         let requests = exchange(&requests, with: Requests())
         for id in requests.installed {
             if let tablet = tablets.prepare(id) { incoming.installed(tablet, now: now) }
@@ -49,6 +60,7 @@ final class Snapshots: NodeComponent {
             if let tablet = tablets.prepare(id) { outgoing.wanted(tablet, by: follower, now: now) }
         }
         guard outgoing.hasWork || incoming.hasWork else { return }
+        mayHaveWork = true
         incoming.releaseStores()
         pace.endPauses(now: now)
         outgoing.continueAll(now: now)

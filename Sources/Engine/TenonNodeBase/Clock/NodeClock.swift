@@ -83,10 +83,10 @@ package final class NodeClock {
 
     /// Returns the state that was announced last, if the state has changed since.
     package func takeChange() -> AgreedClock.State? {
-        let before = announced
-        announced = agreed.state
+        guard announced != agreed.state else { return nil }
+        let before = exchange(&announced, with: agreed.state)
         if announced.isOwnClockWrong, !before.isOwnClockWrong { nextHandOver = .zero }
-        return before == announced ? nil : before
+        return before
     }
 
     /// Whether to ask the other nodes for their clocks. A result of true restarts the interval.

@@ -44,8 +44,11 @@ package struct NodeHeartbeats {
         peers.indices.allSatisfy { peers[$0].pulse.answeredAt == pace.last }
     }
 
+    /// Whether any peer must be told of a change of the idle groups.
+    var hasUnsentChanges: Bool { peers.indices.contains { peers[$0].leading.hasUnsentChanges } }
+
     /// Whether all groups of this node are idle, and no peer owes an answer.
-    package var isIdle: Bool { pace.isSlow && isAnswered }
+    var isIdle: Bool { pace.isSlow && isAnswered }
 
     /// Updates the peers after nodes joined or left the cluster.
     /// - Returns: the tablets whose groups may have to wake.
@@ -63,7 +66,7 @@ package struct NodeHeartbeats {
     // MARK: Heartbeats
 
     /// Returns the time of the next heartbeat, or an earlier time at which a peer counts as silent.
-    package func nextDeadline(patience: TimeSpan) -> Instant {
+    func nextDeadline(patience: TimeSpan) -> Instant {
         var due = pace.next
         for place in peers.indices {
             due = min(due, peers[place].following.deadline(after: patience) ?? due)
@@ -256,7 +259,7 @@ package struct NodeHeartbeats {
     /// Returns the node that relays messages to `node`; nil for the direct route.
     package func via(_ node: NodeID) -> NodeID? { index(of: node).flatMap { peers[$0].via } }
     /// Whether messages to any peer are relayed.
-    package var relaysAny: Bool { peers.contains { $0.via != nil } }
+    var relaysAny: Bool { peers.indices.contains { peers[$0].via != nil } }
 
     /// Chooses the route to each peer.
     ///

@@ -87,7 +87,7 @@ package final class ReplicaCensus {
     /// Queues a tablet after its visit. Returns whether it has begun to hand over its leadership.
     package func noteVisit(of tablet: Tablet) -> Bool {
         enqueue(tablet)
-        let isHandingOver = tablet.raft.transferTarget != nil
+        let isHandingOver = tablet.isLeader && tablet.raft.transferTarget != nil
         return !exchange(&tablet.tally.isHandingOver, with: isHandingOver) && isHandingOver
     }
 

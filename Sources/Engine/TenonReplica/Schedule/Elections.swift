@@ -88,6 +88,7 @@ package final class Elections {
     /// A waiting replica has no timer. With timers, thousands of replicas would ask again in every
     /// second, and their visits would leave no time for the elections.
     package func callWaiting() {
+        guard !waiting.isEmpty else { return }
         var free = Self.countMax - count
         while free > 0, !waiting.isEmpty {
             let id = waiting.removeFirst()
@@ -112,6 +113,7 @@ package final class Elections {
     package func note(
         _ tablet: Tablet, lag: @autoclosure () -> TimeSpan, now: Instant, isThere: (NodeID) -> Bool
     ) {
+        guard tablet.raft.role != .follower || tablet.quiet.hasElection else { return }
         let isCandidate = tablet.raft.role == .preCandidate || tablet.raft.role == .candidate
         let isOpen = tablet.quiet.noteCandidate(
             isCandidate && canBeElected(tablet, isThere), now: now,

@@ -24,6 +24,9 @@ struct QuietState {
     /// told when this ends.
     var hasRelays = false
 
+    /// Whether an election counts, or a candidate's time is running.
+    var hasElection: Bool { isElecting || candidateSince != nil }
+
     /// Notes that this node has told other nodes that the group is idle.
     mutating func announce() {
         if let node = restsUnder {

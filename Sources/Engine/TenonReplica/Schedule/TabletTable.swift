@@ -157,8 +157,8 @@ package final class TabletTable {
     /// Takes back the result of ``takeTouched(now:)``, so that the next turn can use its memory.
     package func recycle(_ taken: consuming [Tablet]) {
         guard touched.isEmpty, !taken.isEmpty else { return }
+        taken.removeAll(keepingCapacity: true)
         touched = taken
-        touched.removeAll(keepingCapacity: true)
     }
 
     /// Schedules the next visit of a tablet. This is the last step of a visit.

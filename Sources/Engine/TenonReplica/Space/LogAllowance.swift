@@ -53,6 +53,9 @@ struct LogAllowance {
         return log.status.freeBytes - log.entryBytes - acceptedBytes < log.status.capacityBytes / 8
     }
 
+    /// Whether the log is short now, or was at the last update.
+    func isOrWasShort(_ log: borrowing LogQueue) -> Bool { shortage.isShort || isShort(log) }
+
     /// Whether a tablet with `uncommitted` bytes of entries may propose a write of `bytes`.
     ///
     /// A tablet takes at most half of the free share. So a tablet that cannot commit, for example

@@ -220,8 +220,7 @@ package final class SharedSpace {
 
     /// Whether ``refusal(of:on:now:)`` would pass writes of `bytes` without a closer look.
     package func isAmple(for bytes: Int, on tablet: Tablet) -> Bool {
-        !allowance.isShort(loop.log) && !allowance.shortage.isShort
-            && !allowance.memory.isOverBudget
+        !allowance.isOrWasShort(loop.log) && !allowance.memory.isOverBudget
             && tablet.raft.logSpace == .here && hasShare(for: bytes, of: tablet)
     }
 
@@ -238,7 +237,7 @@ package final class SharedSpace {
 
     /// Updates the node's sum of uncommitted entries and pending writes.
     func noteUncommitted(of tablet: Tablet) {
-        let bytes = tablet.raft.proposedBytes + tablet.pending.bytes
+        let bytes = tablet.raft.proposedBytes + tablet.pending.countBytes()
         guard bytes != tablet.logShare.uncommittedBytes else { return }
         allowance.noteUncommitted(bytes, before: tablet.logShare.uncommittedBytes)
         tablet.logShare.uncommittedBytes = bytes
@@ -247,6 +246,7 @@ package final class SharedSpace {
     /// Tells the tablets whether the log has space. If the shortage lasts, followers tell their
     /// leaders, and leaders hand over to a node whose log has space (Rule L6).
     private func noteLogSpace(now: Instant) {
+        guard allowance.isOrWasShort(loop.log) else { return }
         let before = allowance.shortage
         let canFlush =
             !loop.log.isDiskFull

@@ -52,7 +52,8 @@ extension Tablet {
     /// The time of the next search for expired values; nil if no search is needed, or if an event
     /// will start it.
     var expiryDeadline: Instant? {
-        guard machine.nextExpiry != nil || machine.expiries.needsReview, servesAsLeader,
+        guard raft.role == .leader, machine.nextExpiry != nil || machine.expiries.needsReview,
+            servesAsLeader,
             !applying.isPaused, let time = times.agreed
         else { return nil }
         let search = expiry

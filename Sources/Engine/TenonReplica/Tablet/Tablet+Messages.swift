@@ -62,9 +62,11 @@ extension Tablet {
     ///   - relaysAny: whether the node reaches any peer through a relay (Rule C8).
     ///   - isRelayed: whether entries for a node pass through a relay.
     ///   - freeBytes: the bytes of entries that the way to a node takes.
-    package func noteLinks(relaysAny: Bool, isRelayed: (NodeID) -> Bool, freeBytes: (NodeID) -> Int)
-    {
+    package func noteLinks(
+        relaysAny: @autoclosure () -> Bool, isRelayed: (NodeID) -> Bool, freeBytes: (NodeID) -> Int
+    ) {
         guard raft.role == .leader, !raft.isResting else { return }
+        let relaysAny = relaysAny()
         if relaysAny || quiet.hasRelays {
             quiet.hasRelays = relaysAny
             raft.noteRelays(isRelayed)
@@ -73,5 +75,5 @@ extension Tablet {
     }
 
     /// The nodes whose links did not take all entries of this leader.
-    package var nodesBehindBusyLinks: [NodeID] { raft.nodesBehindBusyLinks }
+    package var nodesBehindBusyLinks: [NodeID] { isLeader ? raft.nodesBehindBusyLinks : [] }
 }

@@ -63,6 +63,7 @@ extension Tablet {
     /// Proposes the steps that end transactions, releases waiting writes, and sends the messages of
     /// this turn.
     func continueTransactions(now: Instant, into output: inout TabletOutput) {
+        guard raft.role == .leader || transactions.lead != nil else { return }
         followLeadership(now: now)
         guard transactions.hasLeaderWork else { return }
         transactions.lead?.votes.runRound(now: now, lag: raft.roundTrips.longestLag)

@@ -128,8 +128,8 @@ struct PendingWrites {
 
     /// Bytes of the commands of all writes. They count towards the node's share of the logs,
     /// because the tablet proposes them without a further check of the share.
-    @inline(__always)
-    var bytes: Int { gate.bytes + held.bytes + acceptedBytes }
+    /// The method is mutating, because the compiler would otherwise copy all queues for the call.
+    mutating func countBytes() -> Int { gate.bytes + held.bytes + acceptedBytes }
 
     /// Bytes of the commands of the writes that no longer wait for space.
     @inline(__always)

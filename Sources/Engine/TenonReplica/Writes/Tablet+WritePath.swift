@@ -25,12 +25,12 @@ package import TenonWire
 extension Tablet {
     /// Takes a write that has passed the checks of the node.
     package func submit(
-        _ command: Bytes, _ checked: CheckedCommand, for waiter: RequestWaiter, deadline: Instant,
+        _ command: Bytes, reading keys: [KeyRead], for waiter: RequestWaiter, deadline: Instant,
         now: Instant
     ) {
         precondition(waiter.tablet == id, "tablet \(id) got a write for \(waiter.tablet)")
         let write = ArrivingWrite(
-            command: command, keys: checked.keysRead, waiter: waiter, deadline: deadline)
+            command: command, keys: keys, waiter: waiter, deadline: deadline)
         awaitLinks(write, now: now, into: &requestOutput)
     }
 

@@ -73,7 +73,7 @@ package final class ClientMemory {
     ///
     /// - Complexity: O(connections with held reads). At most ``answerBytesMax`` /
     ///   ``crowdedAnswerBytesMax`` of these connections are above their own bound.
-    package var canServeHeldReads: Bool { !isFull && holding.contains { $0.takesAnswers } }
+    package var canServeHeldReads: Bool { holding.contains { $0.takesAnswers } && !isFull }
 
     /// Removes and returns the next held reads that can be served now, a few of each connection.
     package func takeHeldReads() -> [HeldRead] {
