@@ -135,7 +135,7 @@ import Testing
         node.space.noteUncommitted(of: tablet)
         #expect(tablet.logShare.uncommittedBytes >= 2 * command.count)
         _ = tablet.pending.removeAll()
-        #expect(tablet.pending.bytes == 0)
+        #expect(tablet.pending.countBytes() == 0)
     }
 
     @Test func `a leader with a slow disk waits for its own log only until a due flush begins`()

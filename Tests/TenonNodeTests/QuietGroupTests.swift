@@ -101,7 +101,7 @@ import Testing
         let led = tablets(cluster, 1).filter { $0.raft.role == .leader }
         let visits = led.map(\.times.lastTurn)
         cluster.cut(from: 2, to: 1)
-        let isRelayed = cluster.run(within: .milliseconds(400)) { node.peers.heartbeats.relaysAny }
+        let isRelayed = cluster.run(within: .milliseconds(400)) { node.peers.relaysAny }
         cluster.run(for: .milliseconds(20))
         #expect(isRelayed && !led.isEmpty)
         #expect(led.map(\.times.lastTurn) == visits)

@@ -153,10 +153,10 @@ import Testing
         let leader = try #require(cluster.leader())
         cutPair(leader, leader % 3 + 1, cluster)
         cluster.run(for: .seconds(3))
-        #expect(cluster.host(leader).node?.peers.heartbeats.relaysAny == true)
+        #expect(cluster.host(leader).node?.peers.relaysAny == true)
         cluster.heal()
         let isDirect = cluster.run(within: .seconds(10), every: .milliseconds(50)) {
-            cluster.hosts.allSatisfy { $0.node?.peers.heartbeats.relaysAny == false }
+            cluster.hosts.allSatisfy { $0.node?.peers.relaysAny == false }
         }
         #expect(isDirect)
         let passed = relayed(cluster)
@@ -191,7 +191,7 @@ import Testing
             (1...3).allSatisfy { cluster.host($0).node?.peers.heartbeats.peers.count == 2 }
         }
         #expect(isGone)
-        #expect((1...3).allSatisfy { cluster.host($0).node?.peers.heartbeats.relaysAny == false })
+        #expect((1...3).allSatisfy { cluster.host($0).node?.peers.relaysAny == false })
     }
 
     @Test func `a relayed message of a folder that is not the node's newest is not heard`() throws {
