@@ -1,5 +1,6 @@
 package import TenonCore
 package import TenonNodeBase
+package import TenonRaft
 import TenonStore
 package import TenonWire
 
