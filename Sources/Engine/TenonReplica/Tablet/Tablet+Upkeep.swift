@@ -33,13 +33,14 @@ extension Tablet {
 
     /// Whether upkeep must check requests, proposals or repairs that are waiting.
     private var hasWaiting: Bool {
+        let isLeader = isLeader
+        if isLeader, raft.lastPosition.index > raft.commit { return true }
         if reads.hasWaiting || !pending.held.isEmpty || health.isRepairing || health.isRebuilding {
             return true
         }
         if !pending.gate.isEmpty { return true }
         if proposals.isStuck || timestamps.isAhead || !transactions.queue.isEmpty { return true }
-        return raft.role == .leader
-            && (raft.logSpace != .here || raft.lastPosition.index > raft.commit)
+        return isLeader && raft.logSpace != .here
     }
 
     /// Whether the leader has upkeep to do every second. A quarantined leader hands over. A healthy

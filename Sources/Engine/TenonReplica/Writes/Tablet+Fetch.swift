@@ -16,14 +16,17 @@ extension Tablet {
 
     /// Accepts a write that reads keys. If all blocks of these keys are in memory, the write joins
     /// the next entry. Otherwise, a job loads the missing blocks first.
-    func fetch(_ write: FetchingWrites.Write, into output: inout TabletOutput) {
-        guard let read = write.reads.lookUp(in: machine) else {
-            return awaitEntry(write.command, reading: write.reads, write.waiter, into: &output)
+    func fetch(
+        _ command: Bytes, reading reads: ReadSet, for waiter: RequestWaiter,
+        into output: inout TabletOutput
+    ) {
+        guard let read = reads.lookUp(in: machine) else {
+            return awaitEntry(command, reading: reads, waiter, into: &output)
         }
-        guard write.reads.tableBytes <= Tablet.writeTableBytesMax else {
-            return answer(write.waiter, .refusal(Tablet.readsTooMuch), into: &output)
+        guard reads.tableBytes <= Tablet.writeTableBytesMax else {
+            return answer(waiter, .refusal(Tablet.readsTooMuch), into: &output)
         }
-        var write = write
+        var write = FetchingWrites.Write(command: command, reads: reads, waiter: waiter)
         write.waiter.beginFetch()
         guard let number = pending.fetching.add(write, for: read) else {
             return answer(write.waiter, .refusal(Tablet.overloaded), into: &output)
@@ -52,7 +55,7 @@ extension Tablet {
         guard problem == nil, raft.role == .leader else {
             return answer(write.waiter, .refusal(notServing), into: &output)
         }
-        fetch(write, into: &output)
+        fetch(write.command, reading: write.reads, for: write.waiter, into: &output)
     }
 
     // MARK: Before the apply

@@ -114,9 +114,7 @@ extension Tablet {
         if keys.isEmpty {
             awaitEntry(command, reading: nil, waiter, into: &output)
         } else {
-            fetch(
-                FetchingWrites.Write(command: command, reads: ReadSet(keys), waiter: waiter),
-                into: &output)
+            fetch(command, reading: ReadSet(keys), for: waiter, into: &output)
         }
     }
 
