@@ -328,6 +328,7 @@ let tests: [Target] = [
         dependencies: [
             "TenonOperations", "TenonReports", "TenonAudit", "TenonText", "TenonWire", "TenonCore",
             "TenonDirectory", "TenonPlacement", "TenonNode", "TenonSimulator", "TenonRecovery",
+            "TenonReplica",
         ]),
     .testTarget(
         name: "TenonBackupTests",

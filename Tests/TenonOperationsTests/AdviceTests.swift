@@ -7,6 +7,7 @@ import Testing
 
 @testable import TenonNode
 @testable import TenonOperations
+@testable import TenonReplica
 
 /// Each way in which a keyspace stops. An operator follows the status, and the keyspace serves again.
 struct AdviceTests {
