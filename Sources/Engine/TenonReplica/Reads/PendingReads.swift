@@ -286,4 +286,16 @@ struct PendingReads {
         return expired + takeLocked { $0.deadline < now }
             + watches.waiting.take(dueAt: now) { $0.deadline < now }
     }
+
+    /// Removes and returns the reads that wait for an entry after `applied` and meet `condition`.
+    mutating func removeAwaiting(after applied: LogIndex, where condition: (PendingRead) -> Bool)
+        -> [PendingRead]
+    {
+        var removed: [PendingRead] = []
+        for place in awaitingIndex.indices where awaitingIndex[place].index > applied {
+            removed += awaitingIndex[place].reads.remove(where: condition)
+        }
+        awaitingIndex.removeAll { $0.reads.isEmpty }
+        return removed
+    }
 }

@@ -1,6 +1,7 @@
 import TenonCore
 import TenonKV
 import TenonRaft
+import TenonRequestGate
 import TenonWire
 
 /// Reads from a replica that may be behind the leader (Rule S8).
@@ -62,6 +63,23 @@ extension Tablet {
         }
         return true
     }
+
+    /// The time for which a stale read waits for a follower to catch up.
+    private static let catchUpWaitMax = TimeSpan.seconds(2)
+
+    /// Sends stale reads to another replica if this follower stays far behind. A new replica on a
+    /// slow line can need longer than any client waits.
+    func refuseReadsWhileBehind(now: Instant, into output: inout TabletOutput) {
+        guard !isLeader else { return }
+        let late = reads.removeAwaiting(after: machine.appliedIndex) {
+            !$0.needsLoop && now.since($0.waiter.arrivedAt) >= Tablet.catchUpWaitMax
+        }
+        for read in late { answer(read.waiter, .refusal(Tablet.catchesUp), into: &output) }
+    }
+
+    private static let catchesUp = Refusal(
+        .unavailable, "this copy is still catching up: ask another replica",
+        retryAfterMilliseconds: 50)
 
     private static let takesSnapshot = Refusal(
         .unavailable, "this copy is being replaced by a newer one: ask another replica",

@@ -102,6 +102,7 @@ extension Tablet {
                 .refusal(Tablet.readExpired),
                 into: &output)
         }
+        refuseReadsWhileBehind(now: now, into: &output)
         refuseExpiredWrites(now: now, into: &output)
         refuseLockedWrites(now: now, into: &output)
         giveUpStuckProposals(now: now, into: &output)
