@@ -7,7 +7,10 @@ struct LayoutTests {
     private var tests: [SourceFile] { SourceTree.tests }
 
     /// Files over the bound, each with its reason.
-    private static let longFiles: [String: String] = [:]
+    private static let longFiles = [
+        "Sources/Engine/TenonCore/PlantedFault.swift":
+            "It only lists the cases of one enum, which Swift cannot spread over files."
+    ]
     private static let fileLinesMax = 500
     private static let functionLinesMax = 70
     private static let columnsMax = 100
