@@ -1,6 +1,7 @@
 /// The extent of a loss, the smallest first. A keyspace names the largest loss that it must
 /// survive.
 package enum FailureLevel: UInt8, CaseIterable, Comparable, Sendable {
+    /// A node, together with all other nodes of its host (Rule G4).
     case node = 0
     /// A datacenter.
     case dc = 1

@@ -1,7 +1,7 @@
-/// The place of a node, from the largest region to the smallest: `city=shanghai,dc=sh1,rack=r7`.
+/// The place of a node, from the largest region to the smallest: `city=shanghai,dc=sh1,host=h7`.
 ///
-/// The levels `city` and `dc` name nodes that can be lost together (``FailureLevel``). Tenon stores
-/// and shows all other levels, but the planner ignores them.
+/// The levels `city`, `dc` and `host` name nodes that can be lost together (``FailureLevel``).
+/// Tenon stores and shows all other levels, but the planner ignores them.
 package struct Locality: Hashable, Sendable, CustomStringConvertible {
     /// A level with its name, for example `city=shanghai`.
     package struct Tier: Hashable, Sendable {
@@ -55,6 +55,15 @@ package struct Locality: Hashable, Sendable, CustomStringConvertible {
         guard let city, let datacenter else { return [city ?? datacenter].compactMap { $0 } }
         return [city, "\(city)/\(datacenter)"]
     }
+
+    /// The name of the node's host after the name of its site, as in `shanghai/sh1/h7`. Nil if the
+    /// locality names no host: the node then counts as a host of its own (Rule G4).
+    package var host: String? {
+        name(at: "host").map { (sites.suffix(1) + [$0]).joined(separator: "/") }
+    }
+
+    /// The ``sites`` and then the ``host``.
+    package var places: [String] { sites + [host].compactMap { $0 } }
 
     package var description: String {
         tiers.map { "\($0.level)=\($0.name)" }.joined(separator: ",")

@@ -38,7 +38,7 @@
                 true
             case .passedEntriesRepeated, .relayTakesFullLink, .writesIgnoreLines: true
             case .votersBeforeSurvival, .drainedMajorityStays, .residencyIgnored: true
-            case .loadIgnoresPolicy: true
+            case .loadIgnoresPolicy, .hostsIgnored: true
             case .deadNodeKeepsVoters, .repairLowersSurvival, .repairIgnoresDanger: true
             case .repairCopiesLostCity, .repairIgnoresMaintenance, .placementIgnoresSpace: true
             case .crashLoopLeads, .removalTrustsRecords: true

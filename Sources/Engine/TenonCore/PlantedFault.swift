@@ -222,6 +222,8 @@ package enum PlantedFault: Sendable {
     case drainedMajorityStays
     /// The planner places replicas outside the cities that a keyspace allows (Rule G3).
     case residencyIgnored
+    /// The planner takes each node for a host of its own (Rule G4).
+    case hostsIgnored
     /// The planner does not return leadership to the home city.
     case leadersStayAway
     /// The planner neither splits nor moves a tablet for its load.
