@@ -8,7 +8,7 @@ slow_tests='Raft.*/(RandomSchedule|SurvivalBruteForce|WitnessSurvival|WrongMessa
 slow_tests+='|Log.*/(Log(Crash|Encryption|Model|Pieces)|SegmentAudit|TornSegmentStart)'
 slow_tests+='|Store.*/(Garbage|MemtableTree|MiddleKey|SteadyWrites|Store(Behaviour|Crash|Model))'
 slow_tests+='|KV.*/(Bound|ChangeMap|Model|ReadCost|SlicedFlush|WriteCost)'
-slow_tests+='|Placement.*/LoadBalance|Directory.*/OrderProperty|Wire.*/AccessModel'
+slow_tests+='|Placement.*/(Copyset|Host|LoadBalance)|Directory.*/OrderProperty|Wire.*/AccessModel'
 slow_tests+='|Client.*/(Reach|RollCall)'
 readonly slow_tests="^Tenon($slow_tests)Tests\\.swift"
 

@@ -10,6 +10,7 @@ extension DirectoryController {
     ) {
         var placement = self.placement
         placement.isAfterRecovery = isAfterRecovery
+        placement.keepsCopysets = state.directory.logic.inForce >= .judging
         moves.progress.isReported = state.directory.logic.inForce >= .judging
         let steps = placement.steps(&moves, now: now) + escapeFromCut(placement)
         var change = DirectoryChange(state)

@@ -2,7 +2,7 @@ import TenonCore
 import TenonPlacement
 import TenonWire
 
-/// Orders for all nodes of a city or a datacenter. The nodes change together, so no leadership and
+/// Orders for all nodes of a city, a datacenter or a host. The nodes change together, so no leadership and
 /// no replica moves to a node whose turn comes next.
 extension DirectoryState {
     /// Adds the new records of the site's nodes.
@@ -12,7 +12,7 @@ extension DirectoryState {
         guard directory.logic.inForce >= .combining else {
             throw invalid("orders for sites need a finished upgrade: see `tenon upgrade status`")
         }
-        let members = directory.nodes.filter { $0.sites.contains(order.site) }
+        let members = directory.nodes(in: order.site)
         guard !members.isEmpty else { throw unknownSite(order.site) }
         var changing = members.filter { $0.state != .leaving }
         if order.action != .undrain {
@@ -38,10 +38,10 @@ extension DirectoryState {
     }
 
     private func unknownSite(_ site: String) -> Refusal {
-        let known = Set(directory.nodes.flatMap(\.sites)).sorted().prefix(20)
+        let known = Set(directory.nodes.flatMap(\.places)).sorted().prefix(20)
         let remedy =
             known.isEmpty
-            ? "start the nodes with --locality city=…,dc=…"
+            ? "start the nodes with --locality city=…,dc=…,host=…"
             : "the sites are \(known.joined(separator: ", "))"
         return invalid("no node is in \(site): \(remedy)")
     }

@@ -5,7 +5,8 @@ import TenonWire
 /// Chooses the nodes for the first replicas of new tablets (Rule R6).
 ///
 /// A new tablet gets as many voters as it would have without any drain or failure. Nodes that are
-/// drained, absent or full get a replica only if the other nodes are too few.
+/// drained, absent or full get a replica only if the other nodes are too few, or on too few hosts
+/// (Rule G4). If possible, the nodes are one of the ``Copysets``.
 struct FirstMembers {
     private let judge: PlacementJudge
     /// The number of replicas on each node, by index in the layout. This includes the replicas
@@ -63,7 +64,12 @@ struct FirstMembers {
         var able = ranked.count { rank($0).0 < 0 }
         while true {
             do {
-                let (places, rule) = try choose(count, of: ranked.prefix(able), keyspace, policy)
+                let (places, rule) = try choose(
+                    count, of: ranked.prefix(able), for: id, keyspace, policy)
+                if able < ranked.count, layout.hasFreeHost(for: places, under: policy) {
+                    able += 1
+                    continue
+                }
                 for place in places { self.loads[place] += 1 }
                 let members = places.enumerated().map { number, place in
                     Member(
@@ -83,11 +89,14 @@ struct FirstMembers {
 
     /// Returns `count` of the nodes in `able`, which are indexes in the layout.
     private func choose(
-        _ count: Int, of able: ArraySlice<Int>, _ keyspace: Directory.Keyspace,
+        _ count: Int, of able: ArraySlice<Int>, for id: TabletID, _ keyspace: Directory.Keyspace,
         _ policy: Placement.Policy
     ) throws(Refusal) -> ([Int], Acknowledgement) {
         let (layout, view) = (judge.layout, judge.layout.under(policy))
-        guard let places = view.best(count, isAble: able.contains, load: { loads[$0] }) else {
+        let copyset = Copysets(of: count, in: layout, view)
+            .ranked(for: id, isAble: able.contains, load: { loads[$0] }).first
+        guard let places = copyset ?? view.best(count, isAble: able.contains, load: { loads[$0] })
+        else {
             let cities = keyspace.onlyIn.isEmpty ? "" : " in the cities of --only-in"
             throw Refusal(.invalid, "no node may have replicas\(cities): add one first")
         }

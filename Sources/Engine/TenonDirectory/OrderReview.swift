@@ -115,7 +115,8 @@ struct OrderReview {
         throw Refusal(
             .invalid,
             "without \(name), \(subject(tablet)) would no longer survive the loss of a "
-                + "\(level.name): add a node in its place first\(force)")
+                + "\(Topology(directory.nodes).name(of: level)): add a node in its place first\(force)"
+        )
     }
 
     // MARK: Keyspaces
@@ -198,7 +199,8 @@ struct OrderReview {
         case .fewerCopies: cause = "\(change) tablet \(tablet.id) would have fewer working copies"
         case .survivesLess(let level):
             cause =
-                "\(change) tablet \(tablet.id) would no longer survive the loss of a \(level.name)"
+                "\(change) tablet \(tablet.id) would no longer survive the loss of a "
+                + Topology(directory.nodes).name(of: level)
         case .dependsOnCity: cause = "\(change) tablet \(tablet.id) would need a drained site"
         }
         return Refusal(.invalid, "\(cause): \(remedy)")

@@ -2,7 +2,7 @@ import TenonCore
 import TenonPlacement
 import TenonWire
 
-/// Gives each city and each datacenter one spelling in the directory.
+/// Gives each city, each datacenter and each host one spelling in the directory.
 ///
 /// `Shanghai` and `shanghai` are one city. As two, they would seem to survive each other's loss.
 struct SiteSpelling {
@@ -16,19 +16,19 @@ struct SiteSpelling {
             $0.policy.homes.map(\.city) + $0.policy.failover + $0.onlyIn
         }.flatMap { [LeaderPreference.city(of: $0), $0] }
         named = Set(sites)
-        for site in sites + directory.nodes.flatMap(\.sites) { learn(site) }
+        for site in sites + directory.nodes.flatMap(\.places) { learn(site) }
     }
 
     private mutating func learn(_ site: String) {
         if spellings[site.lowercased()] == nil { spellings[site.lowercased()] = site }
     }
 
-    /// Returns the text of a locality, with the known spellings of its city and its datacenter.
+    /// Returns the text of a locality, with the known spellings of its places.
     mutating func respelled(_ text: String) -> String {
         guard let locality = try? Locality(parsing: text) else { return text }
         var names: [String: String] = [:]
-        let levels = ["city", "dc"].filter { locality.name(at: $0) != nil }
-        for (level, site) in zip(levels, locality.sites) where !named.contains(site) {
+        let levels = ["city", "dc", "host"].filter { locality.name(at: $0) != nil }
+        for (level, site) in zip(levels, locality.places) where !named.contains(site) {
             learn(site)
             names[level] = spellings[site.lowercased()]?.split(separator: "/").last.map(String.init)
         }

@@ -5,7 +5,7 @@ package import TenonWire
 /// The sites of all nodes, from a copy of the directory. Leaders use the sites to tell witnesses
 /// which entries they may drop (Rule C7).
 ///
-/// A site is a node, a datacenter or a city, depending on the loss that the keyspace must survive.
+/// A site is a host, a datacenter or a city, depending on the loss that the keyspace must survive.
 package struct SiteView {
     /// The loss that each keyspace must survive.
     private let levels: [KeyspaceID: FailureLevel]
@@ -35,13 +35,17 @@ package struct SiteView {
     private static func sites(
         of nodes: [Directory.Node], at level: FailureLevel
     ) -> [NodeID: SiteID] {
+        let topology = Topology(nodes)
+        let copies = nodes.filter { !$0.isWitness && $0.state != .leaving }
+        // With all data on one host, a witness could never drop an entry.
+        let countsNodes =
+            level == .node && Set(copies.map { topology.node($0.id)?.domain(at: .node) }).count == 1
         var domains: [FailureDomain] = []
         var sites: [NodeID: SiteID] = [:]
-        for node in nodes {
-            // An unreadable locality counts as unknown.
-            let locality = (try? Locality(parsing: node.locality)) ?? .unknown
-            let place = Topology.Node(id: node.id, name: node.name, locality: locality)
-            guard let domain = place.domain(at: level) else { continue }
+        for node in topology.nodes {
+            guard
+                let domain = countsNodes ? FailureDomain(.node, node.name) : node.domain(at: level)
+            else { continue }
             if !domains.contains(domain) { domains.append(domain) }
             let number = (domains.firstIndex(of: domain) ?? 0) + 1
             // A site ID has one byte, so all further sites share the highest ID.

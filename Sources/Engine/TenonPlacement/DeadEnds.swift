@@ -13,9 +13,14 @@ struct Shape: Hashable {
         (policy, replicas, rule) = (tablet.policy, tablet.replicas, tablet.acknowledgement.rule)
         (voters, self.leaving) = (tablet.voters.map { name($0.node) }.sorted(), leaving.map(name))
     }
+
+    /// Creates a shape that only tablets with the same nodes and the same leader share.
+    init(exactly tablet: Placement.Tablet) {
+        self.init(tablet, leaving: tablet.leader) { Int($0.rawValue) }
+    }
 }
 
-/// Numbers the nodes, so that those in the same datacenter and in the same state are equal.
+/// Numbers the nodes, so that those in the same named places and in the same state are equal.
 struct NodeKinds {
     private var kinds: [NodeID: Int] = [:]
     /// The number of different kinds.
@@ -29,7 +34,7 @@ struct NodeKinds {
                 node.isWitness, node.health.isFull, node.health.isSick, node.health.hasLowSpace,
             ]
             let traits =
-                ["city", "dc"].map { node.locality.name(at: $0) ?? "" }
+                ["city", "dc", "host"].map { node.locality.name(at: $0) ?? "" }
                 + [String(flags.map { $0 ? "1" : "0" })]
             let kind = numbers[traits] ?? numbers.count
             (numbers[traits], kinds[node.id]) = (kind, kind)

@@ -41,6 +41,9 @@ package struct MoveHistory: Sendable {
     /// The largest number of moves of a tablet within ``window``. Moves for balance, failed moves
     /// for the policy, and replacements of absent learners count separately.
     package static let movesPerTabletMax = 2
+    /// The largest number of moves of a tablet's replicas within ``window``, while the planner keeps
+    /// copysets. The way to another copyset has several steps.
+    package static let copysetMovesMax = 8
     /// The largest number of times that the leadership of a tablet returns home within ``window``.
     package static let homeMovesMax = 5
     /// The shortest absence of a node after which its learners are replaced. After a shorter
@@ -60,6 +63,7 @@ package struct MoveHistory: Sendable {
     private static let pauseMax = TimeSpan.seconds(64)
 
     private var balance = Budget(movesPerTabletMax)
+    private var betweenCopysets = Budget(copysetMovesMax)
     private var homeward = Budget(homeMovesMax)
     /// Moves of voters for the policy that have not succeeded yet.
     private var towardsPolicy = Budget(movesPerTabletMax)
@@ -95,6 +99,11 @@ package struct MoveHistory: Sendable {
     /// Whether a replica of the tablet may move now, for balance. If so, the move is recorded.
     package mutating func beginBalanceMove(of tablet: TabletID, now: Instant) -> Bool {
         balance.take(tablet, now: now)
+    }
+
+    /// Like ``beginBalanceMove(of:now:)``, while the planner keeps copysets.
+    mutating func beginCopysetMove(of tablet: TabletID, now: Instant) -> Bool {
+        betweenCopysets.take(tablet, now: now)
     }
 
     /// Whether a voter of the tablet may move to `node` now, because the policy prefers this node.

@@ -25,7 +25,7 @@ package struct Placement: Sendable {
         /// The node that should take over the voters of this leaving node, or 0 for any node. The
         /// planner places learners without regard to this value.
         package var replacement: NodeID
-        /// The city and the datacenter of the node.
+        /// The city, the datacenter and the host of the node.
         package var locality: Locality
         /// Whether the replicas on this node are witnesses, which vote without data (Rule C7).
         package var isWitness: Bool
@@ -170,15 +170,18 @@ package struct Placement: Sendable {
     package var tablets: [Tablet]
     /// Whether the cluster has lost nodes in a recovery (Rule C10).
     package var isAfterRecovery = false
+    /// Whether replicas move for the sake of ``Copysets``. False during an upgrade, because an older
+    /// planner would move them back.
+    package var keepsCopysets = false
 
     package init(nodes: [Node], tablets: [Tablet]) {
         self.nodes = nodes
         self.tablets = tablets
     }
 
-    /// The planner begins no move while this many tablets change members. Such a change usually
-    /// copies the data of a tablet. After ``MoveHistory/window``, a change no longer counts, so that
-    /// it cannot prevent repairs.
+    /// The number of copies that a node sends and receives at a time, and that cross a line between
+    /// two cities. After ``MoveHistory/window``, a copy no longer counts, so that it cannot prevent
+    /// repairs.
     package static let concurrentMovesMax = 4
     /// The largest number of leadership transfers in a round. Transfers to the home and transfers
     /// for balance are counted separately.
@@ -197,6 +200,11 @@ package struct Placement: Sendable {
         history.note(tablets)
         var planner = Planner(self, history.progress, now: now)
         planner.advanceThoseUnderWay(now: now)
+        if awaitsLocalities(history, now: now) {
+            for place in tablets.indices where tablets[place].voters.count == nodes.count {
+                if tablets[place].replicas < nodes.count { planner.isHandled[place] = true }
+            }
+        }
         planner.rescue(&history, now: now)
         planner.repair()
         planner.bringToPolicy(&history, now: now)
@@ -215,6 +223,14 @@ package struct Placement: Sendable {
         planner.sendLeadersHome(&history, now: now)
         planner.balanceLeaders(&history, now: now)
         return planner.steps
+    }
+
+    /// Whether the localities of founders may still be on their way. The first tablets have a voter
+    /// on each founder, and must not choose among them blindly (Rule G4).
+    private func awaitsLocalities(_ history: MoveHistory, now: Instant) -> Bool {
+        tablets.first?.id == .directory
+            && now < history.ledSince(.directory) + MoveHistory.reportDelayMax
+            && (1..<max(1, nodes.count)).contains(nodes.count { $0.locality == .unknown })
     }
 }
 

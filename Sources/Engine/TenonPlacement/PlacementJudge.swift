@@ -234,6 +234,8 @@ extension LayoutCost {
         guard after.duties == duties else {
             return after.duties > duties ? .survivesLess(promised) : nil
         }
+        // A witness on a host of its own is better than a second copy on one host.
+        if after.shared < shared { return nil }
         if after.witnesses != witnesses { return after.witnesses > witnesses ? .fewerCopies : nil }
         return after.concentrated > concentrated ? .survivesLess(.dc) : nil
     }

@@ -16,7 +16,8 @@ extension Planner {
     /// Returns the best of `candidates` for a voter beside the voters in `staying`.
     ///
     /// Among nodes that the policy likes equally, the result keeps the most survival that the
-    /// policy does not ask for. Then the lowest `weight` decides.
+    /// policy does not ask for. Then the lowest `weight` decides. Outside a copyset, a node weighs
+    /// more by the ``tolerance``.
     ///
     /// - Parameter care: the survival that the change must keep; nil if further voters follow.
     func choose(
@@ -27,8 +28,12 @@ extension Planner {
             guard let care else { return judge.objection(toCopyOf: tablet, on: place, view) }
             return judge.objection(to: staying + [place], of: tablet, view, care)
         }
+        let companions = view.copysets.companions(of: staying)
         let ranked = candidates.map {
-            (isLastChoice($0, for: tablet) ? 1 : 0, view.cost(of: staying + [$0]), weight($0), $0)
+            (
+                isLastChoice($0, for: tablet) ? 1 : 0, view.cost(of: staying + [$0]),
+                weight($0) + (companions.contains($0) ? 0 : tolerance), $0
+            )
         }.sorted { $0 < $1 }
         var failure = Refused.noNode
         for (isLast, cost, _, place) in ranked {

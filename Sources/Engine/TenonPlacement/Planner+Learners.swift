@@ -11,13 +11,14 @@ extension Planner {
     /// Moves the learners of each tablet a step towards the policy.
     mutating func bringLearners(_ history: inout MoveHistory, now: Instant) {
         for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
-            guard movesUnderWay < Placement.concurrentMovesMax else { return }
             let tablet = tablets[place]
-            guard tablet.isSettled else { continue }
+            guard tablet.isSettled, tablet.policy.hasLocalReads || !tablet.targetLearners.isEmpty,
+                limits.allows(move(of: tablet, to: places(tablet.voters)))
+            else { continue }
             if let surplus = tablet.targetLearners.first(where: { isSurplus($0, of: tablet) }) {
                 keepLearners(place, tablet.targetLearners.filter { $0 != surplus })
             } else if let node = nodeForMissingCopy(of: tablet) {
-                addLearner(place, on: node, insteadOf: nil)
+                if hasTurn(tablet, to: [node]) { addLearner(place, on: node, insteadOf: nil) }
             } else {
                 replaceAbsentLearner(place, &history, now: now)
             }
@@ -97,7 +98,7 @@ extension Planner {
             guard let old = node(learner.node), let city = old.city,
                 old.health.losesVoters || history.isLongAway(old.id, now: now),
                 let node = nodeForCopy(of: tablet, in: city),
-                !old.isAlive || nodes[node].health.takesLoad,
+                !old.isAlive || nodes[node].health.takesLoad, hasTurn(tablet, to: [node]),
                 history.beginLearnerMove(of: tablet.id, now: now)
             else { continue }
             return addLearner(place, on: node, insteadOf: learner)
@@ -115,11 +116,12 @@ extension Planner {
     }
 
     private mutating func keepLearners(_ place: Int, _ learners: [Member]) {
+        let new = learners.filter { !tablets[place].targetLearners.contains($0) }
+        limits.begin(move(of: tablets[place], to: places(tablets[place].voters + new)))
         for member in tablets[place].targetLearners { count(member.node, -1) }
         for member in learners { count(member.node, 1) }
         tablets[place].targetLearners = learners
         isHandled[place] = true
-        movesUnderWay += 1
         steps.append(
             .keepLearners(tablets[place].id, learners, nextReplica: tablets[place].nextReplica))
     }

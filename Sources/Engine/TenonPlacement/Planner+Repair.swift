@@ -15,16 +15,17 @@ extension Planner {
     mutating func repair() {
         var deadEnds = DeadEnds(kinds)
         for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
-            guard movesUnderWay < Placement.concurrentMovesMax else { return }
             let tablet = tablets[place]
             let (wanted, leaving) = (votersWanted(tablet), leavingNode(of: tablet))
-            guard wanted != tablet.voters.count || leaving != nil else { continue }
-            let view = view(of: tablet)
+            guard wanted != tablet.voters.count || leaving != nil, !mustWait(tablet) else {
+                continue
+            }
+            let view = view(of: tablet, voters: wanted)
             do {
                 let repair = try deadEnds.search(for: tablet) { () throws(Refused) in
                     try repaired(tablet, toHave: wanted, view)
                 }
-                begin(place, towards: repair.voters)
+                if hasTurn(tablet, to: repair.voters) { begin(place, towards: repair.voters) }
             } catch {
                 // The cluster's own choice of more or fewer voters is no need.
                 guard leaving != nil || !tablet.followsClusterSize else { continue }
@@ -126,8 +127,9 @@ extension Planner {
         ]
     }
 
-    /// Returns the `count` of `voters` that a tablet should keep. If several choices are equal, the
-    /// voters on the nodes with the most replicas leave, and the leader stays.
+    /// Returns the `count` of `voters` that a tablet should keep: a copyset, if possible. If several
+    /// other choices are equal, the voters on the nodes with the most replicas leave, and the leader
+    /// stays.
     private func best(
         _ count: Int, of voters: [Int], _ tablet: Placement.Tablet, _ view: PolicyLayout,
         _ care: PlacementJudge.Care
@@ -142,6 +144,7 @@ extension Planner {
                 kept.contains { nodes[$0].id == tablet.leader } ? 0 : 1
             )
         }
+        if let set = copyset(among: voters, for: tablet, view), set.count == count { return set }
         // Founders can give a tablet any number of voters, and all subsets would be too many.
         var voters = voters
         while voters.count > Planner.subsetsOfMax, voters.count > count {

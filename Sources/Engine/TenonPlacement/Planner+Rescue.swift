@@ -31,33 +31,28 @@ extension Placement {
 /// A replacement is an ordinary move. The old voter stays a member until the new one has caught up,
 /// so its node may return at any step.
 extension Planner {
-    /// The number of moves from which no voter leaves a disk with little space.
-    private static let evictionsMax = 2
-    /// The number of repairs that may run even if other moves take all places.
-    private static let reservedMoves = 2
-
     /// Begins replacements, first for the tablets that can lose the fewest further voters.
     mutating func rescue(_ history: inout MoveHistory, now: Instant) {
         guard nodes.contains(where: \.health.losesVoters) else { return }
         let needy = tablets.indices.filter {
             !isHandled[$0] && !tablets[$0].isHeld && !unwanted(of: tablets[$0]).isEmpty
         }
-        let others = tablets.count { !$0.isSettled && unwanted(of: $0).isEmpty }
-        let movesMax = Placement.concurrentMovesMax + min(others, Planner.reservedMoves)
         var deadEnds = DeadEnds(kinds)
         // Among equals, the directory comes first, because all other repairs need it.
         for (_, place) in needy.map({ (margin(of: tablets[$0]), $0) }).sorted(by: <) {
-            guard movesUnderWay < movesMax else { return }
             let tablet = tablets[place]
-            let view = view(of: tablet)
+            if mustWait(tablet, .rescue) { continue }
+            let view = view(of: tablet, voters: tablet.voters.count)
             var failure: (cause: Refused, node: NodeID)?
             for old in unwanted(of: tablet) where !isHandled[place] {
                 let isEviction = nodes[old].isAlive
-                guard !isEviction || movesUnderWay < Planner.evictionsMax else { continue }
+                let purpose: MoveLimits.Purpose = isEviction ? .eviction : .rescue
+                if mustWait(tablet, purpose) { continue }
                 do {
                     let new = try deadEnds.search(for: tablet, leaving: nodes[old].id) {
                         () throws(Refused) in try substitute(for: old, in: tablet, view)
                     }
+                    guard hasTurn(tablet, to: [new], purpose) else { continue }
                     // A copy that has filled its new disk must not begin again and again.
                     guard
                         !isEviction && !nodes[new].health.hasLowSpace

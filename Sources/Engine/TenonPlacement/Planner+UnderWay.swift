@@ -39,7 +39,10 @@ extension Planner {
             {
                 retarget(place, tablet.voters, tablet.nextReplica)
             } else if isStuck || !giveUpIfStalled(place, now: now) {
-                if !isStuck, !progress.isOverdue(tablet.id, now: now) { movesUnderWay += 1 }
+                if !isStuck, !progress.isOverdue(tablet.id, now: now) {
+                    let learners = tablet.targetLearners.filter { !tablet.learners.contains($0) }
+                    limits.count(move(of: tablet, to: places(tablet.target + learners)))
+                }
                 steps.append(.advance(tablet.id))
             }
         }

@@ -11,8 +11,16 @@ struct Planner {
     private(set) var replicaCounts: [Int]
     /// The number of tablets that each node leads, by index in ``nodes``.
     var leaderCounts: [Int]
-    /// The number of member changes that count towards ``Placement/concurrentMovesMax``.
-    var movesUnderWay = 0
+    var limits: MoveLimits
+    /// Whether the ``limits`` have put off a change in this round.
+    var hasWaitingMoves = false
+    /// The tablets whose next nodes are busy.
+    var waiting: Set<Shape> = []
+    /// The difference in replicas that nodes accept, so that a tablet stays on a copyset.
+    private(set) var tolerance = 0
+    var copysets: [Family: Copysets] = [:]
+    /// The number of tablets on each set of nodes; empty until the round needs copysets.
+    var usedSets: [Family: [[Int]: Int]] = [:]
     /// Whether a phase of this round has handled the tablet, by index in ``tablets``. Later phases
     /// skip the tablet, except ``transferFromNodesThatMayNotLead()``. Tablets that cannot change
     /// their members count as handled from the start.
@@ -35,6 +43,7 @@ struct Planner {
         isAfterRecovery = placement.isAfterRecovery
         let nodes = judge.layout.nodes
         kinds = NodeKinds(nodes)
+        limits = MoveLimits(judge.layout)
         replicaCounts = Array(repeating: 0, count: nodes.count)
         leaderCounts = replicaCounts
         isHandled = Array(repeating: false, count: tablets.count)
@@ -46,6 +55,9 @@ struct Planner {
             if let place = index(of: tablet.leader) { leaderCounts[place] += 1 }
         }
         isHandled = tablets.map { !canChangeMembers($0) }
+        if placement.keepsCopysets, nodes.count >= Copysets.nodesMin {
+            tolerance = replicaCounts.reduce(0, +) / (nodes.count * Self.toleranceDivisor)
+        }
     }
 
     var layout: VoterLayout { judge.layout }
@@ -131,7 +143,7 @@ struct Planner {
         for member in target where member.replica >= tablets[place].nextReplica {
             judge.expect(bytes: judge.bytes(of: tablets[place]), on: member.node)
         }
-        movesUnderWay += 1
+        limits.begin(move(of: tablets[place], to: voters))
         retarget(place, target, next)
     }
 
@@ -207,7 +219,6 @@ struct Planner {
     mutating func bringToPolicy(_ history: inout MoveHistory, now moment: Instant) {
         var deadEnds = DeadEnds(kinds)
         for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
-            guard movesUnderWay < Placement.concurrentMovesMax else { return }
             let tablet = tablets[place]
             let (view, current) = (view(of: tablet), places(tablet.voters))
             // Most tablets already have the lowest cost. A search for each of them would take most
@@ -217,11 +228,13 @@ struct Planner {
                 view.cost(of: current), leastCost(current.count, under: tablet.policy, view)
             )
             if let least, cost <= least { continue }
+            if mustWait(tablet) { continue }
             do {
                 let better = try deadEnds.search(for: tablet) { () throws(Refused) in
                     try improved(current, of: tablet, view)
                 }
                 guard let coming = better.first(where: { !current.contains($0) }),
+                    hasTurn(tablet, to: better),
                     cost.isRiskier(than: view.cost(of: better))
                         || history.beginPolicyMove(of: tablet.id, to: nodes[coming].id, now: moment)
                 else { continue }
@@ -264,10 +277,11 @@ struct Planner {
     mutating func bringToAcknowledgement() {
         for place in tablets.indices where !isHandled[place] && !tablets[place].isHeld {
             let tablet = tablets[place]
-            guard movesUnderWay < Placement.concurrentMovesMax, tablet.isSettled,
-                acknowledgement(of: tablet.voters, for: tablet) != tablet.acknowledgement
+            guard tablet.isSettled,
+                acknowledgement(of: tablet.voters, for: tablet) != tablet.acknowledgement,
+                !mustWait(tablet)
             else { continue }
-            movesUnderWay += 1
+            limits.begin(move(of: tablet, to: places(tablet.voters)))
             retarget(place, tablet.voters, tablet.nextReplica)
         }
     }
@@ -276,5 +290,5 @@ struct Planner {
 extension Placement.Tablet {
     /// The voters that the tablet should have: the target, or the current voters if there is no
     /// target.
-    fileprivate var wanted: [Member] { target.isEmpty ? voters : target }
+    var wanted: [Member] { target.isEmpty ? voters : target }
 }

@@ -50,7 +50,7 @@ package enum LossVerdict: UInt8, Comparable, Sendable {
     }
 }
 
-/// The loss of a node, a datacenter or a city, and its effect on a tablet.
+/// The loss of a node, a host, a datacenter or a city, and its effect on a tablet.
 package struct Loss: Hashable, Sendable {
     package let domain: FailureDomain
     /// The voters in ``domain``.

@@ -23,7 +23,7 @@
 // - `Placement.Step`: new targets, and requests to the leaders of tablets.
 // - `Placement.Obstacle`: the reason why a needed change does not begin or end (Rule R7).
 // - `PolicyProblem`: the reason why the nodes cannot keep a policy.
-// - `Loss`: the effect of losing a node, a datacenter or a city.
+// - `Loss`: the effect of losing a host, a datacenter or a city.
 //
 // ## Invariants
 //
@@ -34,9 +34,9 @@
 //   voters remain.
 // - New voters can satisfy the acknowledgement rule even after the loss of any voter (Rule C6).
 // - The planner places at most one witness in a tablet, and never in its home (Rule C7).
-// - While four tablets that can commit change their members, the planner begins no other move
-//   (`Placement.concurrentMovesMax`). After five minutes, a change no longer counts.
-//   Only two replacements of dead voters may come on top.
+// - Two voters share a host only if no other host can take one of them (Rule G4).
+// - A node or a line with four copies gets no further one (`MoveLimits`). After five minutes, a
+//   copy no longer counts. Only two replacements of dead voters may come on top.
 // - A move for the policy always lowers the `LayoutCost`, so voters do not move back and forth.
 //
 // ## Where to read first
@@ -45,4 +45,5 @@
 // - `PlacementJudge.swift`: the changes that may begin.
 // - `Planner.swift`: the changes of voters, phase by phase.
 // - `VoterLayout.swift`: how the planner compares sets of voters.
+// - `Copysets.swift`: why a node has few peers.
 // - `Survival.swift`: why a loss does or does not take entries away.

@@ -48,7 +48,8 @@ extension VoterLayout {
         -> Int?
     {
         // Founders report their localities one by one. No voter must leave in the meantime.
-        guard policy.putsSurvivalFirst, policy.survive > .node, most > Self.votersMin,
+        guard policy.putsSurvivalFirst, policy.survive > .node || hasSharedHosts,
+            most > Self.votersMin,
             able.allSatisfy({ isKnown($0, at: policy.survive) }), !isPlanted(.votersBeforeSurvival)
         else { return nil }
         let view = under(policy, ignoringDrains: true)

@@ -1,7 +1,7 @@
 package import TenonCore
 
-/// The nodes of a cluster, grouped by city and datacenter. The groups show which nodes can be lost
-/// together.
+/// The nodes of a cluster, grouped by city, datacenter and host. The groups show which nodes can be
+/// lost together.
 ///
 /// If a policy must survive the loss of a datacenter or a city, a node without a locality is a bad
 /// place for a voter, because its risks are unknown.
@@ -17,15 +17,21 @@ package struct VoterLayout: Sendable {
     fileprivate let cityNames: [String]
     /// For each node, the names of its city and its datacenter.
     fileprivate let siteNames: [[String]]
-    /// For each node, its own index.
-    private let indexes: [Int]
+    /// For each node, the index of the first node on its host (Rule G4).
+    fileprivate let hosts: [Int]
+    /// Whether some host has several nodes.
+    package let hasSharedHosts: Bool
     private let placesByID: [NodeID: Int]
     fileprivate static let unknown = -1
 
     package init(_ nodes: [Placement.Node]) {
         let nodes = nodes.sorted { $0.id < $1.id }
         self.nodes = nodes
-        indexes = Array(nodes.indices)
+        let indexes = Array(nodes.indices)
+        let hostNames = nodes.map { isPlanted(.hostsIgnored) ? nil : $0.locality.host }
+        let firsts = Dictionary(zip(hostNames, indexes)) { one, _ in one }
+        hosts = indexes.map { hostNames[$0].flatMap { firsts[$0] } ?? $0 }
+        hasSharedHosts = hosts != indexes
         placesByID = Dictionary(indexes.map { (nodes[$0].id, $0) }) { one, _ in one }
         func names(_ levels: [String]) -> [String] {
             nodes.map { node in
@@ -75,7 +81,7 @@ package struct VoterLayout: Sendable {
     /// Returns, for each node, the number of its domain at `level`.
     func domains(at level: FailureLevel) -> [Int] {
         switch level {
-        case .node: indexes
+        case .node: hosts
         case .dc: datacenters
         case .city: cities
         }
@@ -109,6 +115,14 @@ package struct VoterLayout: Sendable {
         return Acknowledgement(rule, places: places)
     }
 
+    /// Whether `voters` share more hosts than the best voters under `policy` do (Rule G4).
+    package func hasFreeHost(for voters: [Int], under policy: Placement.Policy) -> Bool {
+        guard hasSharedHosts else { return false }
+        let view = under(policy)
+        let best = view.best(voters.count, isAble: { nodes[$0].keepsReplicas }, load: { _ in 0 })
+        return view.cost(of: best ?? voters).shared < view.cost(of: voters).shared
+    }
+
     /// Returns the largest loss that `count` voters can survive on these nodes.
     ///
     /// - Parameter isAble: whether the node at an index may have a voter.
@@ -133,12 +147,14 @@ package struct LayoutCost: Comparable, Sendable {
     package var misplaced = 0
     /// Voters that must still leave the drained sites, so that the others can commit (Rule G2).
     package var stranded = 0
-    /// Voters above the safe number in each datacenter or city, added up. If the sum is 0, a
-    /// majority remains after every loss that the policy must survive.
+    /// Voters above the safe number in each host, datacenter or city, added up. If the sum is 0,
+    /// a majority remains after every loss that the policy must survive.
     package var exposed = 0
     /// Voters that are missing in other sites (Rule C6). If the number is 0, writes continue after
     /// the loss of any voter, and after every loss that the policy must survive.
     package var missingElsewhere = 0
+    /// Pairs of voters on one host (Rule G4).
+    package var shared = 0
     /// Witnesses. If another node can hold a copy, the copy is better.
     package var witnesses = 0
     /// Voters above the safe number in each datacenter, if writes wait for two cities. In two
@@ -171,8 +187,8 @@ package struct LayoutCost: Comparable, Sendable {
 
     package static func < (one: LayoutCost, other: LayoutCost) -> Bool {
         guard one.duties == other.duties else { return one.duties < other.duties }
-        return (one.witnesses, one.concentrated, one.distance, one.crowded)
-            < (other.witnesses, other.concentrated, other.distance, other.crowded)
+        return (one.shared, one.witnesses, one.concentrated, one.distance, one.crowded)
+            < (other.shared, other.witnesses, other.concentrated, other.distance, other.crowded)
     }
 }
 
@@ -186,6 +202,8 @@ package struct PolicyLayout: Sendable {
     fileprivate let isAdmitted: [Bool]
     /// Whether some nodes yield their majorities (Rule G2).
     let hasDrains: Bool
+    /// The preferred sets for one number of voters; empty unless the planner has added them.
+    var copysets = Copysets()
 
     /// Whether the node at `place` is in a city that may have replicas (Rule G3).
     package func admits(_ place: Int) -> Bool { isAdmitted[place] }
@@ -210,13 +228,24 @@ package struct PolicyLayout: Sendable {
         if acknowledgement == .city {
             cost.concentrated = surplus(of: voters, over: spare, layout.datacenters)
         }
+        if layout.hasSharedHosts { cost.shared = pairsOnOneHost(voters) }
         switch survive {
-        case .node: return cost
+        case .node:
+            if cost.shared > 0 {
+                cost.exposed = surplus(of: voters, over: max(1, spare), layout.hosts)
+            }
+            return cost
         case .dc: cost.exposed = surplus(of: voters, over: spare, layout.datacenters)
         case .city: cost.exposed = surplus(of: voters, over: spare, layout.cities)
         }
         cost.crowded = surplus(of: voters, over: 1, layout.datacenters)
         return cost
+    }
+
+    private func pairsOnOneHost(_ voters: [Int]) -> Int {
+        voters.indices.reduce(0) { sum, place in
+            sum + voters[..<place].count { layout.hosts[$0] == layout.hosts[voters[place]] }
+        }
     }
 
     /// Returns how many voters and sites a commit lacks without the drained sites.

@@ -204,7 +204,7 @@ struct LoadRound {
     private mutating func move(_ relief: Relief, from: Int) {
         let node = planner.nodes[relief.to].id
         if let leaving = relief.leaving {
-            guard planner.movesUnderWay < Placement.concurrentMovesMax else { return }
+            guard planner.hasTurn(planner.tablets[relief.place], to: [relief.to]) else { return }
             planner.exchange(relief.place, leaving, for: relief.to)
         }
         reached(.movedByLoad)
