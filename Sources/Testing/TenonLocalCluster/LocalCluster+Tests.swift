@@ -21,7 +21,7 @@ extension LocalCluster {
     /// The call returns the result of `body`. The nodes also stop after an error or Ctrl-C.
     ///
     /// - Parameters:
-    ///   - nodes: The number of nodes, from 1 to 9.
+    ///   - nodes: The number of nodes, from 1 to 12.
     ///   - tablets: The number of tablets.
     ///   - settings: Settings of `tenon serve` for all nodes, such as `retention=1s`.
     ///   - directory: A new folder for the data and the logs, which remains after the call. If nil,
