@@ -358,7 +358,7 @@ extension TenonClient.Configuration {
         }
     }
 
-    @Test func `Many records are put tablet by tablet, and the last of a key wins`() async throws {
+    @Test func `Many records are put by tablet, and the last of a key wins`() async throws {
         try await withCluster(border: "m") { cluster, tenon in
             let keys = tenon.keyspace("default")
             let versions = try await keys.putMany([("z", "1"), ("a", "2"), ("z", "3"), ("b", "4")])
@@ -380,6 +380,17 @@ extension TenonClient.Configuration {
                 _ = try await tenon.keyspace("default").getMany(["a", "z"], timeout: timeout)
             } until: { _ in
                 cluster.state.withLock { $0.tabletsAsked.count == 2 }
+            }
+        }
+    }
+
+    @Test func `Many records go to all tablets before the first has answered`() async throws {
+        try await withCluster(border: "m") { cluster, tenon in
+            cluster.state.withLock { $0.faultOf = { _ in .swallowAnswer } }
+            _ = try await timeOut { timeout in
+                try await tenon.keyspace("default").putMany(["a": "1", "z": "2"], timeout: timeout)
+            } until: { _ in
+                cluster.state.withLock { $0.values.count == 2 }
             }
         }
     }

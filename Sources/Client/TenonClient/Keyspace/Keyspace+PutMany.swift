@@ -22,8 +22,8 @@ extension Keyspace {
     /// Writes many records.
     ///
     /// One request carries many records, so this call is several times as fast as a
-    /// ``put(_:_:if:timeout:)`` for each record. If several records have the same key, the last one
-    /// wins.
+    /// ``put(_:_:if:timeout:)`` for each record. Up to 32 tablets are written at the same time. If
+    /// several records have the same key, the last one wins.
     ///
     /// The call is not atomic. After an error, some records may be written; you can repeat the
     /// call.
@@ -54,33 +54,89 @@ extension Keyspace {
         var deadline = client.deadline(after: timeout)
         var versions = [Version?](repeating: nil, count: records.count)
         var left = Array(records.indices)
+        let job = PutJob(records: records, lifetimes: lifetimes, pace: pace, timeout: timeout)
         // If a tablet was split, the next pass assigns its remaining records to the new tablets.
         while !left.isEmpty {
-            for group in try await byTablet(keys, left, deadline) {
-                var rest = group.places[...]
-                while !rest.isEmpty {
-                    let size = Keyspace.sizeOfRequest(rest, of: records, pace)
-                    let (part, began) = (rest.prefix(size.count), ClientLoop.now)
-                    do throws(TenonError) {
-                        let puts = part.map { Operation(put: records[$0], for: lifetimes[$0]) }
-                        let version = try await putPart(puts, in: group.tablet, deadline)
-                        for place in part { versions[place] = version }
-                    } catch {
-                        if error.kind == .moved, error.outcome == .notApplied { break }
-                        let isPartDone = versions.contains { $0 != nil }
-                        throw isPartDone ? error.afterAPart : error.settled
-                    }
-                    rest = rest.dropFirst(part.count)
-                    guard let pace else { continue }
-                    pace.note(
-                        bytes: size.bytes, records: size.count, to: group.tablet.id,
-                        after: ClientLoop.now.since(began))
-                    deadline = client.deadline(after: timeout)
-                }
+            let ends = await put(job, in: try await byTablet(keys, left, deadline), deadline)
+            for (place, version) in ends.flatMap(\.written) { versions[place] = version }
+            let errors = ends.compactMap(\.error)
+            if let error = errors.first(where: { $0.outcome != .notApplied }) ?? errors.first {
+                let isPartDone = versions.contains { $0 != nil }
+                throw isPartDone ? error.afterAPart : error.settled
             }
             left.removeAll { versions[$0] != nil }
+            if pace != nil, ends.contains(where: { !$0.written.isEmpty }) {
+                deadline = client.deadline(after: timeout)
+            }
         }
         return versions.compactMap { $0 }
+    }
+
+    /// The arguments of a call of `putMany`.
+    private struct PutJob: Sendable {
+        let records: [(key: Bytes, value: Bytes)]
+        let lifetimes: [Int: TimeSpan]
+        let pace: BulkPace?
+        let timeout: Duration?
+    }
+
+    /// The result of the requests for one tablet.
+    private struct PutEnd: Sendable {
+        var written: [(place: Int, version: Version)] = []
+        /// Nil if all records are written, or if the rest belongs to other tablets now.
+        var error: TenonError?
+    }
+
+    /// The number of tablets that a call writes at the same time, each with one request.
+    private static let tabletsWrittenAtOnce = 32
+
+    /// Writes to several tablets at a time. After an error, it begins no further tablet, and awaits
+    /// the others, so that their outcomes are known.
+    private func put(
+        _ job: PutJob, in groups: [(tablet: TabletDescriptor, places: [Int])], _ deadline: Instant
+    ) async -> [PutEnd] {
+        if groups.count == 1 {
+            return [await put(job, groups[0].places, groups[0].tablet, deadline)]
+        }
+        // A pace counts each call as one request in flight.
+        let width = job.pace == nil ? Keyspace.tabletsWrittenAtOnce : 1
+        return await withTaskGroup(of: PutEnd.self) { tasks in
+            var ends: [PutEnd] = []
+            for (number, group) in groups.enumerated() {
+                if number >= width, let end = await tasks.next() {
+                    ends.append(end)
+                    if end.error != nil { break }
+                }
+                tasks.addTask { await put(job, group.places, group.tablet, deadline) }
+            }
+            for await end in tasks { ends.append(end) }
+            return ends
+        }
+    }
+
+    /// Writes the records of a tablet in their order, so that the last record of a key wins.
+    private func put(
+        _ job: PutJob, _ places: [Int], _ tablet: TabletDescriptor, _ deadline: Instant
+    ) async -> PutEnd {
+        var (end, rest) = (PutEnd(), places[...])
+        while !rest.isEmpty {
+            let size = Keyspace.sizeOfRequest(rest, of: job.records, job.pace)
+            let (part, began) = (rest.prefix(size.count), ClientLoop.now)
+            let deadline = job.pace == nil ? deadline : client.deadline(after: job.timeout)
+            do throws(TenonError) {
+                let puts = part.map { Operation(put: job.records[$0], for: job.lifetimes[$0]) }
+                let version = try await putPart(puts, in: tablet, deadline)
+                end.written += part.map { ($0, version) }
+            } catch {
+                if error.kind != .moved || error.outcome != .notApplied { end.error = error }
+                break
+            }
+            rest = rest.dropFirst(part.count)
+            job.pace?.note(
+                bytes: size.bytes, records: size.count, to: tablet.id,
+                after: ClientLoop.now.since(began))
+        }
+        return end
     }
 
     private func putPart(
