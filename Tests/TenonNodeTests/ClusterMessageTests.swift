@@ -20,7 +20,8 @@ import Testing
         .directoryVersion(Timestamp(1)), .haveDirectory(Timestamp(2)),
         .wantDirectory(Timestamp(3), from: 7),
         .directory(DirectoryPiece(of: [1, 2, 3], version: Timestamp(3), from: 1)),
-        .removedNode(Timestamp(4)),
+        .removedNode(Timestamp(4)), .wantDirectoryChanges(after: Timestamp(5)),
+        .directoryDelta(delta),
         .report([InitialDirectory.directory], knowing: Timestamp(4)),
         .setMembers(
             TabletID(2), target: [Member(replica: ReplicaID(7), node: NodeID(1))],
@@ -70,6 +71,23 @@ import Testing
             [0, 0, 0, 0],
         ]
         #expect(encoded(.copies(ClusterMessages.copies)) == parts.flatMap { $0 })
+    }
+
+    private static var delta: DirectoryDelta {
+        var delta = DirectoryDelta(besides: Directory(nodes: [], keyspaces: [], tablets: []))
+        delta.changed.tablets = [InitialDirectory.directory]
+        (delta.removedKeyspaces, delta.removedTablets) = ([KeyspaceID(3)], [TabletID(4)])
+        delta.digest = 5
+        return delta
+    }
+
+    @Test func `a delta of the directory has a fixed layout`() {
+        let words: [UInt8] = [1, 3, 1, 4, 0, 5, 0]
+        let tail: [UInt8] = words.flatMap { [$0, 0, 0, 0] }
+        let changed = ClusterMessages.delta.changed.encoded().array
+        #expect(encoded(.directoryDelta(ClusterMessages.delta)) == [15] + changed + tail)
+        #expect(
+            encoded(.wantDirectoryChanges(after: Timestamp(5))) == [14, 5, 0, 0, 0, 0, 0, 0, 0])
     }
 
     @Test func `the vitals of a node have a fixed layout`() {

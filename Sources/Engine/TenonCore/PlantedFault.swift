@@ -166,6 +166,8 @@ package enum PlantedFault: Sendable {
     case resetBeforeRecord
     /// A node sends its copy of the directory in a single message, however long.
     case directoryUnpaged
+    /// A node sends only its last change of the directory, and checks no digest (Rule D4).
+    case directoryGapIgnored
     /// The planner moves a busy tablet to any idle node, whatever the policy of its keyspace says.
     case loadIgnoresPolicy
     /// Load splits a keyspace whose owner has not allowed this (Rule D1).

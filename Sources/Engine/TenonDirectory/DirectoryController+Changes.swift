@@ -105,7 +105,7 @@ extension DirectoryController {
             if isOver || state.tablet(id) == nil { change.delete(.manualMove(id)) }
         }
         for keyspace in directory.keyspaces where keyspace.isDropped && !change.isFull {
-            if !directory.tablets.contains(where: { $0.keyspace == keyspace.id }) {
+            if directory.tablets(of: keyspace.id).isEmpty {
                 change.delete(.keyspace(keyspace.id))
             }
         }

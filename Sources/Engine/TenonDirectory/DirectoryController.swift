@@ -10,7 +10,7 @@ package import TenonWire
 /// controller. The node calls these methods:
 ///
 ///     controller.lead(in: term)                       // at each turn, while this node leads
-///     controller.read(content, through: index)        // after each change of tablet 1
+///     controller.read(changes, through: index)        // after each change of tablet 1
 ///     controller.take(report, knowing: version)       // as messages arrive
 ///     if controller.stateIndex >= lastWrite {
 ///         for step in controller.nextSteps(…) { … }   // propose changes, send messages
@@ -129,14 +129,31 @@ package struct DirectoryController {
 
     /// Replaces ``state`` by the content of tablet 1 after the entry `index`.
     package mutating func read(_ content: DirectoryState, through index: LogIndex) {
+        noteRead(through: index, after: exchange(&state, with: content).merges)
+    }
+
+    /// Applies the changes of tablet 1 up to the entry `index` to ``state``.
+    ///
+    /// - Returns: the change of the directory; nil if a record is malformed. ``state`` is then empty.
+    package mutating func read(_ changes: ChangedRecords, through index: LogIndex)
+        -> DirectoryDelta?
+    {
+        let merges = state.merges
+        guard let delta = try? state.apply(changes) else {
+            state = DirectoryState()
+            return nil
+        }
+        noteRead(through: index, after: merges)
+        return delta
+    }
+
+    private mutating func noteRead(through index: LogIndex, after merges: [MergeRecord]) {
         precondition(
             index >= stateIndex,
             "the directory after entry \(index) replaces the one after entry \(stateIndex)")
-        for record in state.merges
-        where content.version(of: .merge(record.plan.source.tablet)) == nil {
+        for record in merges where state.version(of: .merge(record.plan.source.tablet)) == nil {
             if record.isConfirmed { forgetReports(of: record.plan.source.tablet) }
         }
-        state = content
         stateIndex = index
         hasNews = true
     }
@@ -326,7 +343,8 @@ package struct DirectoryController {
     }
 
     func isDropped(_ tablet: TabletDescriptor) -> Bool {
-        state.directory.keyspace(tablet.keyspace)?.isDropped ?? false
+        !state.directory.drops.isEmpty
+            && state.directory.keyspace(tablet.keyspace)?.isDropped == true
     }
 
     /// Whether a replica no longer exists: its node has reported the removal, or the node's record

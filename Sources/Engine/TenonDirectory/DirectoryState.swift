@@ -25,11 +25,15 @@ package struct DirectoryState {
     /// The events of cluster changes that the audit log may lack, oldest first. Each event has the
     /// version of its change as its number.
     package private(set) var events: [(key: UInt64, event: AuditEvent)] = []
-    private var versions: [DirectoryKey: Timestamp] = [:]
+    /// The version and the size in bytes of each record.
+    private var stamps: [DirectoryKey: (version: Timestamp, bytes: Int)] = [:]
     /// The total size of all records, in bytes.
     private var bytes = 0
-    /// The index of each tablet in `directory.tablets`, for lookups in constant time.
-    private var indexes: [TabletID: Int] = [:]
+    private var index = DirectoryIndex()
+    /// The free numbers as tablet 1 has them.
+    private var storedNumbers: DirectoryNumbers?
+    /// The changes of ``directory`` since the last ``finish(at:)``.
+    private var delta = DirectoryDelta(besides: Directory(nodes: [], keyspaces: [], tablets: []))
 
     /// Creates the state of an empty tablet 1.
     package init() {}
@@ -44,76 +48,112 @@ package struct DirectoryState {
         finish(at: version)
     }
 
-    /// Decodes the next pairs of tablet 1. The state is usable only after ``finish(at:)``.
+    /// Decodes new or changed pairs of tablet 1, in key order. The state is usable only after
+    /// ``finish(at:)``, and not after an error.
     package mutating func add(
         _ records: some Sequence<(key: Bytes, value: StoredValue)>
     ) throws(DecodingError) {
-        for record in records {
-            let key = try DirectoryKey(record.key)
-            versions[key] = record.value.version
-            bytes += record.value.bytes.count
-            var reader = ByteReader(record.value.bytes)
-            switch key {
-            case .numbers: numbers = try DirectoryNumbers(from: &reader)
-            case .node: directory.nodes.append(try Directory.Node(from: &reader))
-            case .keyspace: directory.keyspaces.append(try Directory.Keyspace(from: &reader))
-            case .tablet: directory.tablets.append(try TabletDescriptor(from: &reader))
-            case .merge: merges.append(try MergeRecord(from: &reader))
-            case .looseBorder(let id):
-                looseBorders.append(id)
-                borderCauses[id] = try BorderCause(from: &reader)
-            case .leftover: leftovers.append(try TabletDescriptor(from: &reader))
-            case .manualMove(let id): manualMoves.append(id)
-            case .split: splits.append(try TabletSplit(from: &reader))
-            case .access: rules = try AccessRules(from: &reader)
-            case .repair: directory.repair = try RepairRecord(from: &reader)
-            case .obstacles:
-                directory.obstacles = try reader.list("obstacles", atMost: MoveObstacle.keptMax)
-            case .drills: directory.drills = try reader.list("drills", atMost: DrillRecord.keptMax)
-            case .verification: directory.verification = try VerificationRecord(from: &reader)
-            case .comparison: directory.comparison = try ComparisonRecord(from: &reader)
-            case .encryption: directory.encryption = try EncryptionPlan(from: &reader)
-            case .custody: directory.custody = try KeyCustody(from: &reader)
-            case .logic: directory.logic = try ClusterLogic(from: &reader)
-            case .backups:
-                directory.backups = try reader.list("backups", atMost: BackupRecord.keptMax)
-            case .event(let number):
-                var event = try AuditEvent(from: &reader)
-                event.number = record.value.version.rawValue
-                events.append((number, event))
-            }
-            try reader.finish()
+        for record in records { try set(DirectoryKey(record.key), to: record.value) }
+    }
+
+    /// Applies the changes of tablet 1, and returns their effect on ``directory``.
+    ///
+    /// - Complexity: O(changes · log tablets + nodes).
+    package mutating func apply(_ changes: ChangedRecords) throws(DecodingError) -> DirectoryDelta {
+        try add(changes.written)
+        for key in changes.deleted { try set(DirectoryKey(key), to: nil) }
+        return finish(at: changes.version)
+    }
+
+    /// Decodes a record, or removes it if `value` is nil.
+    private mutating func set(_ key: DirectoryKey, to value: StoredValue?) throws(DecodingError) {
+        bytes += (value?.bytes.count ?? 0) - (stamps[key]?.bytes ?? 0)
+        stamps[key] = value.map { ($0.version, $0.bytes.count) }
+        let record = Record(bytes: value?.bytes)
+        switch key {
+        case .numbers: storedNumbers = try record.read(DirectoryNumbers.init(from:))
+        case .node(let id):
+            delta.changed.nodes.set(try record.read(Directory.Node.init(from:)), at: id, by: \.id)
+        case .keyspace(let id):
+            let keyspace = try record.read(Directory.Keyspace.init(from:))
+            if let keyspace { delta.changed.keyspaces.append(keyspace) }
+            if keyspace == nil { delta.removedKeyspaces.append(id) }
+            let drop = value.map { KeyspaceDrop(of: id, at: $0.version) }
+            delta.changed.drops.set(
+                keyspace?.isDropped == true ? drop : nil, at: id, by: \.keyspace)
+        case .tablet(let id):
+            let tablet = try record.read(TabletDescriptor.init(from:))
+            if let tablet { delta.changed.tablets.append(tablet) }
+            if tablet == nil { delta.removedTablets.append(id) }
+        case .merge(let id):
+            merges.set(try record.read(MergeRecord.init(from:)), at: id, by: \.plan.source.tablet)
+        case .looseBorder(let id):
+            borderCauses[id] = try record.read(BorderCause.init(from:))
+            looseBorders.set(value == nil ? nil : id, at: id, by: \.self)
+        case .leftover(let id):
+            leftovers.set(try record.read(TabletDescriptor.init(from:)), at: id, by: \.id)
+        case .manualMove(let id): manualMoves.set(try record.read { _ in id }, at: id, by: \.self)
+        case .split(let id):
+            splits.set(try record.read(TabletSplit.init(from:)), at: id, by: \.tablet)
+        case .access: rules = try record.read(AccessRules.init(from:)) ?? .founding
+        case .repair:
+            delta.changed.repair = try record.read(RepairRecord.init(from:)) ?? RepairRecord()
+        case .obstacles:
+            delta.changed.obstacles = try record.list("obstacles", atMost: MoveObstacle.keptMax)
+        case .drills: delta.changed.drills = try record.list("drills", atMost: DrillRecord.keptMax)
+        case .verification:
+            delta.changed.verification = try record.read(VerificationRecord.init(from:))
+        case .comparison: delta.changed.comparison = try record.read(ComparisonRecord.init(from:))
+        case .encryption: delta.changed.encryption = try record.read(EncryptionPlan.init(from:))
+        case .custody:
+            delta.changed.custody = try record.read(KeyCustody.init(from:)) ?? KeyCustody()
+        case .logic:
+            delta.changed.logic = try record.read(ClusterLogic.init(from:)) ?? ClusterLogic(.first)
+        case .backups:
+            delta.changed.backups = try record.list("backups", atMost: BackupRecord.keptMax)
+        case .event(let number):
+            events.removeAll { $0.key == number }
+            guard let value, var event = try record.read(AuditEvent.init(from:)) else { return }
+            event.number = value.version.rawValue
+            let place = events.firstPlace { ($0.event.number, $0.key) > (event.number, number) }
+            events.insert((number, event), at: place)
         }
     }
 
-    /// Completes the state after the last call of ``add(_:)``.
-    package mutating func finish(at version: Timestamp) {
-        directory.version = version
-        directory.drops = directory.keyspaces.filter(\.isDropped).map { [versions] in
-            KeyspaceDrop(of: $0.id, at: versions[.keyspace($0.id)] ?? version)
-        }
-        directory.safeguards = rules.safeguards
-        events.sort { $0.event.number < $1.event.number }
-        directory.tablets.sort { ($0.keyspace, $0.lower) < ($1.keyspace, $1.lower) }
-        indexes.reserveCapacity(directory.tablets.count)
-        for index in directory.tablets.indices { indexes[directory.tablets[index].id] = index }
-        skipUsedNumbers()
+    /// Completes the state after the last call of ``add(_:)``, and returns the change of
+    /// ``directory``.
+    @discardableResult
+    package mutating func finish(at version: Timestamp) -> DirectoryDelta {
+        var done = delta
+        done.changed.version = version
+        done.changed.safeguards = rules.safeguards
+        index.apply(done, to: &directory)
+        done.digest = index.digest
+        delta = DirectoryDelta(besides: directory)
+        skipUsedNumbers(after: done)
+        return done
     }
 
     /// Raises the free numbers above all records. A recovery cannot read them in the log (Rule C10).
-    private mutating func skipUsedNumbers() {
-        guard var free = numbers else { return }
+    private mutating func skipUsedNumbers(after delta: DirectoryDelta) {
+        guard var free = storedNumbers else { return numbers = nil }
+        // The unchanged records are below the last free numbers.
+        let areOthersBelow = numbers.map {
+            $0.keyspace <= free.keyspace && $0.tablet <= free.tablet
+        }
+        let keyspaces = areOthersBelow == true ? delta.changed.keyspaces : directory.keyspaces
+        let tablets = areOthersBelow == true ? delta.changed.tablets : directory.tablets
         for node in directory.nodes { free.node = max(free.node, node.id.next) }
         // Nodes erase the keys of each keyspace that has the number of a destroyed one.
         let destroyed = directory.encryption?.destructions.map(\.keyspace) ?? []
         let dropped = directory.custody.dropped.map(\.keyspace)
-        for id in directory.keyspaces.map(\.id) + destroyed + dropped where !id.isSystem {
+        for id in keyspaces.map(\.id) + destroyed + dropped where !id.isSystem {
             free.keyspace = max(free.keyspace, id.next)
         }
-        for id in (directory.tablets + leftovers).map(\.id) + splits.map(\.newTablet) {
+        for id in tablets.map(\.id) + leftovers.map(\.id) + splits.map(\.newTablet) {
             free.tablet = max(free.tablet, id.next)
         }
-        (areNumbersUnsaved, numbers) = (free != numbers, free)
+        (areNumbersUnsaved, numbers) = (free != storedNumbers, free)
     }
 
     /// Whether the cluster may have `count` more tablets. The new tablets of unfinished splits
@@ -129,13 +169,13 @@ package struct DirectoryState {
     /// Returns the record of a tablet.
     ///
     /// - Complexity: O(1).
-    package func tablet(_ id: TabletID) -> TabletDescriptor? {
-        indexes[id].map { directory.tablets[$0] }
-    }
+    package func tablet(_ id: TabletID) -> TabletDescriptor? { index.tablet(id) }
 
     /// Returns the tablet that ends where `next` begins; nil for the first tablet of a keyspace.
     func tablet(before next: TabletDescriptor) -> TabletDescriptor? {
-        let before = indexes[next.id].flatMap { directory.tablets[..<$0].last }
+        guard let own = tablet(next.id).map(TabletPlace.init) else { return nil }
+        let before = directory.tablets[..<directory.tablets.firstPlace { TabletPlace($0) >= own }]
+            .last
         return before?.keyspace == next.keyspace && before?.upper == next.lower ? before : nil
     }
 
@@ -150,10 +190,42 @@ package struct DirectoryState {
     }
 
     /// Returns the version at which a record was last written; nil if the record does not exist.
-    package func version(of key: DirectoryKey) -> Timestamp? { versions[key] }
+    package func version(of key: DirectoryKey) -> Timestamp? { stamps[key]?.version }
 
     /// Returns the condition that no other change has touched the record since this state was read.
     func condition(on key: DirectoryKey) -> Condition {
-        versions[key].map { .version($0) } ?? .absent
+        version(of: key).map { .version($0) } ?? .absent
+    }
+}
+
+/// The records of tablet 1 that have changed, each once and in key order.
+package struct ChangedRecords {
+    package var written: [(key: Bytes, value: StoredValue)] = []
+    package var deleted: [Bytes] = []
+    /// The version of tablet 1 after the changes.
+    package let version: Timestamp
+
+    /// Begins without any change.
+    package init(version: Timestamp) { self.version = version }
+}
+
+/// The value of a key of tablet 1.
+private struct Record {
+    /// Nil if the key is deleted.
+    let bytes: Bytes?
+
+    func read<Value>(_ decode: (inout ByteReader) throws(DecodingError) -> Value)
+        throws(DecodingError) -> Value?
+    {
+        guard let bytes else { return nil }
+        var reader = ByteReader(bytes)
+        let value = try decode(&reader)
+        try reader.finish()
+        return value
+    }
+
+    func list<Value: WireValue>(_ field: String, atMost bound: Int) throws(DecodingError) -> [Value]
+    {
+        try read { reader throws(DecodingError) in try reader.list(field, atMost: bound) } ?? []
     }
 }

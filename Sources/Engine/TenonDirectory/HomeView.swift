@@ -5,33 +5,35 @@ package import TenonWire
 /// The cities that should lead each tablet, from a copy of the directory.
 package struct HomeView {
     /// The tablets whose keyspaces have preferred cities.
-    private let tablets: [TabletID: TabletDescriptor]
-    private let policies: [KeyspaceID: PlacementPolicy]
+    private var tablets: [TabletID: TabletDescriptor] = [:]
+    private var policies: [KeyspaceID: PlacementPolicy] = [:]
     /// The sites of each node that may lead.
-    private let sites: [NodeID: [String]]
+    private var sites: [NodeID: [String]] = [:]
 
     /// - Complexity: O(nodes + keyspaces + tablets).
     package init(_ directory: Directory) {
-        var policies: [KeyspaceID: PlacementPolicy] = [:]
-        for keyspace in directory.keyspaces
-        where !keyspace.policy.homes.isEmpty || !keyspace.policy.failover.isEmpty {
-            policies[keyspace.id] = keyspace.policy
-        }
-        var tablets: [TabletID: TabletDescriptor] = [:]
-        for tablet in directory.tablets where policies[tablet.keyspace] != nil {
-            tablets[tablet.id] = tablet
-        }
-        var sites: [NodeID: [String]] = [:]
-        for node in directory.nodes where !policies.isEmpty && node.state == .serving {
-            sites[node.id] = node.sites
-        }
-        self.policies = policies
-        self.tablets = tablets
-        self.sites = sites
+        for keyspace in directory.keyspaces { follow(keyspace, in: directory) }
+        for node in directory.nodes where node.state == .serving { sites[node.id] = node.sites }
     }
 
-    /// Whether no keyspace has preferred cities.
-    package var isEmpty: Bool { policies.isEmpty }
+    /// Follows a delta that changes no node, and has led to `directory`.
+    package mutating func follow(_ delta: DirectoryDelta, in directory: Directory) {
+        for id in delta.removedKeyspaces { policies[id] = nil }
+        for id in delta.removedTablets { tablets[id] = nil }
+        for keyspace in delta.changed.keyspaces { follow(keyspace, in: directory) }
+        for tablet in delta.changed.tablets { follow(tablet) }
+    }
+
+    private mutating func follow(_ keyspace: Directory.Keyspace, in directory: Directory) {
+        let hasCities = !keyspace.policy.homes.isEmpty || !keyspace.policy.failover.isEmpty
+        guard hasCities || policies[keyspace.id] != nil else { return }
+        policies[keyspace.id] = hasCities ? keyspace.policy : nil
+        for tablet in directory.tablets(of: keyspace.id) { follow(tablet) }
+    }
+
+    private mutating func follow(_ tablet: TabletDescriptor) {
+        tablets[tablet.id] = policies[tablet.keyspace] == nil ? nil : tablet
+    }
 
     /// Whether another voter of the tablet is in a more preferred site than `node`.
     package func isRemote(

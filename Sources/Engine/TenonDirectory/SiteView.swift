@@ -8,7 +8,7 @@ package import TenonWire
 /// A site is a host, a datacenter or a city, depending on the loss that the keyspace must survive.
 package struct SiteView {
     /// The loss that each keyspace must survive.
-    private let levels: [KeyspaceID: FailureLevel]
+    private var levels: [KeyspaceID: FailureLevel]
     /// The sites by level; empty if the cluster has no witness.
     private var sites: [FailureLevel: [NodeID: SiteID]] = [:]
 
@@ -24,6 +24,14 @@ package struct SiteView {
             }
         }
         self.levels = levels
+    }
+
+    /// Follows a delta that changes neither the nodes nor the logic version.
+    package mutating func follow(_ delta: DirectoryDelta) {
+        for id in delta.removedKeyspaces { levels[id] = nil }
+        for keyspace in delta.changed.keyspaces where !keyspace.id.isSystem {
+            levels[keyspace.id] = keyspace.policy.survive
+        }
     }
 
     /// Returns the sites of all nodes with a known locality, for the tablets of a keyspace. Empty

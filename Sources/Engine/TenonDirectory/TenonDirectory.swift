@@ -14,7 +14,7 @@
 //
 // ## Inputs
 //
-// - The records of tablet 1, which the node reads again after each change.
+// - The records of tablet 1, which the node reads once, and then their changes.
 // - `DirectoryOrder`: a command of an operator, for example `tenon node remove`.
 // - Reports: members, key range and leader of each tablet, removed replicas, and localities.
 // - Split requests of leaders whose tablets are too large.

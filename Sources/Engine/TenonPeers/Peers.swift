@@ -217,6 +217,9 @@ package final class Peers {
     /// Sends a message on the direct link. The message is lost if the link is down.
     package func send(_ message: NodeMessage, to node: NodeID) { links.send(message, to: node) }
 
+    /// The number of messages that this process has queued for other nodes.
+    package var sentMessageCount: UInt64 { links.sentCount }
+
     /// Sends a message to all other nodes.
     package func sendToAll(_ message: NodeMessage) {
         for link in links.all { links.send(message, to: link.node) }

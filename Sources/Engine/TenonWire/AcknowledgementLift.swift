@@ -32,15 +32,14 @@ extension Directory {
     package var pendingLifts: [(tablet: TabletID, number: Generation)] {
         keyspaces.flatMap { keyspace -> [(TabletID, Generation)] in
             guard let number = keyspace.lift, !keyspace.isDropped else { return [] }
-            return tablets.filter { $0.keyspace == keyspace.id && $0.configuration < number }
+            return tablets(of: keyspace.id).filter { $0.configuration < number }
                 .map { ($0.id, number) }
         }
     }
 
     /// Returns the tablets that do not commit by the rule that their keyspace has now.
     package func tabletsWithOtherRule(in keyspace: Keyspace) -> [TabletDescriptor] {
-        tablets.filter { tablet in
-            guard tablet.keyspace == keyspace.id else { return false }
+        tablets(of: keyspace.id).filter { tablet in
             let rule = tablet.acknowledgement.rule
             if let lift = keyspace.lift { return tablet.configuration < lift || rule != .majority }
             // A joint configuration reports the stricter of its two rules.

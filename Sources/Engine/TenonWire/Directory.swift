@@ -69,7 +69,18 @@ package struct Directory: Hashable, Sendable {
     package func node(named name: String) -> Node? { nodes.first { $0.name == name } }
     /// Whether a node is leaving, so that its replicas move to other nodes.
     package var hasLeavingNode: Bool { nodes.contains { $0.state == .leaving } }
-    package func keyspace(_ id: KeyspaceID) -> Keyspace? { keyspaces.first { $0.id == id } }
+    /// - Complexity: O(log keyspaces).
+    package func keyspace(_ id: KeyspaceID) -> Keyspace? {
+        let place = keyspaces.firstPlace { $0.id >= id }
+        return place < keyspaces.count && keyspaces[place].id == id ? keyspaces[place] : nil
+    }
+
+    /// Returns the tablets of a keyspace. - Complexity: O(log tablets).
+    package func tablets(of keyspace: KeyspaceID) -> ArraySlice<TabletDescriptor> {
+        let first = tablets.firstPlace { $0.keyspace >= keyspace }
+        return tablets[first..<max(first, tablets.firstPlace { $0.keyspace > keyspace })]
+    }
+
     package func keyspace(named name: String) -> Keyspace? {
         keyspaces.first { $0.name == name }
     }
@@ -78,16 +89,8 @@ package struct Directory: Hashable, Sendable {
     ///
     /// - Complexity: O(log tablets).
     package func tablet(of keyspace: KeyspaceID, holding key: Bytes) -> TabletDescriptor? {
-        var low = 0
-        var high = tablets.count
-        while low < high {
-            let middle = (low + high) / 2
-            let tablet = tablets[middle]
-            if tablet.keyspace < keyspace || (tablet.keyspace == keyspace && tablet.lower <= key) {
-                low = middle + 1
-            } else {
-                high = middle
-            }
+        let low = tablets.firstPlace {
+            $0.keyspace > keyspace || $0.keyspace == keyspace && $0.lower > key
         }
         guard low > 0 else { return nil }
         let candidate = tablets[low - 1]
@@ -190,5 +193,18 @@ package struct Directory: Hashable, Sendable {
         if !later.isAtEnd { try safeguards.readLaterPart(from: &later) }
         if !later.isAtEnd { custody = try KeyCustody(from: &later) }
         if !later.isAtEnd { obstacles = try later.list("obstacles", atMost: MoveObstacle.keptMax) }
+    }
+}
+
+extension Array {
+    /// Returns the first index whose element satisfies `isPast`; the count if there is none. All
+    /// later elements must satisfy it, too. - Complexity: O(log count).
+    @inlinable package func firstPlace(where isPast: (Element) -> Bool) -> Int {
+        var (low, high) = (0, count)
+        while low < high {
+            let middle = (low + high) / 2
+            if isPast(self[middle]) { high = middle } else { low = middle + 1 }
+        }
+        return low
     }
 }

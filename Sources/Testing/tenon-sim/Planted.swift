@@ -257,6 +257,7 @@
                 "safeguards"
             case .repeatedAppendRefused, .resetBeforeRecord: "evictions"
             case .directoryUnpaged: "borders"
+            case .directoryGapIgnored: "keyspaces"
             case .refusedInMemory, .commitForgottenEarly, .sessionForgetsNo, .sharedLocksLeftOut,
                 .readPassesLock, .commitAtOwnVersion, .watchPassesOpen, .watchPassesSnapshot,
                 .expiryIgnoresVersion, .expiryIgnoresLocks, .dueValuePasses, .deletedRangeUnlocked:
@@ -350,6 +351,7 @@
             case .frameUnbounded, .repeatedAppendRefused: [.trap]
             case .flowControlOff: [.fullLineKeepsLeaders]
             case .directoryUnpaged: [.shortMessages]
+            case .directoryGapIgnored: [.directoryCopies]
             case .staleRangeProposed:
                 [
                     .replay, .linearizability, .exactlyOnce, .bankTotal, .liveness, .convergence,

@@ -244,7 +244,7 @@ extension Keyspace {
     /// Returns the tablets of this keyspace in `directory`; nil if the keyspace does not exist.
     private func tablets(in directory: Directory) -> [TabletDescriptor]? {
         guard let keyspace = directory.keyspace(named: name) else { return nil }
-        return directory.tablets.filter { $0.keyspace == keyspace.id }
+        return Array(directory.tablets(of: keyspace.id))
     }
 
     /// Groups keys by tablet. `wanted` and `places` are indices in `keys`.

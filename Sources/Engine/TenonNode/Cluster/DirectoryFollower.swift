@@ -7,12 +7,17 @@ import TenonWire
 /// A node with a replica of tablet 1 reads the directory from this replica. Every node also fetches
 /// newer copies from other nodes:
 ///
-///     tablet 1 ── readDirectory ──▶ controller.state ──┐
-///                                                      ├── adopt ──▶ cluster.directory ──▶ tablets
-///     other nodes ── DirectoryPiece ──▶ assembly ──────┘
+///     tablet 1 ── a scan, then its writes ──▶ controller.state ──┐
+///                                                                ├──▶ cluster.directory ──▶ tablets
+///     other nodes ── DirectoryDelta, or pieces of a whole copy ──┘
+///
+/// A whole copy is needed only after a start or a gap. Otherwise, a change costs the node only the
+/// work for its records (Rule D4).
 final class DirectoryFollower: NodeComponent {
     /// The scan of tablet 1 that is under way on this node.
     private var scan: DirectoryScan?
+    /// Whether the controller's state lacks only the writes that the replica has collected.
+    private var followsWrites = false
 
     /// This node's replica of tablet 1, while that replica leads and serves; otherwise nil.
     var led: Tablet? {
@@ -46,9 +51,17 @@ final class DirectoryFollower: NodeComponent {
         owner.control.controller.stateIndex >= tablet.lastWrite
     }
 
-    /// Reads tablet 1 again after a write, a page in each turn.
+    /// Reads the new writes of tablet 1. If these are unknown, scans it, a page in each turn.
     private func readDirectory(_ tablet: Tablet) {
         guard tablet.problem == nil, !tablet.isInstallingSnapshot else { return }
+        if scan == nil {
+            if let writes = tablet.takeDirectoryWrites(), followsWrites,
+                let delta = owner.control.controller.read(writes, through: tablet.appliedIndex)
+            {
+                return adoptState(delta)
+            }
+            followsWrites = false
+        }
         var scan = self.scan.take() ?? DirectoryScan(at: tablet.appliedIndex)
         switch scan.step(tablet) {
         case .waiting: self.scan = scan
@@ -63,14 +76,17 @@ final class DirectoryFollower: NodeComponent {
         case .stale: break
         case .malformed(let error):
             notice(.error, .fileDamaged, "the directory cannot be read: \(error)")
-        case .done(let state): take(state, readAfter: scan.index)
+        case .done(let state):
+            owner.control.controller.read(state, through: scan.index)
+            followsWrites = true
+            adoptState(nil)
         }
     }
 
-    private func take(_ state: DirectoryState, readAfter index: LogIndex) {
-        owner.control.controller.read(state, through: index)
+    /// Adopts the state that the controller has read, by `delta` if that fits this node's copy.
+    private func adoptState(_ delta: DirectoryDelta?) {
         guard owner.control.controller.state.numbers != nil else { return }
-        adopt(owner.control.controller.state.directory)
+        if delta.map(adopt) != true { adopt(owner.control.controller.state.directory) }
         // A replica that still applies its log can have rules from before a revocation.
         if access.copy.isKnown || isPlanted(.lostRulesGuessed) {
             owner.rules.adopt(owner.control.controller.state.rules)
@@ -104,6 +120,18 @@ final class DirectoryFollower: NodeComponent {
         guard version > cluster.directory.version,
             cluster.assembly.isWanted(version, from: node, now: now)
         else { return }
+        let own = cluster.directory.version
+        let hasDeltas = logicInForce >= .judging
+        peers.tell(
+            hasDeltas ? .wantDirectoryChanges(after: own) : .wantDirectory(own, from: 0), to: node)
+    }
+
+    /// Applies the changes that a node has sent. If they do not fit, asks for its whole copy.
+    func take(_ delta: DirectoryDelta, from node: NodeID, now: Instant) {
+        guard cluster.assembly.takeAnswer(of: node), !adopt(delta),
+            delta.version > cluster.directory.version,
+            cluster.assembly.isWanted(delta.version, from: node, now: now)
+        else { return }
         peers.tell(.wantDirectory(cluster.directory.version, from: 0), to: node)
     }
 
@@ -125,20 +153,53 @@ final class DirectoryFollower: NodeComponent {
 
     /// Replaces this node's copy of the directory if `copy` is newer, and applies the changes.
     func adopt(_ copy: Directory) {
-        let before = cluster.directory
-        guard cluster.update(copy) else { return }
+        let hasNewNodes = copy.nodes != cluster.directory.nodes
+        if cluster.update(copy) { applyAll(hasNewNodes: hasNewNodes) }
+    }
+
+    /// Applies a delta to this node's copy, and to the parts of the node that the delta concerns.
+    ///
+    /// - Returns: false if the delta is not newer than the copy, or does not fit it.
+    private func adopt(_ delta: DirectoryDelta) -> Bool {
+        let new = delta.changed
+        let hasNewNodes = new.nodes != cluster.directory.nodes
+        let concernsAll =
+            hasNewNodes || new.logic != cluster.directory.logic
+            || new.backups != cluster.directory.backups || new.repair != cluster.directory.repair
+        let altered = Set(delta.keyspaces.filter { cluster.directory.keyspace($0) != nil })
+        let hasQuotas = cluster.concerns(delta) { $0.quota != KeyspaceQuota() }
+        guard cluster.apply(delta) else { return false }
+        guard !concernsAll else {
+            applyAll(hasNewNodes: hasNewNodes)
+            return true
+        }
         owner.replicas.rememberLoss()
-        if copy.nodes != before.nodes {
-            tablets.restChecks.append(contentsOf: peers.adopt(copy.nodes))
+        if hasQuotas || !delta.removedKeyspaces.isEmpty {
+            gate.admission.adopt(cluster.directory, now: gate.meter.now)
+        }
+        var concerned = delta.tablets.compactMap(tablets.peek)
+        if altered.isEmpty {
+            gate.meter.add(new.keyspaces)
+        } else {
+            gate.meter.adopt(cluster.directory.keyspaces)
+            // The directory may not list the new tablet of a split yet.
+            concerned += tablets.all.filter { altered.contains($0.keyspace) }
+        }
+        let priority = owner.leadership.priority
+        for tablet in concerned {
+            applyKeyspace(to: tablet)
+            if tablet.follow(priority) { tablets.touch(tablet) }
+        }
+        return true
+    }
+
+    private func applyAll(hasNewNodes: Bool) {
+        owner.replicas.rememberLoss()
+        if hasNewNodes {
+            tablets.restChecks.append(contentsOf: peers.adopt(cluster.directory.nodes))
             owner.members.reportAllSoon()
         }
-        // Most changes concern only the record of a tablet, and no setting of the other tablets.
-        let keepsSettings =
-            copy.nodes == before.nodes && copy.keyspaces == before.keyspaces
-            && copy.logic == before.logic && copy.backups == before.backups && cluster.homes.isEmpty
-        guard keepsSettings else { return applyKeyspaces() }
-        gate.admission.adopt(copy, now: gate.meter.now)
-        owner.leadership.applyPriority()
+        applyKeyspaces()
     }
 
     /// Applies the settings of the keyspaces, and the leader priority, to all tablets.

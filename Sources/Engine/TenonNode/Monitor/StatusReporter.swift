@@ -15,6 +15,7 @@ final class StatusReporter: NodeComponent {
     func reading(now: Instant) -> NodeReading {
         var metrics = owner.monitor.metrics
         metrics.keyspaces = gate.meter.keyspaces.filter { !$0.name.isEmpty }
+        metrics.peerMessagesSent = peers.sentMessageCount
         metrics.applies = gate.meter.applies
         metrics.requestsWaiting = gate.memory.requestCount
         metrics.requestBytes = gate.memory.requestBytes

@@ -39,6 +39,9 @@ final class MessageRouter: NodeComponent {
         case .wantDirectory(let version, let offset):
             peers.tell(.directory(cluster.piece(of: version, from: offset, now: now)), to: node)
         case .directory(let piece): owner.directory.take(piece, from: node, now: now)
+        case .wantDirectoryChanges(let version):
+            peers.tell(cluster.changes(after: version, now: now), to: node)
+        case .directoryDelta(let delta): owner.directory.take(delta, from: node, now: now)
         case .removedNode(let version):
             if version > cluster.directory.version { peers.endAsRemoved() }
         case .report, .load, .copies, .vacated, .locality, .otherAddresses, .logicSaved,

@@ -47,6 +47,7 @@ extension Node {
         splits.requestBySize(now: now)
         if members.runRoundIfDue(now: now) { router.takeOwnMessages(now: now) }
         directory.runRound(now: now)
+        orders.resume(now: now)
         rules.spread(now: now)
     }
 
@@ -58,6 +59,7 @@ extension Node {
 
     private func runUpkeep(now: Instant) {
         space.endVisits(now: now)
+        orders.endVisits()
         if !isFormed, loop.schedule.beginReminderIfDue(now: now) {
             peers.continueFormation(now: now)
         }
@@ -66,6 +68,7 @@ extension Node {
             peers.askAboutPeers()
             gate.closeStalledClients(now: now)
             requests.runUpkeep(now: now)
+            orders.runUpkeep(now: now)
             snapshots.notePressure(now: now)
             space.runUpkeep(now: now)
             keys.runRound(now: now)

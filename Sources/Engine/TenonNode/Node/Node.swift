@@ -51,6 +51,7 @@ package final class Node {
 
     let directory: DirectoryFollower
     let control: ControlPlane
+    let orders: OrderQueue
     let members: MemberChanges
     let leadership: Leadership
     let health: NodeHealth
@@ -75,6 +76,7 @@ package final class Node {
         (splits, merges, router) = (Splits(parts), Merges(parts), MessageRouter(parts))
         visits = TabletVisits(parts, workers: workers, idle, holds, removals, snapshots)
         (directory, control) = (DirectoryFollower(parts), ControlPlane(parts))
+        orders = OrderQueue(parts)
         (members, leadership, health) = (MemberChanges(parts), Leadership(parts), NodeHealth(parts))
         (rules, time, keys) = (RulesSpread(parts), Timekeeper(parts), NodeKeys(parts))
         (monitor, reporter) = (NodeMonitor(parts), StatusReporter(parts))

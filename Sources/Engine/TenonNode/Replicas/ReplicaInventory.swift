@@ -39,6 +39,9 @@ struct ReplicaInventory {
         self.lostEntryCount = lostEntryCount
     }
 
+    /// Whether ``rememberLoss(through:)`` would return a note.
+    var isLossToRemember: Bool { isLogSuspect && lossNotesLeft > 0 }
+
     /// Remembers the loss that this start found, because a later start may no longer find it.
     ///
     /// The first call has the saved copy of the directory, which can be old. The second call has
@@ -48,7 +51,7 @@ struct ReplicaInventory {
     /// - Parameter lastTablet: the highest tablet that this node knows.
     /// - Returns: the note for the log; nil if there is nothing to remember.
     mutating func rememberLoss(through lastTablet: TabletID) -> LossNote? {
-        guard isLogSuspect, lossNotesLeft > 0 else { return nil }
+        guard isLossToRemember else { return nil }
         lossNotesLeft -= 1
         forgottenThrough = max(forgottenThrough, lastTablet)
         return LossNote(lastTablet: forgottenThrough)

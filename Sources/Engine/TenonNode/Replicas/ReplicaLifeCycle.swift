@@ -21,6 +21,7 @@ final class ReplicaLifeCycle: NodeComponent {
 
     /// Notes in the log which replicas this node may have forgotten (Rule I3).
     func rememberLoss() {
+        guard inventory.isLossToRemember else { return }
         let lastTablet = cluster.directory.tablets.map(\.id).max() ?? .directory
         guard let note = inventory.rememberLoss(through: lastTablet) else { return }
         loop.log.append([.metadata(key: LossNote.key, value: note.encoded())])
@@ -132,7 +133,7 @@ final class ReplicaLifeCycle: NodeComponent {
             .metadata(
                 key: ReplicaRecord.metadataKey(of: record.tablet), value: record.encoded())
         ])
-        space.divideBudgets()
+        space.divideBudgets(adding: tablets.peek(record.tablet))
         notice(
             .info, .replicaCreated, tablet: record.tablet,
             "tablet \(record.tablet): replica \(record.replica) is made here")

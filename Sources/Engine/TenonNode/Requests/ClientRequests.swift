@@ -129,7 +129,7 @@ final class ClientRequests: NodeComponent {
             tablet.answer(
                 waiter, owner.keys.answer(asked, of: waiter.connection.caller, on: tablet, now: now)
             )
-        case .direct(let order): owner.control.direct(order, on: tablet, waiter)
+        case .direct(let order): owner.orders.submit(order, in: single, to: tablet)
         case .transferLeadership(let node):
             tablet.transferLeadership(to: node, for: waiter, now: now)
         case .contentDigest: tablet.orderContentDigest(for: waiter)
@@ -181,9 +181,10 @@ final class ClientRequests: NodeComponent {
         -> Refusal?
     {
         guard client.takesAnswers else { return .answersUnread }
+        let records = cluster.directory.tablets.count + cluster.directory.keyspaces.count
         // The estimated work, in microseconds.
         let work =
-            if case .describe = body { 10 + cluster.directory.tablets.count / 4 } else {
+            if case .describe = body { 10 + records / 4 } else {
                 50 + tablets.count * 2
             }
         return gate.admission.surveyRefusal(
@@ -204,6 +205,12 @@ final class ClientRequests: NodeComponent {
             var single = SingleRequest($0.request, $0.waiter, signature: nil, now: now)
             run(&single)
         }
+    }
+
+    /// Runs all checks of a request again, including those of its rights.
+    func runAgain(_ request: Request, for waiter: RequestWaiter, now: Instant) {
+        var single = SingleRequest(request, waiter, signature: .unchecked, now: now)
+        run(&single)
     }
 
     /// Tells a tablet that the gate has refused a part of a transaction.

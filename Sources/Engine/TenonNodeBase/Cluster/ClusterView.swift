@@ -30,6 +30,8 @@ package final class ClusterView {
     /// The last two encoded copies that are longer than a piece. Other nodes may still fetch their
     /// pieces.
     private var encoded: [EncodedDirectory] = []
+    private var index: DirectoryIndex
+    private var journal: DirectoryJournal
     /// Whether the copy is on this node's disk, or is being written.
     private var isSaved = true
     private var isSaving = false
@@ -42,6 +44,7 @@ package final class ClusterView {
         abandonedTablets: [TabletID]
     ) {
         directory = first
+        (index, journal) = (DirectoryIndex(first), DirectoryJournal(at: first.version))
         addresses = AddressBook(of: node, configuration, nodes: first.nodes)
         self.abandonedTablets = abandonedTablets
         homes = HomeView(first)
@@ -73,33 +76,81 @@ package final class ClusterView {
         return copy.piece(from: 0)
     }
 
-    /// Returns the record of a tablet. - Complexity: O(1), and O(tablets) once for each copy.
-    package func descriptor(of tablet: TabletID) -> TabletDescriptor? {
-        places.index(of: tablet, in: directory).map { directory.tablets[$0] }
+    /// Returns the answer to a node whose copy has `version`: the later changes if this node knows
+    /// them and they fit into a piece, and otherwise the first piece of a whole copy.
+    package func changes(after version: Timestamp, now: Instant) -> ClusterMessage {
+        if let touched = journal.touched(after: version) {
+            let delta = index.delta(of: touched.keyspaces, touched.tablets, in: directory)
+            if delta.encoded().count <= DirectoryPiece.bytesMax { return .directoryDelta(delta) }
+        }
+        return .directory(piece(of: version, from: 0, now: now))
     }
 
+    /// Returns the record of a tablet. - Complexity: O(1).
+    package func descriptor(of tablet: TabletID) -> TabletDescriptor? { index.tablet(tablet) }
+
     /// Returns the keyspace of a tablet without a copy of its record; nil for an unknown tablet.
-    package func keyspace(of tablet: TabletID) -> KeyspaceID? {
-        places.index(of: tablet, in: directory).map { directory.tablets[$0].keyspace }
+    package func keyspace(of tablet: TabletID) -> KeyspaceID? { index.keyspace(of: tablet) }
+
+    /// Whether a delta changes a keyspace that satisfies `test` before or after it, or a tablet of
+    /// such a keyspace.
+    package func concerns(_ delta: DirectoryDelta, where test: (Directory.Keyspace) -> Bool) -> Bool
+    {
+        let ids =
+            delta.keyspaces + delta.changed.tablets.map(\.keyspace)
+            + delta.removedTablets.compactMap(index.keyspace)
+        return delta.changed.keyspaces.contains(where: test)
+            || ids.contains { directory.keyspace($0).map(test) ?? false }
     }
 
     /// Replaces the copy of the directory by a newer copy.
     /// - Returns: false if `newer` is not newer.
     package func update(_ newer: Directory) -> Bool {
         guard newer.version > directory.version else { return false }
+        noteChange(towards: newer)
+        directory = newer
+        (index, journal) = (DirectoryIndex(newer), DirectoryJournal(at: newer.version))
+        places.keepOnly { [index] in index.keyspace(of: $0) != nil }
+        (homes, sites) = (HomeView(newer), SiteView(newer))
+        findRules()
+        return true
+    }
+
+    /// Applies a delta to the copy of the directory (Rule D4).
+    /// - Returns: false if the delta is not newer, or if the result would not be the sender's copy.
+    package func apply(_ delta: DirectoryDelta) -> Bool {
+        guard delta.version > directory.version,
+            index.digest(after: delta, of: directory) == delta.digest
+                || isPlanted(.directoryGapIgnored)
+        else { return false }
+        let keepsNodes =
+            delta.changed.nodes == directory.nodes && delta.changed.logic == directory.logic
+        let hasRules = concerns(delta) { $0.lift != nil || $0.policy.acknowledgement != .majority }
+        noteChange(towards: delta.changed)
+        index.apply(delta, to: &directory)
+        journal.append(delta)
+        for id in delta.removedTablets { places.forget(id) }
+        if keepsNodes {
+            homes.follow(delta, in: directory)
+            sites.follow(delta)
+        } else {
+            (homes, sites) = (HomeView(directory), SiteView(directory))
+        }
+        if hasRules { findRules() }
+        return true
+    }
+
+    private func findRules() {
+        (lifts, ruleWarnings) = (directory.pendingLifts, directory.acknowledgementWarnings)
+    }
+
+    private func noteChange(towards newer: Directory) {
         // A recovery takes the members from the saved copy.
         if !newer.nodes.elementsEqual(directory.nodes, by: { $0.id == $1.id }) { nextSave = .zero }
-        directory = newer
-        places.directoryChanged()
-        homes = HomeView(newer)
-        sites = SiteView(newer)
-        lifts = newer.pendingLifts
-        ruleWarnings = newer.acknowledgementWarnings
         isSaved = false
         // Clients route by the copies of all nodes, so the other nodes must learn of the new
         // version at once.
         nextAnnouncement = .zero
-        return true
     }
 
     /// Whether the directory's leader should announce its version to the other nodes. A result of

@@ -76,6 +76,14 @@ package struct DirectoryAssembly {
         return true
     }
 
+    /// Ends the request to `node`, which has answered with a delta. Returns false if this node does
+    /// not wait for such an answer.
+    package mutating func takeAnswer(of node: NodeID) -> Bool {
+        guard let asked = copy, asked.sender == node, asked.bytes.isEmpty else { return false }
+        copy = nil
+        return true
+    }
+
     package enum Progress {
         /// The piece does not belong to the copy that is being fetched.
         case ignored

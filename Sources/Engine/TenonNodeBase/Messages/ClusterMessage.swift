@@ -18,6 +18,10 @@ package enum ClusterMessage: Sendable {
     /// with this version. An offset of 0 requests the first piece of a newer copy.
     case wantDirectory(Timestamp, from: Int)
     case directory(DirectoryPiece)
+    /// In place of the request for a first piece: a request for the changes after this version.
+    /// The answer is a delta or a first piece. Needs ``LogicVersion/judging``.
+    case wantDirectoryChanges(after: Timestamp)
+    indirect case directoryDelta(DirectoryDelta)
     /// The receiver was removed from the cluster: the sender's directory, which has this version,
     /// no longer lists the receiver.
     case removedNode(Timestamp)
@@ -98,9 +102,9 @@ extension ClusterMessage {
             writer.identifier(version)
             writer.uint32(UInt32(offset))
         case .directory(let piece): encode(3, piece.encode(to:), to: &writer)
-        case .removedNode(let version):
-            writer.uint8(13)
-            writer.identifier(version)
+        case .wantDirectoryChanges(let version): encode(14, { $0.identifier(version) }, to: &writer)
+        case .directoryDelta(let delta): encode(15, delta.encode(to:), to: &writer)
+        case .removedNode(let version): encode(13, { $0.identifier(version) }, to: &writer)
         case .report(let tablets, let version):
             writer.uint8(4)
             writer.identifier(version)
@@ -179,6 +183,8 @@ extension ClusterMessage {
             let version = try reader.identifier(Timestamp.self)
             self = .wantDirectory(version, from: Int(try reader.uint32()))
         case 3: self = .directory(try DirectoryPiece(from: &reader))
+        case 14: self = .wantDirectoryChanges(after: try reader.identifier(Timestamp.self))
+        case 15: self = .directoryDelta(try DirectoryDelta(from: &reader))
         case 13: self = .removedNode(try reader.identifier(Timestamp.self))
         case 4:
             let version = try reader.identifier(Timestamp.self)

@@ -56,6 +56,8 @@ struct PeerLinks {
     /// The number of messages that were dropped as too long for a frame, since the last call of
     /// ``takeDroppedAsTooLong()``.
     private var droppedAsTooLong = 0
+    /// The number of all messages for links that were up.
+    private(set) var sentCount: UInt64 = 0
     private let nonce: UInt64
     private let compresses: Bool
 
@@ -125,6 +127,7 @@ struct PeerLinks {
     /// dropped, because every sender repeats its messages.
     mutating func send(_ message: NodeMessage, to node: NodeID) {
         guard let place = index(of: node), all[place].isUp else { return }
+        sentCount += 1
         switch message {
         case .relayed(let relayed):
             if all[place].consensus.admits(relayed.bytesEstimate, from: .relay) {
@@ -147,6 +150,7 @@ struct PeerLinks {
     /// Queues an append, which leaves when the window has space.
     mutating func send(append: RaftMessage, to node: NodeID) {
         guard let place = index(of: node), all[place].isUp else { return }
+        sentCount += 1
         send(
             .raft(append), of: append.encodedBytesEstimate, from: .tablet(append.tablet), at: place)
     }

@@ -18,6 +18,8 @@ package final class SharedSpace {
     var allowance: LogAllowance
     package private(set) var reserve: DiskReserve
     private var reclaiming: ReclaimQueue
+    /// The number of equal parts into which the budgets are divided.
+    private var parts = 0
 
     /// Begins with the whole budget of the configuration.
     package init(of tablets: TabletTable, _ census: ReplicaCensus, _ loop: NodeLoop, now: Instant) {
@@ -39,12 +41,18 @@ package final class SharedSpace {
 
     /// Divides the log space for absent followers, and the scrubber's rate, equally among all
     /// tablets. The node calls this method when their number has changed.
-    package func divideBudgets() {
+    ///
+    /// The number is rounded up to four binary digits. So of many tablets, a part is at most an
+    /// eighth too small, and only a few of the changes visit all tablets.
+    package func divideBudgets(adding new: Tablet? = nil) {
         let count = max(1, tablets.count)
-        let watched = min(WatchWork.tabletBytesMax, configuration.writeMemoryBytesMax / 4 / count)
-        for tablet in tablets.all {
-            tablet.trimmer.retainedBytes = configuration.retainedLogBytes / count
-            tablet.scrub.bytesPerSecond = configuration.scrubBytesPerSecond / count
+        let step = 1 << max(0, Int.bitWidth - count.leadingZeroBitCount - 4)
+        let rounded = (count + step - 1) / step * step
+        let isNew = exchange(&parts, with: rounded) != rounded
+        let watched = min(WatchWork.tabletBytesMax, configuration.writeMemoryBytesMax / 4 / parts)
+        for tablet in isNew ? tablets.all : new.map({ [$0] }) ?? [] {
+            tablet.trimmer.retainedBytes = configuration.retainedLogBytes / parts
+            tablet.scrub.bytesPerSecond = configuration.scrubBytesPerSecond / parts
             tablet.reads.watches.recentBytesMax = watched
         }
     }

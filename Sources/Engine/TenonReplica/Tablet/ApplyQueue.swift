@@ -17,6 +17,8 @@ struct ApplyQueue {
     private(set) var delayedCount: UInt64 = 0
     /// The last applied entry that may have changed a key.
     private(set) var lastWrite: LogIndex
+    /// The applied writes that the node has not read; nil unless it follows this replica's writes.
+    var directoryWrites: DirectoryWrites?
 
     init(applied: LogIndex) { lastWrite = applied }
 
@@ -80,7 +82,7 @@ struct ApplyQueue {
 
     /// Notes that the state machine was replaced. The new state machine has applied all entries
     /// through `index`.
-    mutating func replaced(applied index: LogIndex) { lastWrite = index }
+    mutating func replaced(applied index: LogIndex) { (lastWrite, directoryWrites) = (index, nil) }
 
     /// Drops all entries, because this replica applies no further entries.
     mutating func removeAll() {

@@ -61,7 +61,7 @@ extension Tablet {
         let element = applying.fetched.element(entry.index, entry.term) ?? .init(entry)
         if element.isLoading { reached(.applyNeedsBlocks) }
         guard !element.isLoading, applying.permit.allowsStep else { return nil }
-        machine.collectsChanges = reads.watches.recent != nil
+        machine.collectsChanges = reads.watches.recent != nil || applying.directoryWrites != nil
         let bytesMax = applying.permit.answerBytesMax(in: store.configuration)
         switch try machine.apply(entry, reads: element.reads, answerBytesMax: bytesMax) {
         case .done(let outcomes):
@@ -85,6 +85,7 @@ extension Tablet {
     /// Takes the changes and events of the commands that were just applied.
     private func noteStep(into output: inout TabletOutput) {
         noteChanges()
+        applying.directoryWrites?.add(machine.changes)
         noteDueValues()
         noteTransactionEvents(into: &output)
     }

@@ -24,7 +24,7 @@ extension Tablet {
     /// Takes the settings of the keyspace from the directory of `node`.
     ///
     /// - Returns: whether the replica needs a turn.
-    /// - Complexity: O(keyspaces + log nodes).
+    /// - Complexity: O(log keyspaces + log nodes).
     package func follow(_ cluster: ClusterView, on node: NodeID) -> Bool {
         settings.isRemote = cluster.homes.isRemote(node, id)
         let logic = isPlanted(.newestLogicAtOnce) ? .newest : cluster.logicInForce

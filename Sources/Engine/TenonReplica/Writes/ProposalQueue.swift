@@ -22,6 +22,7 @@ struct ProposalQueue {
 
     /// Whether the group lacks log space for more entries.
     var isStuck: Bool { stuck != nil }
+    var isEmpty: Bool { proposals.isEmpty }
 
     mutating func append(_ proposal: Proposal) {
         precondition(

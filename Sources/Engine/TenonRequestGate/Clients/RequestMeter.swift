@@ -58,7 +58,13 @@ package final class RequestMeter {
             keyspaces[row] = KeyspaceMetrics(nil, name: "")
             freeRows.append(Row(row))
         }
-        for keyspace in living where rows[keyspace.id] == nil {
+        add(living)
+    }
+
+    /// Gives rows to new keyspaces, as long as rows are free.
+    package func add(_ new: [Directory.Keyspace]) {
+        for keyspace in new
+        where !keyspace.isDropped && !keyspace.id.isSystem && rows[keyspace.id] == nil {
             let figures = KeyspaceMetrics(keyspace.id, name: keyspace.name)
             if let row = freeRows.popLast() {
                 (rows[keyspace.id], keyspaces[Int(row)]) = (row, figures)

@@ -90,6 +90,8 @@ package struct NodeMetrics: Sendable {
     package var roundTrips: [NodeID: DurationHistogram] = [:]
     package var transfers: [TransferReason: UInt64] = [:]
     package var connectionsOpened: UInt64 = 0
+    /// Messages for other nodes, without the parts of snapshots.
+    package var peerMessagesSent: UInt64 = 0
     /// Requests without an answer at the moment, and their size in bytes.
     package var requestsWaiting = 0
     package var requestBytes = 0

@@ -115,6 +115,9 @@ struct MetricsPage {
         page.counter(
             "network_sent_bytes_total", "Bytes for clients and other nodes, without TLS and TCP.",
             counters.networkBytesSent)
+        page.counter(
+            "peer_messages_sent_total", "Messages for other nodes, without snapshots.",
+            reading.metrics.peerMessagesSent)
     }
 
     private mutating func addErrors() {

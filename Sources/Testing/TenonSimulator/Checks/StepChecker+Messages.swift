@@ -144,7 +144,8 @@ extension StepChecker {
             let message = try NodeMessage(from: &reader)
             switch message {
             case .cluster(.haveDirectory), .cluster(.directoryVersion), .cluster(.wantDirectory),
-                .cluster(.directory), .cluster(.removedNode):
+                .cluster(.directory), .cluster(.removedNode), .cluster(.wantDirectoryChanges),
+                .cluster(.directoryDelta):
                 break
             case .cluster(let body): tell("    to n\(node), cluster: \("\(body)".prefix(900))")
             case .historyHold, .historyRemembered: tell("    to n\(node): \(message)")

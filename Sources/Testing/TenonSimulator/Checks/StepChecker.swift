@@ -39,6 +39,7 @@ package final class StepChecker: ClusterObserver {
     package private(set) var steps = 0
     var logReopenCount = 0
     private var clockAllowance = ClockAllowance()
+    private var directoryCopies = DirectoryCopyCheck()
     /// For each witness, the last entry that it has dropped because its log was short of space.
     var forcedDrops: [ReplicaPlace: LogIndex] = [:]
     private var memtableAllowances: [ReplicaPlace: MemtableAllowance] = [:]
@@ -244,6 +245,9 @@ package final class StepChecker: ClusterObserver {
         checkRemovals(node, host)
         for place in 0..<node.probeCount { checkTablet(node, place, host) }
         checkQuietSets(node, host)
+        if let problem = directoryCopies.problem(of: node, on: host.id) {
+            fail(.directoryCopies, "\(host.name): \(problem)")
+        }
         for output in effects.peerOutput where output.stream == .consensus {
             checkMessages(output.bytes, of: host, node)
         }

@@ -13,8 +13,11 @@ struct WaitOptions: ParsableArguments {
     @Flag(help: "Return immediately; the change continues in the background.")
     var noWait = false
 
-    /// The time between two requests for the directory.
+    /// The shortest time between two requests for the directory.
     private static let pace = Duration.milliseconds(100)
+    /// The time for each tablet up to which the pause grows. Otherwise, many waiting commands would
+    /// keep the nodes busy with large directories.
+    private static let paceOfTablet = Duration.milliseconds(1)
 
     /// The options for a quick change, for which a command waits at most 30 seconds.
     static var short: WaitOptions {
@@ -61,7 +64,10 @@ struct WaitOptions: ParsableArguments {
         let limit = (wait?.duration ?? .seconds(600)).inSeconds
         var rest = "no node answers"
         while watch.seconds < limit {
+            var pause = WaitOptions.pace
             if let directory = await describe() {
+                let longest = WaitOptions.paceOfTablet * directory.tablets.count
+                pause = max(pause, min(longest, .seconds(watch.seconds / 2)))
                 let isOld = directory.version < order
                 guard let left = isOld ? "a node lacks the order" : try await pending(directory)
                 else {
@@ -72,7 +78,7 @@ struct WaitOptions: ParsableArguments {
                 Console.progress(rest)
             }
             // Nodes do not announce changes to clients, so the command polls.
-            try await Task.sleep(for: WaitOptions.pace)
+            try await Task.sleep(for: pause)
         }
         Console.progressEnded()
         throw Exit.negative.reporting(

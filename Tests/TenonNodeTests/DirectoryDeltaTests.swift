@@ -1,0 +1,136 @@
+import TenonCore
+import TenonDirectory
+import TenonLog
+import TenonSimulator
+import TenonStore
+import TenonWire
+import Testing
+
+@testable import TenonNode
+@testable import TenonNodeBase
+
+/// The work of nodes for changes of the directory (Rule D4), and orders that come at the same time.
+@Suite struct DirectoryDeltaTests {
+    /// Returns a cluster whose directory has no more changes to make.
+    private func settled(tablets: Int = 1) throws -> SimulatedCluster {
+        var options = ClusterOptions(seed: 1)
+        (options.tabletCount, options.log) = (tablets, LogConfiguration())
+        let cluster = SimulatedCluster(options)
+        try #require(cluster.form())
+        cluster.run(for: .seconds(2))
+        return cluster
+    }
+
+    private func view(_ cluster: SimulatedCluster, _ node: Int) throws -> ClusterView {
+        try #require(cluster.host(node).node).cluster
+    }
+
+    private func retain(hours: Int) -> DirectoryOrder {
+        .alterKeyspace(name: "default", KeyspaceSettings(retention: .seconds(3_600 * hours)))
+    }
+
+    /// Gives all orders at once, each from a client of its own, and returns their results.
+    private func give(
+        _ orders: [(DirectoryOrder, SimulatedClient)], to cluster: SimulatedCluster,
+        spacing: TimeSpan = .zero
+    ) -> [CallResult?] {
+        var results = [CallResult?](repeating: nil, count: orders.count)
+        for (place, (order, client)) in orders.enumerated() {
+            client.start(.direct(order), tablet: .directory, within: .seconds(5)) {
+                results[place] = $0
+            }
+            if spacing > .zero { cluster.run(for: spacing) }
+        }
+        _ = cluster.run(within: .seconds(6)) { results.allSatisfy { $0 != nil } }
+        return results
+    }
+
+    private func isCommitted(_ result: CallResult?) -> Bool {
+        if case .answer(.outcome(.transaction(_, true, _), _))? = result { true } else { false }
+    }
+
+    @Test func `a change needs no scan, and equally many bytes beside 2 and 40 tablets`() throws {
+        let sizes = try [2, 40].map { tablets in
+            let cluster = try settled(tablets: tablets)
+            func scanSteps() -> [Int?] {
+                cluster.hosts.map { $0.node?.probeStore(0).status.counters.scanSteps }
+            }
+            let (steps, version) = (scanSteps(), try view(cluster, 1).directory.version)
+            #expect(cluster.direct(retain(hours: 1)) == nil)
+            cluster.run(for: .seconds(1))
+            #expect(scanSteps() == steps)
+            for node in 1...3 {
+                let keyspace = try view(cluster, node).directory.keyspace(.default)
+                #expect(keyspace?.retention == .seconds(3_600))
+            }
+            let answer = try view(cluster, 1).changes(after: version, now: cluster.now)
+            guard case .directoryDelta(let delta) = answer else { throw Refusal(.invalid, "whole") }
+            #expect(delta.keyspaces == [.default] && delta.tablets.isEmpty)
+            return delta.encoded().count
+        }
+        #expect(sizes[0] == sizes[1])
+    }
+
+    @Test func `a node whose copy has another history refuses a delta, and gets a whole copy`()
+        throws
+    {
+        let cluster = try settled(tablets: 4)
+        let other = try #require(cluster.leader(of: .directory)) % 3 + 1
+        var forged = try view(cluster, other).directory
+        forged.tablets.removeLast()
+        forged.version = forged.version.next
+        cluster.host(other).node?.directory.adopt(forged)
+        #expect(try view(cluster, other).directory.tablets.count == 4)
+        cluster.run(for: .milliseconds(50))
+        #expect(cluster.direct(retain(hours: 1)) == nil)
+        cluster.run(for: .seconds(1))
+        let leader = try #require(cluster.leader(of: .directory))
+        #expect(
+            try view(cluster, other).directory.tablets == view(cluster, leader).directory.tablets)
+    }
+
+    @Test func `the journal forgets old changes, and then asks for a whole copy`() {
+        var journal = DirectoryJournal(at: Timestamp(1))
+        var delta = DirectoryDelta(besides: Directory(nodes: [], keyspaces: [], tablets: []))
+        let last = UInt64(DirectoryJournal.sizeMax)
+        for number in 2...last {
+            (delta.changed.version, delta.removedTablets) = (Timestamp(number), [TabletID(number)])
+            journal.append(delta)
+        }
+        #expect(journal.touched(after: Timestamp(1)) == nil)
+        #expect(
+            journal.touched(after: Timestamp(last - 2))?.tablets
+                == [TabletID(last - 1), TabletID(last)])
+    }
+
+    @Test func `sixty simultaneous orders all commit at their first attempt`() throws {
+        let cluster = try settled()
+        let orders = (1...60).map {
+            (
+                DirectoryOrder.createKeyspace(name: "k\($0)", KeyspaceSettings()),
+                cluster.makePatientClient()
+            )
+        }
+        #expect(give(orders, to: cluster).allSatisfy(isCommitted))
+        #expect(
+            cluster.run(within: .seconds(10), every: .milliseconds(50)) {
+                let tablets = cluster.host(1).node?.cluster.directory.tablets ?? []
+                return tablets.count { !$0.voters.isEmpty } == 62
+            })
+    }
+
+    @Test func `an order that has waited behind the revocation of its right is denied`() throws {
+        let cluster = try SimulatedCluster.secured()
+        try cluster.change(.grant(Grant(principal: "olga", role: "operator", until: .never)))
+        let (admin, olga) = (cluster.makePatientClient(), cluster.client(.client("olga")))
+        #expect(
+            give([(retain(hours: 1), admin), (retain(hours: 2), olga)], to: cluster).allSatisfy(
+                isCommitted))
+        let revocation = DirectoryOrder.access(.revoke(principal: "olga", role: nil))
+        // The revocation has arrived after this time, but is not committed.
+        let results = give(
+            [(revocation, admin), (retain(hours: 3), olga)], to: cluster,
+            spacing: .microseconds(900))
+        #expect(isCommitted(results[0]) && results[1]?.isDenied == true)
+    }
+}
