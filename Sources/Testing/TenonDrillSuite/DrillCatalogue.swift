@@ -15,6 +15,8 @@ package struct DrillPlan: Sendable {
     var gapBoundSeconds = 8.0
     /// The number of nodes, if the drill starts its own cluster.
     package var nodes = 3
+    /// The number of hosts that these nodes share; nil if each node is a host of its own.
+    var hosts: Int?
     /// The number of tablets, if the drill starts its own cluster; nil for the default.
     package var tablets: Int?
     /// The settings of the nodes as KEY=VALUE, if the drill starts its own cluster.
@@ -51,7 +53,8 @@ package struct DrillPlan: Sendable {
         leaderKill, leaderPause, leaderDrain, diskFull, diskStall, bitFlip, partition, oneWay,
         partialPartition, slowLink, clockJump, nodeReplace, siteMove, drain, splitBrain,
         certificates, keyRotation, hotRange, burst, repair,
-        clientKill, slowResolver, logStall, dcLoss, cityLoss, homeReturn, twoCityLoss, majorityLoss,
+        clientKill, slowResolver, logStall, hostLoss, dcLoss, cityLoss, homeReturn, twoCityLoss,
+        majorityLoss,
         cityDestroyed,
         upgrade, restore, everything,
     ]
@@ -199,6 +202,13 @@ package struct DrillPlan: Sendable {
         name: "log-stall",
         summary: "stop reading the standard error of all nodes",
         injections: [.stalledLog], gapBoundSeconds: 2, control: "logReaderAwaited")
+
+    /// Without Rule G4, each host has the majority of some tablet.
+    static let hostLoss = DrillPlan(
+        name: "host-loss",
+        summary: "kill all three nodes of a host, then restart them",
+        injections: [.kill, .silence], nodes: 9, hosts: 3, tablets: 9, target: .host, seconds: 10,
+        control: "hostsIgnored")
 
     static let dcLoss = DrillPlan(
         name: "dc-loss",

@@ -32,14 +32,15 @@ struct DrillFault: Sendable {
             return await leastLeadingFollower(beside: leader)
         case .follower: return Array(cluster.layout.nodes.filter { $0 != leader }.prefix(1))
         case .all: return cluster.layout.nodes
+        case .host: return try await nodes(lostAt: .node)
         case .dc: return try await nodes(lostAt: .dc)
         case .city where plan.injection == .loseMajority: return largestCity()
         case .city: return try await nodes(lostAt: .city)
         }
     }
 
-    /// Returns the nodes of a datacenter or city that leads some of the loaded tablets. Each round
-    /// takes the next such datacenter or city.
+    /// Returns the nodes of a host, datacenter or city that leads some of the loaded tablets. Each
+    /// round takes the next such place.
     private func nodes(lostAt level: FailureLevel) async throws -> [LocalCluster.Node] {
         let leaders = ClusterProbe.leaders(in: await session.probe.statuses())
         let leading = Set(session.tablets.compactMap { leaders[$0] })

@@ -83,6 +83,7 @@ package struct DrillRunner: Sendable {
         if plan.isEncrypted, !masterKey.exists { try masterKey.add() }
         var request = LocalCluster.Request(
             nodes: plan.nodes, tablets: plan.tablets, topology: plan.topology)
+        request.hosts = plan.hosts
         request.serveOptions = try ClusterLayout.serveOptions(
             settings: plan.settings + (plan.isEncrypted ? [masterKey.setting] : []))
         if plan.needsOrders || takesFaults {
@@ -112,6 +113,11 @@ package struct DrillRunner: Sendable {
             throw ClusterError.badSetting(
                 "\(plan.name) needs nodes that know where they stand: stop the cluster in "
                     + "\(runningCluster) and start one with --topology FILE")
+        }
+        guard plan.hosts == nil || cluster.layout.hostCount != nil else {
+            throw ClusterError.badSetting(
+                "\(plan.name) needs nodes that name their hosts: stop the cluster in "
+                    + "\(runningCluster), or start one with --nodes 9 --hosts 3")
         }
         guard cluster.layout.takesFaults || !plan.needsOrders else {
             throw ClusterError.badSetting(

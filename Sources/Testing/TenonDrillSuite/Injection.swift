@@ -188,6 +188,8 @@ package enum FaultTarget: String, Codable, Sendable {
     case follower
     /// All nodes, within milliseconds.
     case all
+    /// All nodes of a host. Each round takes the next host that leads loaded tablets.
+    case host
     /// All nodes of a datacenter. Each round takes the next datacenter that leads loaded tablets.
     case dc
     /// All nodes of a city. Each round takes the next city that leads loaded tablets. For

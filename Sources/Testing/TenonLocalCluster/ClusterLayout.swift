@@ -64,6 +64,27 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
         letDistancesBeKept()
     }
 
+    /// Puts the nodes on the simulated hosts `h1`, `h2`, …, neighbours on the same host.
+    mutating func spread(overHosts count: Int) throws(ClusterError) {
+        guard (1...nodes.count).contains(count) else {
+            throw .badSetting("--hosts \(count): give 1 to \(nodes.count), or more --nodes")
+        }
+        for place in nodes.indices {
+            nodes[place].locality = "host=h\(place * count / nodes.count + 1)"
+        }
+    }
+
+    /// The number of named hosts; nil if no node names one.
+    package var hostCount: Int? {
+        let count = Set(nodes.compactMap(\.place.host)).count
+        return count == 0 ? nil : count
+    }
+
+    /// Returns the nodes on the simulated host with this name.
+    package func nodes(onHost name: String) -> [Node] {
+        nodes.filter { $0.place.name(at: "host") == name }
+    }
+
     /// Adds `--enable-fault-injection` if a node has distances, because `tenon serve` refuses
     /// `--distances` without this option.
     mutating func letDistancesBeKept() {
@@ -208,14 +229,15 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
 }
 
 extension ClusterLayout.Node {
-    /// Returns the name of the failure domain of the node at `level`: the node itself, its
-    /// datacenter or its city. The name of a datacenter includes the city, as in `shanghai/sh1`.
-    /// Returns nil if the locality of the node does not name the domain.
+    fileprivate var place: Locality { (try? Locality(parsing: locality ?? "")) ?? .unknown }
+
+    /// Returns the name of the failure domain of the node at `level`: its host or else the node
+    /// itself, its datacenter or its city. The name of a datacenter includes the city, as in
+    /// `shanghai/sh1`. Returns nil if the locality of the node does not name the domain.
     package func domain(at level: FailureLevel) -> String? {
-        guard level > .node else { return name }
+        guard level > .node else { return place.host ?? name }
         let levels = FailureLevel.allCases.filter { $0 >= level }.reversed()
-        let place = try? Locality(parsing: locality ?? "")
-        let names = levels.compactMap { place?.name(at: $0.name) }
+        let names = levels.compactMap { place.name(at: $0.name) }
         return names.count == levels.count ? names.joined(separator: "/") : nil
     }
 }

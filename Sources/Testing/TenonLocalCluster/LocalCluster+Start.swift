@@ -29,6 +29,8 @@ extension LocalCluster {
         /// The simulated places of the nodes. For a new cluster, the topology also decides the
         /// number of nodes.
         var topology: TopologyFile?
+        /// The number of simulated hosts that the nodes share.
+        package var hosts: Int?
         /// The path of the program that the nodes run; nil for the program of this process.
         package var program: String?
 
@@ -51,6 +53,7 @@ extension LocalCluster {
     /// If the folder already contains a cluster, the method starts this cluster again. The request
     /// may then change only the program and the serve options.
     package static func start(directory: String, as request: Request) async throws -> LocalCluster {
+        let isNew = (try? open(directory: directory)) == nil
         let cluster = try make(in: directory, as: request)
         do {
             try cluster.createCertificates()
@@ -58,6 +61,7 @@ extension LocalCluster {
             for node in members { try cluster.launch(node) }
             try await cluster.awaitServing(launched: members)
             let started = try await cluster.joiningWitnesses()
+            if isNew, cluster.layout.hostCount != nil { try await cluster.awaitFirstLayout() }
             // An option that the nodes refuse is never saved, so the next start can succeed.
             try started.save()
             return started
@@ -66,6 +70,28 @@ extension LocalCluster {
             cluster.forgetIfNeverBegun()
             throw error
         }
+    }
+
+    /// Waits until the first tablets have chosen their voters among the founders.
+    private func awaitFirstLayout() async throws {
+        try await withClient { client in
+            try await Polling.require(
+                withinSeconds: startSeconds, every: .milliseconds(200),
+                else: "the first tablets still have a voter on each founder"
+            ) {
+                guard let directory = try? await client.describe() else { return false }
+                let most = directory.keyspace(.default)?.replicas ?? .max
+                return directory.tablets.allSatisfy {
+                    $0.keyspace != .default || $0.voters.count <= most
+                }
+            }
+        }
+    }
+
+    /// The longest wait for the start of the cluster, in seconds.
+    private var startSeconds: Int {
+        LocalCluster.startSecondsMax * layout.timerFactor + (layout.tablets ?? 0)
+            / LocalCluster.tabletsPerStartSecond
     }
 
     /// Deletes `cluster.json` if no node has initialized its data folder, for example because the
@@ -217,9 +243,7 @@ extension LocalCluster {
     /// - Throws: ``ClusterError/nodeEnded(name:log:)`` as soon as a watched node has ended, and
     ///   ``ClusterError/notServing(seconds:reason:)`` if the wait takes too long.
     package func awaitServing(launched: [Node] = []) async throws {
-        let seconds =
-            LocalCluster.startSecondsMax * layout.timerFactor + (layout.tablets ?? 0)
-            / LocalCluster.tabletsPerStartSecond
+        let seconds = startSeconds
         let watched = launched.isEmpty ? runningNodes : launched
         var reason = "not asked yet"
         let deadline = ContinuousClock.now + .seconds(seconds)
@@ -282,6 +306,7 @@ extension ClusterLayout {
             serveOptions: request.serveOptions)
         if request.basePort == nil { choosesPorts = true }
         if let topology = request.topology { spread(over: topology) }
+        if let hosts = request.hosts { try spread(overHosts: hosts) }
         for place in nodes.indices {
             nodes[place].http = try freeHTTPAddress(beside: ports[place], on: host)
         }
@@ -324,6 +349,7 @@ extension ClusterLayout {
                 made: made.map { "\($0)" } ?? "left to its default", asked: "\(asked)")
         }
         try check("--nodes", made: nodes.count, asked: request.nodes)
+        try check("--hosts", made: hostCount, asked: request.hosts)
         try check("--tablets", made: tablets, asked: request.tablets)
         let firstPort = try? nodes.first?.port
         try check("--base-port", made: firstPort, asked: request.basePort)

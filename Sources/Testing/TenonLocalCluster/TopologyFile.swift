@@ -16,9 +16,13 @@ package struct TopologyFile: Codable, Hashable, Sendable {
         /// Whether the node is a witness (Rule C7), which joins after the other nodes serve. Nil
         /// means no.
         package var witness: Bool?
+        /// The host that the node shares with others; nil for a host of its own.
+        package var host: String?
 
         /// The value of `tenon serve --locality`.
-        package var locality: String { "city=\(city),dc=\(dc)" }
+        package var locality: String {
+            "city=\(city),dc=\(dc)" + (host.map { ",host=\($0)" } ?? "")
+        }
     }
 
     /// The simulated round trip between two cities.
@@ -125,7 +129,9 @@ package struct TopologyFile: Codable, Hashable, Sendable {
                 return "the node at place \(place + 1) is called \"\(node.name)\": call it "
                     + "n\(place + 1)"
             }
-            for (label, text) in [("city", node.city), ("dc", node.dc)] {
+            for case (let label, let text?) in [
+                ("city", node.city), ("dc", node.dc), ("host", node.host),
+            ] {
                 do throws(LocalityError) {
                     guard try Locality(parsing: "\(label)=\(text)").tiers.count == 1 else {
                         return "\(node.name) has no usable \(label): leave the comma out"

@@ -22,10 +22,11 @@ struct TopologyReader {
     }
 
     private mutating func node(in json: JSONField) throws(JSONError) -> TopologyFile.Node {
-        let fields = try object(json, of: ["name", "city", "dc", "witness"])
+        let fields = try object(json, of: ["name", "city", "dc", "host", "witness"])
         var node = try TopologyFile.Node(
             name: fields.required("name").text(), city: fields.required("city").text(),
             dc: fields.required("dc").text())
+        node.host = try fields["host"]?.text()
         node.witness = try fields["witness"]?.flag()
         return node
     }

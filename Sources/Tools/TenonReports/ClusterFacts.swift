@@ -12,6 +12,7 @@ package struct ClusterFacts: Encodable, Sendable {
         /// Nil if the node's locality names none.
         package let city: String?
         let dc: String?
+        var host: String?
         let witness: Bool
         /// Nil if the node did not answer.
         let release: String?
@@ -53,6 +54,7 @@ package struct ClusterFacts: Encodable, Sendable {
             return Node(
                 name: member.node.name, address: member.node.address,
                 city: locality?.name(at: "city"), dc: locality?.name(at: "dc"),
+                host: locality?.name(at: "host"),
                 witness: member.node.isWitness, release: member.status?.release)
         }
         policies = directory.keyspaces.filter { !$0.isDropped && keyspaces.contains($0.name) }.map {
@@ -82,7 +84,8 @@ package struct ClusterFacts: Encodable, Sendable {
             ["Node", "City", "Datacenter", "Address", "Stores", "Release"],
             nodes.map {
                 [
-                    $0.name, $0.city ?? "not named", $0.dc ?? "not named", $0.address,
+                    $0.name, $0.city ?? "not named", $0.dc ?? "not named",
+                    $0.address + ($0.host.map { " on \($0)" } ?? ""),
                     $0.witness ? "only the log" : "data", $0.release ?? "no answer",
                 ]
             })

@@ -53,7 +53,8 @@ package struct DrilledLoss: Hashable, Sendable {
         // The digest separates places whose simple names are equal.
         let digest = simple == exact ? "" : "-\(Bytes(placesText).sha256.hexadecimalText.prefix(8))"
         let steps = (isSwitchOver ? "-switch-over" : "") + (isLifted ? "-lift" : "")
-        return "\(Self.drill)\(steps)-\(level.name)-\(simple)\(digest)"
+        let kind = places.allSatisfy(\.isHost) ? "host" : level.name
+        return "\(Self.drill)\(steps)-\(kind)-\(simple)\(digest)"
     }
 
     /// Returns the name under which the cluster keeps the result.

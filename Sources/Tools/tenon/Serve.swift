@@ -62,7 +62,7 @@ struct Serve: AsyncParsableCommand {
         help: "The addresses at which other nodes and clients reach this node (default: --listen)."
     )
     var advertise: String?
-    @Option(help: "The place of the node: city=shanghai,dc=sh1") var locality: String?
+    @Option(help: "The place of the node: city=shanghai,dc=sh1,host=h7") var locality: String?
     @Option(help: "The number of tablets of a new cluster (default: 1). Equal on all founders.")
     var tablets: String?
     @Option(help: "How long old versions stay readable: 500ms, 60s, 5m, 2h (default: 60s).")

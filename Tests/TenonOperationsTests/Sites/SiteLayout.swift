@@ -8,6 +8,8 @@ struct SiteLayout: Hashable, Sendable, CustomStringConvertible {
     let cities: [[Int]]
     /// Whether the last node is a witness.
     var hasWitness = false
+    /// The number of nodes on each of the hosts `h1`, `h2`, …; empty if nodes name no hosts.
+    var hosts: [Int] = []
 
     init(_ cities: [[Int]], hasWitness: Bool = false) {
         (self.cities, self.hasWitness) = (cities, hasWitness)
@@ -33,6 +35,11 @@ struct SiteLayout: Hashable, Sendable, CustomStringConvertible {
     var description: String { "\(cities)\(hasWitness ? " with a witness" : "")" }
 
     var localities: [String] {
+        let names = hosts.enumerated().flatMap { Array(repeating: ",host=h\($0 + 1)", count: $1) }
+        return hosts.isEmpty ? sites : zip(sites, names).map(+)
+    }
+
+    private var sites: [String] {
         zip("abcd", cities).flatMap { city, sizes in
             sizes.enumerated().flatMap { Array(repeating: "city=\(city),dc=\($0 + 1)", count: $1) }
         }
@@ -82,6 +89,6 @@ extension Directory {
     }
 
     func ids(in site: String) -> Set<NodeID> {
-        Set(nodes.filter { $0.sites.contains(site) }.map(\.id))
+        Set(nodes(in: site).map(\.id))
     }
 }

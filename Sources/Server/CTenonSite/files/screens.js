@@ -8,6 +8,7 @@ const modes = {
   'city-lost': ['warn', 'City lost'], 'majority-lost': ['bad', 'Majority lost'],
 };
 const levels = { node: ['node', 'nodes'], dc: ['datacenter', 'datacenters'], city: ['city', 'cities'] };
+const hostOf = node => node.host && [node.city, node.dc, node.host].filter(Boolean).join('/');
 
 export function modeOf(data) {
   const [tone, name] = modes[data.mode];
@@ -36,8 +37,9 @@ function stateOf(node, data) {
 }
 
 // Returns the largest further loss that a keyspace survives, such as "2 nodes or 1 city".
-function spareText(spare) {
-  const parts = Object.keys(levels).filter(level => spare[level] > 0).map(level => plural(spare[level], ...levels[level]));
+function spareText(spare, data) {
+  const nouns = data.nodes.some(hostOf) ? { ...levels, node: ['host', 'hosts'] } : levels;
+  const parts = Object.keys(nouns).filter(level => spare[level] > 0).map(level => plural(spare[level], ...nouns[level]));
   return new Intl.ListFormat('en', { type: 'disjunction' }).format(parts);
 }
 
@@ -149,7 +151,7 @@ function places(data) {
   const most = Math.max(1, ...data.nodes.map(node => node.leads));
   const row = node => {
     const [tone, text] = stateOf(node, data);
-    return h('li', sign(tone), h('strong', node.name), h('span.note', node.dc), meter(node.leads / most),
+    return h('li', sign(tone), h('strong', node.name), h('span.note', [node.dc, node.host].filter(Boolean).join(' · ')), meter(node.leads / most),
       h('span.state', { class: tone === 'good' ? 'note' : tone }, text));
   };
   const box = city => {
@@ -203,7 +205,8 @@ function lossChoice(data, state) {
   };
   const named = key => groups(data.nodes.filter(key), key);
   const centers = named(node => node.dc && `${node.city}/${node.dc}`).map(group => ({ ...group, label: group.nodes[0].dc }));
-  const rows = [['Cities', named(node => node.city)], ['Datacenters', centers], ['Nodes', named(node => node.name)]];
+  const hosts = named(hostOf).map(group => ({ ...group, label: group.nodes[0].host }));
+  const rows = [['Cities', named(node => node.city)], ['Datacenters', centers], ['Hosts', hosts], ['Nodes', named(node => node.name)]];
   return card('What if we lose …', 'Choose any places. The cluster is not touched.',
     rows.filter(([, all]) => all.length).map(([label, all]) =>
       h('.choices', { role: 'group', 'aria-label': label }, h('span.note', label), h('div', all.map(choice)))));
@@ -211,7 +214,7 @@ function lossChoice(data, state) {
 
 function outcomeOf(keyspace, data, state) {
   if (!state.lost.length) {
-    const spare = spareText(keyspace.spare);
+    const spare = spareText(keyspace.spare, data);
     if (data.stopped.includes(keyspace.name)) return ['bad', 'Takes no writes now.', 'The overview names the cause and the next step.'];
     return spare ? ['plain', 'Serves now.', `It survives the further loss of ${spare}.`]
       : ['warn', 'Serves now.', 'The next loss can stop it.'];
@@ -220,7 +223,7 @@ function outcomeOf(keyspace, data, state) {
   if (!answer || state.whatIf.asked !== state.lost) return ['plain', 'Asking the cluster…', ''];
   const part = `${count(answer.tabletsStopped)} of ${plural(keyspace.tablets, 'tablet')}`;
   const writes = answer.mayLoseWrites ? 'If the nodes are destroyed, the newest writes may be lost.' : 'No acknowledged write is lost.';
-  const spare = spareText(answer.spare);
+  const spare = spareText(answer.spare, data);
   return {
     'by itself': ['good', 'Would keep serving.', `${writes} ${spare ? `It then still survives the loss of ${spare}.` : 'The next loss could stop it.'}`],
     'when a voter elsewhere answers': ['warn', `Writes would stop in ${part}.`, `${writes} Writes need voters in two places.`],

@@ -89,6 +89,7 @@ extension ClusterSurvey {
             .init("addresses", .strings(node.addresses)),
             .init("city", locality?.name(at: "city").map(JSON.string) ?? .null),
             .init("dc", locality?.name(at: "dc").map(JSON.string) ?? .null),
+            .init("host", locality?.name(at: "host").map(JSON.string) ?? .null),
             .init("witness", .bool(node.isWitness)), .init("state", .string(node.state.name)),
             .init("reachable", .bool(member.status != nil)),
             .init("problem", .string(member.problem)),

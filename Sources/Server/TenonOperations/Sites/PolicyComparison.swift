@@ -23,6 +23,7 @@ package struct PolicyComparison {
     private(set) var rows: [Row] = []
     /// The loss that the directory and the audit log survive.
     private let systemGoal: FailureLevel
+    private let topology: Topology
     private let writeBytesPerSecond: UInt64
 
     /// - Parameters:
@@ -37,6 +38,7 @@ package struct PolicyComparison {
         var empty = Directory(nodes: nodes, keyspaces: [], tablets: [])
         empty.logic = ClusterLogic(.newest)
         systemGoal = PlacementGoals(empty).system.survive
+        topology = Topology(nodes)
         self.writeBytesPerSecond = writeBytesPerSecond
         var refusal: Refusal?
         let usable = Placement.usable(nodes.map(\.isWitness))
@@ -77,7 +79,7 @@ package struct PolicyComparison {
     package var text: String {
         let table = TextTable(
             header: ["survive", "ack", "replicas", "copies", "commit", "Mbit/s"]
-                + FailureLevel.allCases.map { "loss of a \($0.name)" },
+                + FailureLevel.allCases.map { "loss of a \(topology.name(of: $0))" },
             rows: rows.map { row in
                 let policy = row.keyspace.policy
                 return [

@@ -23,7 +23,7 @@ package struct SiteReport {
         let dropped = Set(directory.keyspaces.filter(\.isDropped).map(\.id))
         directory.tablets.removeAll { dropped.contains($0.keyspace) }
         (self.order, self.down, self.missing) = (order, down, missing)
-        members = directory.nodes.filter { $0.sites.contains(order.site) }
+        members = directory.nodes(in: order.site)
         (current, expected) = (directory, directory.forecast(down: down))
     }
 
@@ -46,6 +46,12 @@ package struct SiteReport {
             after = try directory.rehearsing(forced, down: down)
         }
         self.init(order, in: after, down: down, missing: MissingReplicas(directory, []))
+    }
+
+    /// Whether the order promises that its nodes may stop. A host needs no move of voters for this
+    /// (Rule G4).
+    private var preparesStop: Bool {
+        order.action == .drainVoters || order.action == .drain && current.isHost(order.site)
     }
 
     private func isInside(_ node: NodeID) -> Bool { members.contains { $0.id == node } }
@@ -84,14 +90,15 @@ package struct SiteReport {
         }
         if transfers > 0 { return "tablets that still need another leader: \(transfers)" }
         switch order.action {
-        case .drain, .undrain: return nil
+        case .undrain: return nil
+        case .drain where !preparesStop: return nil
         case .remove:
             guard !members.isEmpty else { return nil }
             let left = current.tablets.count { $0.everyone.contains { isInside($0.node) } }
             return left > 0
                 ? "tablets that lack a majority or a node to move to: \(left) (see `tenon status`)"
                 : "the leader of every tablet must confirm the removal"
-        case .drainVoters:
+        case .drain, .drainVoters:
             // Nodes list a new tablet only when it has voters.
             let listed = Set(current.tablets.map(\.keyspace))
             if let new = current.keyspaces.first(where: { !$0.isDropped && !listed.contains($0.id) }
@@ -133,6 +140,7 @@ package struct SiteReport {
         switch order.action {
         case .undrain: return []
         case .drainVoters: return stopped.map(remedy)
+        case .drain where preparesStop && !stopped.isEmpty: return stopped.map(remedy)
         case .drain:
             return keyspaces { isInside($0.leader) }.map {
                 "\($0) is still led in \(order.site), because no voter elsewhere can lead: give --voters"
@@ -157,6 +165,9 @@ package struct SiteReport {
         let drained = current.nodes.first {
             $0.state == .draining && !$0.yieldsMajority && !isInside($0.id)
         }
+        if let host = drained?.places.last, current.isHost(host) {
+            return "\(head): \(host) may stop, too: run `tenon site undrain \(host)`"
+        }
         if let drained {
             return
                 "\(head): \(drained.name) may stop, too: run `tenon node undrain \(drained.name)`"
@@ -167,6 +178,7 @@ package struct SiteReport {
         if !hasMajority, !full.isEmpty {
             return "\(head): free space on \(full.map(\.name).listed)"
         }
+        if !hasMajority, order.action == .drain { return "\(head): give --voters" }
         let keyspace = expected.keyspace(stopped.id)
         if !hasMajority, keyspace?.onlyIn.isEmpty == false {
             return
@@ -225,8 +237,8 @@ package struct SiteReport {
     /// The effect of the finished order, if it has no obstacles.
     package var effectText: String {
         switch order.action {
-        case .drain: "\(order.site) leads no tablet"
-        case .drainVoters: "\(order.site) can be switched off"
+        case .drain where !preparesStop: "\(order.site) leads no tablet"
+        case .drain, .drainVoters: "\(order.site) can be switched off"
         case .undrain: "\(order.site) serves again"
         case .remove: "\(order.site) is removed from the cluster"
         }

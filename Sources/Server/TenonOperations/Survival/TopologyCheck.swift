@@ -69,7 +69,9 @@ package struct TopologyCheck: Sendable {
         let topology = Topology(directory, problems: &problems)
         self.topology = topology
         self.down = down
-        self.problems = problems + TopologyCheck.unlabelled(topology) + directory.drainWarnings
+        self.problems =
+            problems + TopologyCheck.unlabelled(topology) + TopologyCheck.fewHosts(topology)
+            + directory.drainWarnings
         strays = directory.keyspaces.reduce(into: [:]) {
             $0[$1.id] = directory.residencyRisk(of: $1)
         }
@@ -109,6 +111,13 @@ package struct TopologyCheck: Sendable {
                 "the \(level.name) of \(nodes.joined(separator: ", ")) is unknown: start the nodes "
                 + "with --locality city=…,dc=…"
         }
+    }
+
+    private static func fewHosts(_ topology: Topology) -> [String] {
+        guard topology.hasSharedHosts, topology.domains(at: .node).count < votersMin else {
+            return []
+        }
+        return ["only nodes on three hosts survive the loss of a host: add a node on another host"]
     }
 
     /// Messages about the goals that the keyspaces do not reach now.
@@ -191,10 +200,10 @@ extension TopologyCheck {
     package var text: String {
         let table = TextTable(
             header: ["keyspace", "must survive", "tablets", "voters"]
-                + FailureLevel.allCases.map(\.name),
+                + FailureLevel.allCases.map(topology.name),
             rows: keyspaces.map { keyspace in
                 [
-                    "\(keyspace.name)", keyspace.goal.name, "\(keyspace.tablets)",
+                    "\(keyspace.name)", topology.name(of: keyspace.goal), "\(keyspace.tablets)",
                     keyspace.witnesses == 0
                         ? "\(keyspace.voters)"
                         : "\(keyspace.voters), with \(keyspace.witnesses) witness",

@@ -11,17 +11,18 @@ struct PlannedLoss: Sendable {
     /// The nodes in these places, including witnesses.
     let nodes: [Directory.Node]
 
-    /// - Parameter names: texts of the form `LEVEL=NAME`. A datacenter needs its city only if
-    ///   several cities use its name.
+    /// - Parameter names: texts of the form `LEVEL=NAME`. A datacenter or a host needs its site
+    ///   only if several sites use its name.
     init(_ names: [String], in directory: Directory) throws(InputError) {
         var unreadable: [String] = []
         let topology = Topology(directory, problems: &unreadable)
-        let known = FailureLevel.allCases.flatMap { topology.domains(at: $0) }
+        let known = topology.places
         var places: Set<FailureDomain> = []
         for name in names {
             let found = known.filter {
                 name == $0.option
-                    || $0.level == .dc && name == "dc=\($0.name.split(separator: "/").last ?? "")"
+                    || ($0.level == .dc || $0.isHost)
+                        && name == "\($0.kind)=\($0.name.split(separator: "/").last ?? "")"
             }
             guard found.count == 1 else {
                 let choices = (found.isEmpty ? known : found).map(\.option)
@@ -46,7 +47,9 @@ struct PlannedLoss: Sendable {
     /// The nodes, as in `n1, n2`.
     var names: String { nodes.map(\.name).joined(separator: ", ") }
     /// The only place, as `tenon site` takes it; nil for nodes, and for several places.
-    var site: String? { places.count == 1 && level > .node ? places[0].name : nil }
+    var site: String? {
+        places.count == 1 && (level > .node || places[0].isHost) ? places[0].name : nil
+    }
 
     /// The variables that name the nodes to the user's commands.
     var variables: [String: String] {
@@ -70,5 +73,5 @@ struct PlannedLoss: Sendable {
 
 extension FailureDomain {
     /// The place as `--lose` takes it.
-    fileprivate var option: String { "\(level.name)=\(name)" }
+    fileprivate var option: String { "\(kind)=\(name)" }
 }

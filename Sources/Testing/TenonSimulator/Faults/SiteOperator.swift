@@ -1,4 +1,5 @@
 internal import TenonCore
+internal import TenonDirectory
 internal import TenonNode
 internal import TenonWire
 
@@ -32,7 +33,7 @@ final class SiteOperator {
     }
 
     private func order(in directory: Directory) -> DirectoryOrder? {
-        let sites = directory.nodes.flatMap(\.sites)
+        let sites = directory.nodes.flatMap(\.places)
         guard !sites.isEmpty else { return nil }
         let site = draws.pick(sites)
         var settings = KeyspaceSettings()
@@ -40,7 +41,7 @@ final class SiteOperator {
         case 0: return cluster.perhapsForced(.site(SiteOrder(.drain, site)), &draws)
         case 1...3: return cluster.perhapsForced(.site(SiteOrder(.drainVoters, site)), &draws)
         case 4...6:
-            let drained = directory.nodes.first { $0.state == .draining }?.sites.first
+            let drained = directory.nodes.first { $0.state == .draining }?.places.first
             return .site(SiteOrder(.undrain, drained ?? site))
         case 7 where cluster.options.spareCount > 0:
             return cluster.perhapsForced(.site(SiteOrder(.remove, site)), &draws)

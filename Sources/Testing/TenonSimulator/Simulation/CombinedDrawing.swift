@@ -55,6 +55,10 @@ struct CombinedDrawing {
         var setting = drawing.draw(engine + surroundings + workloads + distances)
         var repairs = SeededGenerator(seed: seed ^ 0x4E9A_14ED)
         if repairs.happens(percent: 30) { setting[.repairMilliseconds] = 1_000 }
+        var hosts = SeededGenerator(seed: seed ^ 0x4057_5EED)
+        if setting[.cities] == nil, hosts.happens(percent: 15) {
+            setting[.hosts] = hosts.pick([112, 113, 222])
+        }
         var scenario = base.with(setting)
         drawing.addFaults(to: &scenario)
         var file = drawing.file(of: scenario)

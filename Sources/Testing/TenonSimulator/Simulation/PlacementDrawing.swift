@@ -40,6 +40,13 @@ struct PlacementDrawing {
         setting[.mergeMilliseconds] = draws.pick([nil, nil, 8_000])
         setting[.balanceAbove] = draws.pick([nil, nil, nil, 4])
         if setting[.cities] != nil { setting[.siteMilliseconds] = draws.pick([nil, nil, 10_000]) }
+        var hosts = SeededGenerator(seed: seed ^ 0x4057_5EED)
+        if hosts.happens(percent: 20) {
+            (setting[.cities], setting[.hosts]) = (nil, hosts.pick([112, 113, 222, 1_122, 133]))
+            setting[.siteMilliseconds] = hosts.pick([nil, 10_000])
+            // With so many replicas on each node, the planner keeps copysets.
+            setting[.tablets] = hosts.pick([nil, nil, 12])
+        }
         let scenario = base.with(setting)
         var drawing = PlacementDrawing(scenario, seed: seed)
         var schedule = Simulation.schedule(seed: seed, scenario)

@@ -82,6 +82,9 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     /// The founding nodes, with a digit for each city: 113 stands for cities of 1, 1 and 3 nodes.
     /// With three or more cities, the default keyspace survives the loss of one.
     case cities
+    /// The founding nodes of a cluster without cities, with a digit for each host: 222 stands for
+    /// three hosts with two nodes each. The nodes of a host fail together (Rule G4).
+    case hosts
     /// The longest round trip between two cities, in ms. Without cities, between any two nodes.
     case roundTripMilliseconds = "round-trip-ms"
     /// The time after which each of these round trips changes, in ms.
@@ -143,18 +146,26 @@ extension Setting {
         if self[.repairMilliseconds] != nil, scenario.localities.isEmpty {
             scenario.nodeCount = max(scenario.nodeCount, 4)
         }
-        if let digits = self[.cities], digits > 0 { Setting.spread(&scenario, over: digits) }
+        if let digits = self[.cities], digits > 0 {
+            Setting.spread(&scenario, over: digits) { "city=c\($0),dc=d\($1)" }
+        } else if let digits = self[.hosts], digits > 0 {
+            Setting.spread(&scenario, over: digits) { host, _ in "host=h\(host)" }
+        }
     }
 
-    /// Gives each node a city and a datacenter of its own. Spare machines go to the cities in turn.
-    private static func spread(_ scenario: inout Scenario, over digits: Int) {
+    /// Puts the nodes into places, which fail as a whole. Spare machines go to the places in turn.
+    ///
+    /// - Parameter locality: returns the locality for the numbers of a place and of a node.
+    private static func spread(
+        _ scenario: inout Scenario, over digits: Int, locality: (Int, Int) -> String
+    ) {
         let sizes = "\(digits)".compactMap(\.wholeNumberValue).filter { $0 > 0 }
-        var cities = sizes.indices.flatMap { Array(repeating: $0, count: sizes[$0]) }
-        scenario.nodeCount = cities.count
-        cities += (0..<scenario.spareCount).map { $0 % sizes.count }
-        scenario.localities = cities.enumerated().map { "city=c\($1),dc=d\($0)" }
-        scenario.mix.sites = sizes.indices.map { city in
-            cities.indices.filter { cities[$0] == city }.map { $0 + 1 }
+        var places = sizes.indices.flatMap { Array(repeating: $0, count: sizes[$0]) }
+        scenario.nodeCount = places.count
+        places += (0..<scenario.spareCount).map { $0 % sizes.count }
+        scenario.localities = places.enumerated().map { locality($1, $0) }
+        scenario.mix.sites = sizes.indices.map { place in
+            places.indices.filter { places[$0] == place }.map { $0 + 1 }
         }
     }
 

@@ -41,6 +41,8 @@ extension StateEvidence {
         guard !directory.isClipped else { return claim }
         let check = TopologyCheck(directory, as: status)
         let margins = check.margins
+        let smallest = check.smallestPlace
+        func noun(_ level: FailureLevel) -> String { level == .node ? smallest : self.noun(level) }
         let survived = FailureLevel.allCases.enumerated().filter { place, _ in
             !margins.isEmpty && margins.allSatisfy { $0.spare[place] ?? 0 > 0 }
         }
@@ -50,12 +52,16 @@ extension StateEvidence {
         } else {
             let isStopped = margins.contains { $0.spare[0] ?? 0 < 0 }
             claim.statement =
-                isStopped ? "A keyspace does not serve." : "The loss of a node can stop a keyspace."
+                isStopped
+                ? "A keyspace does not serve." : "The loss of a \(smallest) can stop a keyspace."
             if claim.findings.isEmpty { claim.findings = ["A keyspace has no spare voter."] }
         }
         for promise in promises { claim.statement += " " + promise }
         claim.table = ReportTable(
-            ["Keyspace", "Must survive", "Spare nodes", "Spare datacenters", "Spare cities"],
+            [
+                "Keyspace", "Must survive", "Spare \(smallest)s", "Spare datacenters",
+                "Spare cities",
+            ],
             margins.map { margin in
                 [margin.keyspace, noun(margin.goal)]
                     + margin.spare.map { $0.map { $0 < 0 ? "stopped" : "\($0)" } ?? "unknown" }
@@ -98,7 +104,7 @@ extension StateEvidence {
         guard !records.isEmpty else { return claim }
         var unreadable: [String] = []
         let topology = Topology(directory, problems: &unreadable)
-        let losses = DrilledLoss.byName(of: FailureLevel.allCases.flatMap(topology.domains))
+        let losses = DrilledLoss.byName(of: topology.places)
         claim.statement = passedDrills(losses, in: topology)
         // A part of the directory does not show which drills are possible.
         if !directory.isClipped,

@@ -61,6 +61,7 @@ struct ClusterStart: AsyncParsableCommand {
             EXAMPLES
               tenon cluster start
               tenon cluster start --nodes 3 --base-port 7501 --tablets 4 --serve-option retention=1s
+              tenon cluster start --nodes 9 --hosts 3 --tablets 90
               tenon cluster start --topology deploy/topologies/2-2-1.json
             """)
 
@@ -70,6 +71,8 @@ struct ClusterStart: AsyncParsableCommand {
     @Option(help: "The number of nodes (default: 3).")
     var nodes: Int?
 
+    @Option(help: "The number of simulated hosts h1, h2, … that the nodes share.")
+    var hosts: Int?
     @Option(help: "A JSON file with nodes and their cities (instead of --nodes).")
     var topology: String?
 
@@ -89,6 +92,9 @@ struct ClusterStart: AsyncParsableCommand {
         if topology != nil, nodes != nil {
             throw ValidationError("Use either --topology or --nodes.")
         }
+        if topology != nil, hosts != nil {
+            throw ValidationError("With --topology, give each node of the file its \"host\".")
+        }
     }
 
     func run() async throws {
@@ -99,12 +105,11 @@ struct ClusterStart: AsyncParsableCommand {
             let cluster = try await withInterruptCleanUp {
                 try? LocalCluster.open(directory: folder.directory).kill()
             } body: {
-                try await LocalCluster.start(
-                    directory: folder.directory,
-                    as: LocalCluster.Request(
-                        nodes: nodes, basePort: try portOfFirstNode(), host: host,
-                        tablets: tablets,
-                        serveOptions: try options.arguments(), topology: places))
+                var request = LocalCluster.Request(
+                    nodes: nodes, basePort: try portOfFirstNode(), host: host, tablets: tablets,
+                    serveOptions: try options.arguments(), topology: places)
+                request.hosts = hosts
+                return try await LocalCluster.start(directory: folder.directory, as: request)
             }
             present(cluster)
         }
@@ -241,7 +246,8 @@ struct ClusterRestart: AsyncParsableCommand {
 struct ClusterTarget: ParsableArguments {
     @Argument(
         help: ArgumentHelp(
-            "One or more nodes: n1, n2, … or `leader`, the node that leads most tablets.",
+            "One or more nodes: n1, n2, …, a host such as h1, or `leader`, the node that leads "
+                + "most tablets.",
             valueName: "node"))
     var names: [String]
 
@@ -249,8 +255,11 @@ struct ClusterTarget: ParsableArguments {
     func nodes(of cluster: LocalCluster) async throws -> [LocalCluster.Node] {
         var nodes: [LocalCluster.Node] = []
         for name in names {
-            let node = name == "leader" ? try await cluster.leader() : try cluster.node(name)
-            if !nodes.contains(node) { nodes.append(node) }
+            var named = cluster.layout.nodes(onHost: name)
+            if named.isEmpty || cluster.nodeNames.contains(name) {
+                named = [name == "leader" ? try await cluster.leader() : try cluster.node(name)]
+            }
+            nodes += named.filter { !nodes.contains($0) }
         }
         return nodes
     }

@@ -49,7 +49,8 @@ struct CustomDrillOptions: ParsableArguments {
     @Option(
         parsing: .singleValue,
         help: ArgumentHelp(
-            "The place to lose: node=n1, dc=sh1 or city=shanghai. The option may be repeated.",
+            "The place to lose: node=n1, host=h7, dc=sh1 or city=shanghai. The option may be "
+                + "repeated.",
             valueName: "level=name"))
     var lose: [String] = []
 
@@ -113,7 +114,8 @@ struct CustomDrillOptions: ParsableArguments {
     func drill(of run: DrillRun) throws -> DeployedDrill {
         try refuseLocalOptions(of: run)
         guard !lose.isEmpty else {
-            throw ValidationError("Name the loss: --lose node=NAME, dc=NAME or city=NAME.")
+            throw ValidationError(
+                "Name the loss: --lose node=NAME, host=NAME, dc=NAME or city=NAME.")
         }
         guard (fault == nil) == (heal == nil) else {
             throw ValidationError("Give both --fault and --heal, or neither to pull a cable.")

@@ -43,7 +43,7 @@ extension DrillRun {
             throw ValidationError("\(drill) has no fault \(injection); its faults are: \(known)")
         }
         if let target, FaultTarget(rawValue: target) == nil {
-            throw ValidationError("--target must be leader, follower, all, dc or city.")
+            throw ValidationError("--target must be leader, follower, all, host, dc or city.")
         }
         if planned(plan).isEmpty {
             throw ValidationError("\(drill) has no rounds with this fault and target.")

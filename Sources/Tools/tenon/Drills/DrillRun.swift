@@ -59,7 +59,7 @@ struct DrillRun: AsyncParsableCommand {
     @Option(help: "Run only this fault, for example kill. A wrong name lists the faults.")
     var injection: String?
 
-    @Option(help: "Run only the rounds against this target: leader, follower, all, dc, city.")
+    @Option(help: "Run only the rounds against this target: leader, follower, all, host, dc, city.")
     var target: String?
 
     @Option(help: "The duration of each fault (default: depends on the fault).")

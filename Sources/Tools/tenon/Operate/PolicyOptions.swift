@@ -14,7 +14,8 @@ struct PolicyOptions: ParsableArguments {
     var retention: TimeOption?
     @Option(
         help: ArgumentHelp(
-            "The largest loss that the keyspace must survive without an interruption.",
+            "The largest loss that the keyspace must survive without an interruption. The "
+                + "loss of a node includes the other nodes of its host.",
             valueName: "level"))
     var survive: FailureLevel?
     @Option(
@@ -93,7 +94,8 @@ struct PolicyOptions: ParsableArguments {
 }
 
 extension FailureLevel: ExpressibleByArgument {
-    package init?(argument: String) { self.init(named: argument) }
+    /// `host` is another name for `node` (Rule G4).
+    package init?(argument: String) { self.init(named: argument == "host" ? "node" : argument) }
     package static var allValueStrings: [String] { allCases.map(\.name) }
 }
 

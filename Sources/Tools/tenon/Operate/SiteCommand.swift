@@ -5,14 +5,15 @@ import TenonTerminal
 import TenonText
 import TenonWire
 
-/// `tenon site`: drains and removes all nodes of a city or a datacenter together.
+/// `tenon site`: drains and removes all nodes of a city, a datacenter or a host together.
 struct SiteCommand: AsyncParsableCommand {
     static let configuration = CommandConfiguration(
-        commandName: "site", abstract: "Drain, undrain and remove a city or a datacenter.",
+        commandName: "site", abstract: "Drain, undrain and remove a city, a datacenter or a host.",
         discussion: """
             EXAMPLES
               tenon site drain shanghai --voters  # before the city is switched off
               tenon site undrain shanghai
+              tenon site drain h7                 # before the host is restarted
               tenon site remove shanghai/sh2 --dry-run
             """,
         subcommands: [Drain.self, Undrain.self, Remove.self])
@@ -23,7 +24,8 @@ struct SiteCommand: AsyncParsableCommand {
             discussion: """
                 The exit code is 1 if the site still leads a tablet. With --voters, it is 1 if a \
                 keyspace takes no writes without the site, for example because of --ack city. \
-                The site then stays drained, and the output names the next step.
+                The site then stays drained, and the output names the next step. \
+                For a host, exit code 0 means that it may stop, also without --voters.
                 """,
             example: "tenon site drain shanghai --voters --dry-run")
 
@@ -72,7 +74,7 @@ struct SiteOptions: ParsableArguments {
     var dryRun = false
     @Flag(help: "Print JSON.")
     var json = false
-    @Argument(help: "A city, or a datacenter such as shanghai/sh1.")
+    @Argument(help: "A city, a datacenter such as shanghai/sh1, or a host such as h7.")
     var place: String
 
     /// Gives or rehearses the order, and reports its effect.

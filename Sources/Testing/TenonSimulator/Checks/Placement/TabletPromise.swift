@@ -32,7 +32,8 @@ struct TabletPromise {
         let most = min(replicas, usableNodes.count)
         let odd = most - (most + 1) % 2
         // Three voters can survive a site that five do not survive (Rules G1, G2).
-        let mayHaveFewer = keyspace?.policy.survive != .node || hasDrainedSite
+        let mayHaveFewer =
+            keyspace?.policy.survive != .node || hasDrainedSite || shareHost(usableNodes.map(\.id))
         return mayHaveFewer ? min(odd, Self.survivingCount) : odd
     }
 
@@ -62,10 +63,19 @@ struct TabletPromise {
         return Set(sites.filter { lost in 2 * sites.count { $0 != lost } <= voters.count })
     }
 
+    /// Whether two of the nodes are on one host.
+    func shareHost(_ nodes: [NodeID]) -> Bool {
+        Set(nodes.map { site(of: $0, at: .node) }).count < nodes.count
+    }
+
+    private static func host(of node: Directory.Node) -> String? {
+        (try? Locality(parsing: node.locality))?.host
+    }
+
     private func site(of id: NodeID, at level: FailureLevel) -> String? {
         guard let node = directory.node(id) else { return nil }
         return switch level {
-        case .node: node.name
+        case .node: Self.host(of: node) ?? node.name
         case .dc: node.sites.dropFirst().first
         case .city: node.sites.first
         }

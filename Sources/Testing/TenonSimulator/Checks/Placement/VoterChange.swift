@@ -1,4 +1,5 @@
 internal import TenonCore
+internal import TenonDirectory
 internal import TenonWire
 
 /// A decision of the directory to give a tablet other voters, with the facts to judge it (Rule R6).
@@ -95,7 +96,7 @@ struct VoterChange {
             switch order {
             case .forced(.remove(let name, _)): leaving.contains { $0.name == name }
             case .forced(.site(let order)):
-                order.action == .remove && leaving.contains { $0.sites.contains(order.site) }
+                order.action == .remove && leaving.contains { $0.places.contains(order.site) }
             default: false
             }
         }
@@ -107,7 +108,7 @@ struct VoterChange {
     private func isForBalance(_ promise: TabletPromise) -> Bool {
         let policy = promise.keyspace?.policy ?? PlacementPolicy()
         return old.count == new.count && policy.homes.isEmpty && policy.failover.isEmpty
-            && policy.acknowledgement == .majority
+            && policy.acknowledgement == .majority && !promise.shareHost(old)
             && old.allSatisfy { works($0, promise) && !promise.isLeaving($0) }
             && !isAsked(promise) && !orders.contains(where: isMove)
     }
