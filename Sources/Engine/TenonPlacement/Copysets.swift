@@ -103,7 +103,9 @@ package struct Copysets: Sendable {
 
 extension VoterLayout {
     /// All nodes, in an order that spreads each city, datacenter and host evenly.
-    fileprivate var ring: [Int] { interleaved(Array(nodes.indices), from: .city) }
+    fileprivate var ring: [Int] {
+        interleaved(Array(nodes.indices), from: isPlanted(.exposedLayoutAllowed) ? nil : .city)
+    }
 
     private func interleaved(_ places: [Int], from level: FailureLevel?) -> [Int] {
         guard let level, places.count > 1 else { return places }
