@@ -45,7 +45,7 @@ struct PlainTransaction {
     private mutating func decode(from reader: inout ByteReader) throws(DecodingError) -> Bool {
         if isPart {
             _ = try reader.identifier(Timestamp.self)
-            _ = try [Participant](from: &reader)
+            try reader.skip(16 * reader.count("list of tablets", itemBytes: 16))
         }
         // The mark of scanned ranges is a very high count.
         conditionCount = Int(try reader.uint32())

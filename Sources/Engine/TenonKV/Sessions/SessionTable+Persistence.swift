@@ -143,6 +143,7 @@ extension Outcome {
         case .transaction(let version, let succeeded, let results):
             .transaction(
                 version: version, succeeded: succeeded, results: results.map { $0.compacted() })
+        case .voted(let vote) where vote.results.allSatisfy({ $0.result.storedValue == nil }): self
         case .voted(let vote): .voted(vote.mapValues { $0.compacted() })
         case .rangesDeleted(let version, let ranges):
             .rangesDeleted(version: version, ranges.map { $0.compacted() })

@@ -216,8 +216,8 @@ extension StateMachine {
             run.workBytes += store.memtableBytes - before + locks.leastWorkBytes
         case .prepare:
             guard run.hasRoom(), takesShortcuts,
-                let prepare = AdjustingPrepare.read(reader, after: header),
-                let voted = vote(for: prepare, at: version, run)
+                var prepare = AdjustingPrepare.read(reader, after: header),
+                let voted = vote(for: &prepare, at: version, run.reads)
             else { fallthrough }
             run.workBytes += locks.leastWorkBytes
             return voted

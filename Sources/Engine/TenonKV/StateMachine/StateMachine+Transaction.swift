@@ -26,7 +26,7 @@ extension StateMachine {
         guard let results = plan.answers.results(in: self, run) else { return nil }
         for part in plan.deleted.parts { deleteRange(part.interval, at: version) }
         write(plan.finalWrites, at: version, by: version, run)
-        if then != nil { write(transactions.end(verdict.shares, of: nil, at: version)) }
+        if then != nil { transactions.end(verdict.shares, of: nil, at: version, write: writeSum) }
         return .transaction(version: version, succeeded: then != nil, results: results)
     }
 

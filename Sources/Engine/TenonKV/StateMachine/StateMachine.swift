@@ -109,6 +109,8 @@ package final class StateMachine {
     package internal(set) var logic = LogicVersion.first
     var sessions: SessionTable
     var transactions: TransactionTable
+    /// Memory for the text of a shared sum.
+    var digits: [UInt8] = []
     /// The entry whose apply has paused; nil between two entries.
     var paused: PausedEntry?
     /// The key range in the newest flush record. The flush may still be running.

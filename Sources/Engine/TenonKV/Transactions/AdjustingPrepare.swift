@@ -6,21 +6,30 @@ package import TenonCore
 /// only a shortcut: for every other prepare, the caller decodes a `Prepare`.
 package struct AdjustingPrepare {
     package let header: TransactionHeader
-    let shares: [Share]
+    private(set) var shares: [Share]
     /// The encoded places of the steps.
     private let places: Bytes
+
+    /// The results of a single step with the place 0 or 1, which all transfers share.
+    private static let transferResults = (0...1).map { [Vote.Result(place: $0, result: .written)] }
 
     package var locks: LockRequest { LockRequest(adjusting: shares) }
 
     /// The results of the steps if all of them succeed.
     var results: [Vote.Result] {
-        var reader = ByteReader(places)
+        var (reader, only) = (ByteReader(places), ByteReader(places))
+        if places.count == 2, let place = try? only.uint16(), place < Self.transferResults.count {
+            return Self.transferResults[Int(place)]
+        }
         var results: [Vote.Result] = []
         while !reader.isAtEnd, let place = try? reader.uint16() {
             results.append(Vote.Result(place: place, result: .written))
         }
         return results
     }
+
+    /// Removes and returns the shares, so that their decision needs no copy.
+    mutating func takeShares() -> [Share] { exchange(&shares, with: []) }
 
     /// Returns the facts for the proposal; nil without a step, or with a key outside `bounds`.
     func check(_ command: CommandHeader, in bounds: KeyInterval) -> CheckedCommand? {

@@ -26,8 +26,8 @@ struct ShareVerdict {
 /// The table depends only on the applied entries. The row of each open transaction has its shares,
 /// and the row of a number's first holder also has the amounts.
 struct SharedSums {
-    /// A sum that the store must get.
-    typealias Write = (key: Bytes, number: Int64, version: Timestamp)
+    /// Gives the store a final sum.
+    typealias Writer = (_ key: Bytes, _ number: Int64, _ version: Timestamp) -> Void
 
     /// The stored value with which a pool begins.
     struct Start {
@@ -76,24 +76,29 @@ struct SharedSums {
     /// Decides the shares of a transaction. Returns nil if the transaction must wait.
     ///
     /// - Parameter begin: returns the value of a key without holders; nil to leave the key out.
-    func decide(_ wanted: [Share], begin: (Bytes) -> Start?) -> ShareVerdict? {
-        var verdict = ShareVerdict()
-        for var share in wanted {
-            if let slot = sums.slot(of: share.key) {
-                guard bytes < SharedSums.bytesMax, let succeeds = sums[slot].decide(&share) else {
+    func decide(_ shares: consuming [Share], begin: (Bytes) -> Start?) -> ShareVerdict? {
+        var (kept, allSucceed) = (0, true)
+        for place in shares.indices {
+            let key = shares[place].key
+            if let slot = sums.slot(of: key) {
+                guard bytes < SharedSums.bytesMax, let succeeds = sums[slot].decide(&shares[place])
+                else {
                     reached(.shareWaited)
                     return nil
                 }
-                if !succeeds { verdict.succeeds = false }
-                share.key = sums.key(at: slot)
+                if !succeeds { allSucceed = false }
+                shares[place].key = sums.key(at: slot)
             } else {
-                guard let start = begin(share.key) else { continue }
-                if !share.decide(on: start.number.map { Int128($0) }) { verdict.succeeds = false }
-                (share.key, share.stored) = (share.key.compacted(), start.number)
+                guard let start = begin(key) else { continue }
+                if !shares[place].decide(on: start.number.map { Int128($0) }) { allSucceed = false }
+                shares[place].key = key.compacted()
+                shares[place].stored = start.number
             }
-            verdict.shares.append(share)
+            shares.swapAt(kept, place)
+            kept += 1
         }
-        return verdict
+        if kept < shares.count { shares.removeLast(shares.count - kept) }
+        return ShareVerdict(shares: shares, succeeds: allSucceed)
     }
 
     /// Adds decided shares to their pools, and begins the missing pools at `since`.
@@ -106,21 +111,22 @@ struct SharedSums {
         }
     }
 
-    /// Ends the shares of a transaction, and returns the sums that are final now.
+    /// Ends the shares of a transaction, and writes the sums that are final now.
     ///
     /// - Parameters:
     ///   - id: nil for a transaction on one tablet, which never holds its shares.
     ///   - version: nil if the transaction adds nothing.
-    mutating func end(_ shares: [Share], of id: TransactionID?, at version: Timestamp?) -> [Write] {
-        var writes: [Write] = []
-        for share in shares {
-            change(share.key) { sum in
+    mutating func end(
+        _ shares: [Share], of id: TransactionID?, at version: Timestamp?, write: Writer
+    ) {
+        for place in shares.indices {
+            let (key, amount) = (shares[place].key, shares[place].amount)
+            change(key) { sum in
                 if let id { sum.release(id) }
-                sum.settle(adding: share.amount, at: version) { writes.append((share.key, $0, $1)) }
+                sum.settle(adding: amount, at: version) { write(key, $0, $1) }
             }
         }
         precondition(bytes == 0 || !sums.isEmpty, "no number is shared, but \(bytes) B")
-        return writes
     }
 
     private mutating func change<Failure>(

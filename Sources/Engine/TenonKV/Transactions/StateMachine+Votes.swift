@@ -40,7 +40,7 @@ extension StateMachine {
         at version: Timestamp, _ run: EntryRun
     ) -> Outcome? {
         guard takesPart(in: header) else { return .notRun(.outsideTablet) }
-        guard let verdict = decide(wanted.shares, of: header.id, run) else {
+        guard let verdict = decide(wanted.shares, of: header.id, run.reads) else {
             return .notRun(.locked)
         }
         let part = prepare.part
@@ -75,15 +75,18 @@ extension StateMachine {
     }
 
     /// Votes yes if nothing stands in the way. Otherwise, returns nil without any effect.
-    func vote(for prepare: AdjustingPrepare, at version: Timestamp, _ run: EntryRun) -> Outcome? {
+    func vote(for prepare: inout AdjustingPrepare, at version: Timestamp, _ reads: ReadSet)
+        -> Outcome?
+    {
         let header = prepare.header
-        for share in prepare.shares {
-            guard bounds.contains(share.key),
-                !expiries.mayExist || run.reads.lifetimeRow(of: share.key, in: store).expiry == nil
+        for place in prepare.shares.indices {
+            let key = prepare.shares[place].key
+            guard bounds.contains(key),
+                !expiries.mayExist || reads.lifetimeRow(of: key, in: store).expiry == nil
             else { return nil }
         }
         guard takesPart(in: header), locks.hasOnlyShares || !meetsLock(prepare.locks),
-            let verdict = decide(prepare.shares, of: header.id, run)
+            let verdict = decide(prepare.takeShares(), of: header.id, reads)
         else { return nil }
         let decision = Decision(version: version, succeeded: verdict.succeeds)
         return voteYes(
@@ -96,12 +99,10 @@ extension StateMachine {
     }
 
     /// Decides the shares of a new transaction. Returns nil if the transaction must wait.
-    private func decide(_ shares: [Share], of id: TransactionID, _ run: EntryRun) -> ShareVerdict? {
-        // A client can name the same write with a later first issue, after its session has expired.
-        guard transactions.hasSpace, !transactions.contains(id) else { return nil }
-        return transactions.sums.decide(shares) {
-            .init(number: run.reads.number(of: $0, in: store))
-        }
+    private func decide(_ shares: consuming [Share], of id: TransactionID, _ reads: ReadSet)
+        -> ShareVerdict?
+    {
+        transactions.decide(shares, of: id) { .init(number: reads.number(of: $0, in: store)) }
     }
 
     private func voteYes(_ open: OpenTransaction, _ results: [Vote.Result]) -> Outcome {
@@ -119,12 +120,11 @@ extension StateMachine {
         _ id: TransactionID, _ decision: Decision, at version: Timestamp, _ run: EntryRun
     ) throws(DecodingError) -> Outcome? {
         guard let slot = transactions.open.slot(of: id) else { return .upkeep(version: version) }
-        let open = transactions.open[slot]
-        let vote = open.vote
+        let (header, vote) = (transactions.open[slot].header, transactions.open[slot].vote)
         guard decision == decision.joined(with: vote), decision.version < version else {
             throw .malformed("a commit at \(decision.version) after a vote at \(vote.version)")
         }
-        if let plan = open.plan {
+        if let plan = transactions.open[slot].plan {
             let writes = decision.succeeded ? plan.then : plan.otherwise
             // The entry does not name the keys, so their rows were not looked up before.
             let rows = expiries.mayExist ? writes.filter(\.replacesExpiry) : []
@@ -132,7 +132,7 @@ extension StateMachine {
                 return nil
             }
             defer { run.reads.endCommand() }
-            write(transactions.end(at: slot, with: decision))
+            transactions.end(at: slot, with: decision, write: writeSum)
             for range in decision.succeeded ? plan.deletions.then : plan.deletions.otherwise {
                 deleteRange(range, at: decision.version, isLate: true)
             }
@@ -141,9 +141,9 @@ extension StateMachine {
                 at: isPlanted(.commitAtOwnVersion) ? vote.version : decision.version, by: version,
                 run)
         } else {
-            write(transactions.end(at: slot, with: decision))
+            transactions.end(at: slot, with: decision, write: writeSum)
         }
-        events.append(.committed(open.header, decision))
+        events.append(.committed(header, decision))
         expiries.revisitSkipped()
         return .written(version: decision.version)
     }
@@ -153,16 +153,18 @@ extension StateMachine {
         expiries.revisitSkipped()
         guard let slot = transactions.open.slot(of: id) else { return .upkeep(version: version) }
         let header = transactions.open[slot].header
-        let sums = transactions.end(at: slot, with: nil)
-        write(sums)
+        var hasWritten = false
+        transactions.end(at: slot, with: nil) { key, number, version in
+            hasWritten = true
+            writeSum(key, number, at: version)
+        }
         events.append(.aborted(header))
-        return sums.isEmpty ? .upkeep(version: version) : .written(version: version)
+        return hasWritten ? .written(version: version) : .upkeep(version: version)
     }
 
-    func write(_ sums: [SharedSums.Write]) {
-        for sum in sums {
-            write(sum.key, Addition.text(of: sum.number), at: sum.version, isLate: true)
-        }
+    /// Writes the final sum of a shared number (Rule S14).
+    func writeSum(_ key: Bytes, _ number: Int64, at version: Timestamp) {
+        write(key, Addition.text(of: number, reusing: &digits), at: version, isLate: true)
     }
 
     /// Makes sure that the tablet never votes yes, unless it has done so already.
@@ -236,9 +238,12 @@ extension StateMachine {
     /// Whether the applied entries prove that this tablet casts no further vote for a transaction.
     /// A result of false proves nothing.
     package func isPastVoting(for header: TransactionHeader) -> Bool {
-        sessions.hasOutcome(of: header.id)
+        hasVoted(on: header.id)
             || header.participants.contains { $0.tablet == tablet && $0.generation < generation }
     }
+
+    /// Whether the session table has the outcome of a transaction. A result of false proves nothing.
+    package func hasVoted(on id: TransactionID) -> Bool { sessions.hasOutcome(of: id) }
 
     /// Returns the lowest vote of the open transactions that write one of `keys`; nil if there is
     /// none.

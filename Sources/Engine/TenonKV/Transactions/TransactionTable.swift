@@ -52,6 +52,16 @@ struct TransactionTable {
         open.slot(of: id).map { open[$0].vote.version }
     }
 
+    /// Decides the shares of a new transaction. Returns nil if the transaction must wait. The method
+    /// is mutating, because the compiler would otherwise copy the table for the call.
+    mutating func decide(
+        _ shares: consuming [Share], of id: TransactionID, begin: (Bytes) -> SharedSums.Start
+    ) -> ShareVerdict? {
+        // A client can name the same write with a later first issue, after its session has expired.
+        guard hasSpace, !contains(id) else { return nil }
+        return locks.sums.decide(shares, begin: begin)
+    }
+
     /// - Parameter since: the start of the pools that the transaction begins.
     mutating func add(_ transaction: OpenTransaction, since: Timestamp) {
         let (id, next) = (transaction.header.id, open.count)
@@ -65,10 +75,10 @@ struct TransactionTable {
         noteChange(of: id)
     }
 
-    /// Ends the transaction in a slot of ``open``, and returns the shared sums that are final now.
+    /// Ends the transaction in a slot of ``open``, and writes the shared sums that are final now.
     ///
     /// - Parameter decision: the commit, which the table remembers; nil for an abort.
-    mutating func end(at slot: Int, with decision: Decision?) -> [SharedSums.Write] {
+    mutating func end(at slot: Int, with decision: Decision?, write: SharedSums.Writer) {
         let transaction = open.remove(at: slot)
         let id = transaction.header.id
         openBytes -= transaction.byteCount
@@ -77,19 +87,18 @@ struct TransactionTable {
         if let decision { commits.findOrAdd(id, (transaction.header, decision)) }
         noteChange(of: id)
         let version = decision?.succeeded == true ? decision?.version : nil
-        return end(transaction.shares, of: id, at: version)
+        end(transaction.shares, of: id, at: version, write: write)
     }
 
-    /// Ends shares like ``SharedSums/end(_:of:at:)``, and notes the rows that have their amounts.
-    mutating func end(_ shares: [Share], of id: TransactionID?, at version: Timestamp?)
-        -> [SharedSums.Write]
-    {
-        let writes = locks.sums.end(shares, of: id, at: version)
-        guard !stored.isEmpty else { return writes }
+    /// Ends shares like ``SharedSums/end(_:of:at:write:)``, and notes the rows that have their amounts.
+    mutating func end(
+        _ shares: [Share], of id: TransactionID?, at version: Timestamp?, write: SharedSums.Writer
+    ) {
+        locks.sums.end(shares, of: id, at: version, write: write)
+        guard !stored.isEmpty else { return }
         for share in shares {
             if let first = sums.firstHolder(of: share.key) { noteChange(of: first.id) }
         }
-        return writes
     }
 
     mutating func forget(_ id: TransactionID) {
