@@ -9,8 +9,10 @@ import Testing
 /// Walks through all states of one transaction over three tablets (Rule S10).
 ///
 /// The leaders' ``VoteExchange`` decides each step. Any message may be lost, or arrive late or
-/// twice. Each step has a new leader, who knows only the log.
+/// twice. Each step has a leader that has seen its vote, or a new one that knows only the log.
 @Suite struct CommitStatesTests {
+    private var logic = LogicVersion.newest
+
     /// The part of a tablet in the transaction, as its log has it.
     private enum Stage: Hashable {
         case unasked, open, declined, aborted, committed, forgotten
@@ -45,22 +47,34 @@ import Testing
         }
     }
 
-    /// Returns a leader in `stage` that has waited for long, and then got `messages`.
-    private func leader(_ place: Int, in stage: Stage, given messages: [TransactionMessage])
-        -> VoteExchange
+    /// Returns an old and a new leader in `stage` that have waited for long, and then got `messages`.
+    private func leaders(_ place: Int, in stage: Stage, given messages: [TransactionMessage])
+        -> [VoteExchange]
     {
-        var exchange = VoteExchange(tablet: Self.tablets[place])
-        switch stage {
-        case .open: exchange.note(.voted(header, vote(place)), now: .zero)
-        case .committed: exchange.note(.committed(header, commit), now: .zero)
-        case .declined, .aborted: exchange.note(.declined(header), now: .zero)
-        case .unasked, .forgotten: break
-        }
-        exchange.runRound(now: .zero + .seconds(2))
+        let events: [TransactionEvent] =
+            switch stage {
+            case .open: [.voted(header, vote(place))]
+            case .committed: [.voted(header, vote(place)), .committed(header, commit)]
+            case .declined, .aborted: [.declined(header)]
+            case .unasked, .forgotten: []
+            }
+        let tablet = Self.tablets[place]
+        var old = VoteExchange(tablet: tablet, logic: logic, now: .zero)
+        for event in events { old.note(event, now: .zero) }
+        let new = VoteExchange(tablet: tablet, logic: logic, standing: events.suffix(1), now: .zero)
+        return [old, new].map { run($0, place, in: stage, given: messages) }
+    }
+
+    private func run(
+        _ leader: VoteExchange, _ place: Int, in stage: Stage, given messages: [TransactionMessage]
+    ) -> VoteExchange {
+        var exchange = leader
+        let now = Instant.zero + .seconds(2)
+        exchange.runRound(now: now)
         // A tablet without a vote is below the version of its vote, or has no yes vote at all.
         let last = stage == .unasked ? vote(place).version.previous : Timestamp(20)
         for message in messages where message.to == Self.tablets[place] {
-            exchange.receive(message, lastVersion: last, isPastVoting: false)
+            exchange.receive(message, lastVersion: last, isPastVoting: false, now: now)
         }
         exchange.runRound(now: .zero + .seconds(4))
         return exchange
@@ -73,19 +87,20 @@ import Testing
             let questions = Array(all)
             for place in state.indices {
                 for stage in past(state[place]) {
-                    var exchange = leader(place, in: stage, given: questions)
-                    all.formUnion(exchange.takeMessages())
+                    for var exchange in leaders(place, in: stage, given: questions) {
+                        all.formUnion(exchange.takeMessages())
+                    }
                 }
             }
         }
-        // Equal statements differ only in their number of repetitions.
-        return Array(
-            Set(
-                all.map {
-                    TransactionMessage(
-                        header: header, from: $0.from, to: $0.to, standing: $0.standing,
-                        demand: $0.demand, repetition: 0)
-                }))
+        // Equal statements differ only in their repetitions, and in the answer that they want.
+        let statements = all.map { message in
+            var message = message
+            (message.header, message.repetition) = (header, 0)
+            if message.demand != .vote { message.demand = .none }
+            return message
+        }
+        return Array(Set(statements))
     }
 
     /// Returns the stages to which the leader of a tablet can move, after any two messages.
@@ -96,8 +111,11 @@ import Testing
         let own = messages.filter { $0.to == Self.tablets[place] }
         for first in own {
             for second in own {
-                var exchange = leader(place, in: state[place], given: [first, second])
-                for step in exchange.takeSteps(notAfter: .newest, countMax: .max) {
+                let steps = leaders(place, in: state[place], given: [first, second]).flatMap {
+                    var exchange = $0
+                    return exchange.takeSteps(notAfter: .newest, countMax: .max)
+                }
+                for step in steps {
                     switch (step, state[place]) {
                     case (.commit(_, let decision), .open):
                         #expect(decision == commit)
@@ -113,7 +131,11 @@ import Testing
         return moves
     }
 
-    @Test func `there is one outcome, and the leaders reach it without the client`() {
+    @Test(arguments: [LogicVersion.combining, .newest])
+    mutating func `there is one outcome, and the leaders reach it without the client`(
+        logic: LogicVersion
+    ) {
+        self.logic = logic
         var (seen, unvisited): (Set<State>, [State]) = ([], [[.unasked, .unasked, .unasked]])
         while let state = unvisited.popLast() {
             guard seen.insert(state).inserted else { continue }

@@ -174,6 +174,8 @@ package enum Mark: Int, CaseIterable, Sendable {
     case rulesBelowFloor
     case readMetLock
     case voteDemanded
+    case votesCollected
+    case collectorBypassed
     case shareWaited
     case poolClosedForRead
     case commitReportedGone

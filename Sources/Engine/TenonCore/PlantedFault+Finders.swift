@@ -66,6 +66,8 @@
                 true
             case .mergeKeepsOwnOutcome, .keyRunsOtherWrite: true
             case .waitingAmountsNotFlushed, .readInsidePool, .lostVoteCountsAsNo: true
+            case .unanimityAssumed, .commitSettledEarly, .collectorAwaited: true
+            case .earlyVoteFitsAnyList, .briefBeforeUpgrade: true
             case .recoveryKeyUnguarded, .laterKeysNotWrapped, .pruningIgnoresExports: true
             case .exportCountsAtOnce, .wrappedKeysOutliveDestruction: true
             case .witnessEntriesCut, .savedDirectoryIgnored, .unrecordedSplitIgnored: true

@@ -280,6 +280,16 @@ package enum PlantedFault: Sendable {
     case deadClientAwaited
     /// A tablet forgets a commit before the other participants have the commit (Rule S10).
     case commitForgottenEarly
+    /// A collector reports unanimous votes as soon as it has a second vote (Rule S10).
+    case unanimityAssumed
+    /// A collector reports that all have the commit as soon as one other has it (Rule S10).
+    case commitSettledEarly
+    /// A participant never asks the others, although its collector is silent or deleted (Rule S10).
+    case collectorAwaited
+    /// An early vote counts although it is for another list of participants (Rule S10).
+    case earlyVoteFitsAnyList
+    /// A leader sends brief votes, although older nodes may still run (Rule U1).
+    case briefBeforeUpgrade
     /// A tablet does not keep its no vote in the session table (Rule S10).
     case sessionForgetsNo
     /// A yes vote does not lock the keys that the transaction only reads (Rule S10).

@@ -11,14 +11,16 @@ final class TransactionRouter: NodeComponent {
     func send(_ message: TransactionMessage, now: Instant) {
         var message = message
         message.origin = id
-        if deliver(message, now: now) { return }
-        if message.demand != .none, logicInForce >= .aging,
+        let replica = tablets.peek(message.to)
+        if deliver(message, to: replica, now: now) { return }
+        if message.demand != .none, replica == nil || message.repetition > 0,
+            logicInForce >= .aging,
             cluster.keyspace(of: message.to) == nil
         {
             guard !answerForDeletedTablet(message, now: now) else { return }
             peers.send(.transaction(message), to: cluster.leader)
         }
-        let own = tablets.peek(message.to)?.leaderNode
+        let own = replica?.leaderNode
         let known = own == NodeID(0) || own == id ? nil : own
         if message.repetition == 0, let leader = known ?? cluster.places.leader(of: message.to) {
             return peers.send(.transaction(message), to: leader)
@@ -36,9 +38,10 @@ final class TransactionRouter: NodeComponent {
     func received(_ message: TransactionMessage, from node: NodeID, now: Instant) {
         guard isFormed else { return }
         cluster.places.note(leader: message.origin, of: message.from)
-        guard !deliver(message, now: now), !answerForDeletedTablet(message, now: now),
+        let replica = tablets.peek(message.to)
+        guard !deliver(message, to: replica, now: now), !answerForDeletedTablet(message, now: now),
             message.origin == node,
-            let leader = tablets.peek(message.to)?.leaderNode, leader != node
+            let leader = replica?.leaderNode, leader != node
         else { return }
         peers.send(.transaction(message), to: leader)
     }
@@ -52,23 +55,21 @@ final class TransactionRouter: NodeComponent {
         guard question.demand != .none, owner.control.controller.state.isDeleted(question.to),
             !isPlanted(.mergedTabletSilent)
         else { return false }
-        var answer = question
-        (answer.from, answer.to, answer.demand) = (question.to, question.from, .none)
         // Below logic version 4, tablets vanish only with their whole keyspace.
         let vote: TransactionMessage.Standing =
             owner.control.controller.state.directory.logic.inForce >= .aging ? .deleted : .no
-        answer.standing = if case .committed = question.standing { .gone } else { vote }
-        send(answer, now: now)
+        let isCommitted = if case .committed = question.standing { true } else { false }
+        send(question.answer(isCommitted ? .gone : vote), now: now)
         return true
     }
 
     /// Passes a message to its tablet. Returns false unless this node leads the tablet.
-    private func deliver(_ message: TransactionMessage, now: Instant) -> Bool {
-        guard tablets.peek(message.to)?.servesAsLeader == true,
-            let tablet = tablets.prepare(message.to)
-        else { return false }
-        tablet.receive(message, now: now)
-        wantTurn()
+    private func deliver(_ message: TransactionMessage, to tablet: Tablet?, now: Instant) -> Bool {
+        guard let tablet, tablet.servesAsLeader else { return false }
+        if tablet.receive(message, now: now) {
+            tablets.prepare(tablet)
+            wantTurn()
+        }
         return true
     }
 }

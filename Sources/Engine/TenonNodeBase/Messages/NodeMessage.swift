@@ -164,7 +164,7 @@ extension NodeMessage {
             writer.uint8(25)
             answer.encode(to: &writer)
         case .transaction(let message):
-            writer.uint8(35)
+            writer.uint8(message.header == nil ? 36 : 35)
             message.encode(to: &writer)
         case .flow(let message): message.encode(to: &writer)
         }
@@ -239,7 +239,7 @@ extension NodeMessage {
             self = .repairQuestion(tablet: tablet, try Raft.LostRange(from: &reader))
         case 33: self = .repairAnswer(try RepairAnswer(from: &reader))
         case 34: self = .snapshotRequest(try reader.identifier(TabletID.self))
-        case 35: self = .transaction(try TransactionMessage(from: &reader))
+        case 35, 36: self = .transaction(try TransactionMessage(from: &reader, isBrief: kind == 36))
         case FlowMessage.kinds: self = .flow(try FlowMessage(kind: kind, from: &reader))
         default: throw .unknownKind(field: "node message", value: UInt64(kind))
         }

@@ -1,11 +1,31 @@
 package import TenonCore
 import TenonWire
 
+/// A transaction with one list of participants. Votes for different lists never count together.
+package struct TransactionName: Hashable, Sendable {
+    package let id: TransactionID
+    package let participantsDigest: UInt64
+
+    package init(of header: TransactionHeader) {
+        (id, participantsDigest) = (header.id, header.participants.digest)
+    }
+
+    /// Layout: id 24 · digest 8.
+    fileprivate func encode(to writer: inout ByteWriter) {
+        id.encode(to: &writer)
+        writer.uint64(participantsDigest)
+    }
+
+    fileprivate init(from reader: inout ByteReader) throws(DecodingError) {
+        (id, participantsDigest) = (try TransactionID(from: &reader), try reader.uint64())
+    }
+}
+
 /// A message from the leader of one participant of a transaction to another (Rule S10).
 ///
-/// A message only states facts of its sender's log. So it may be lost, repeated or late.
+/// A message only states facts of logs. So it may be lost, repeated or late.
 package struct TransactionMessage: Hashable, Sendable {
-    /// The sender's part in the transaction.
+    /// The sender's part in the transaction, or its knowledge of all parts.
     package enum Standing: Hashable, Sendable {
         /// The sender has voted yes, and does not know the outcome.
         case yes(Decision)
@@ -16,6 +36,10 @@ package struct TransactionMessage: Hashable, Sendable {
         case gone
         /// The sender no longer exists, and its vote is unknown. Needs ``LogicVersion/aging``.
         case deleted
+        /// All participants have voted yes. Needs ``LogicVersion/judging``.
+        case unanimous(Decision)
+        /// All participants have the commit. Needs ``LogicVersion/judging``.
+        case settled
     }
 
     /// The reaction that the sender wants.
@@ -25,9 +49,14 @@ package struct TransactionMessage: Hashable, Sendable {
         case answer = 1
         /// The receiver answers in any case. Without a vote, it votes no.
         case vote = 2
+        /// The receiver answers only with a no. Needs ``LogicVersion/judging``.
+        case objection = 3
     }
 
-    package var header: TransactionHeader
+    package var name: TransactionName
+    /// The facts that a receiver needs for a no vote. Nil in a *brief* message, which needs
+    /// ``LogicVersion/judging``.
+    package var header: TransactionHeader?
     package var from: TabletID
     package var to: TabletID
     package var standing: Standing
@@ -37,18 +66,26 @@ package struct TransactionMessage: Hashable, Sendable {
     /// The node of the sending leader.
     package var origin = NodeID(0)
 
+    /// Creates a brief message.
     package init(
-        header: TransactionHeader, from: TabletID, to: TabletID, standing: Standing, demand: Demand,
-        repetition: UInt8, origin: NodeID = NodeID(0)
+        _ name: TransactionName, from: TabletID, to: TabletID, standing: Standing, demand: Demand,
+        repetition: UInt8
     ) {
-        (self.header, self.from, self.to) = (header, from, to)
+        (self.name, self.from, self.to) = (name, from, to)
         (self.standing, self.demand, self.repetition) = (standing, demand, repetition)
-        self.origin = origin
     }
 
-    /// Layout: header · from 8 · to 8 · demand 1 · repetition 1 · origin 4 · standing 1 · decision.
+    /// Returns the receiver's answer, in the same form.
+    package func answer(_ standing: Standing) -> TransactionMessage {
+        var answer = self
+        (answer.from, answer.to, answer.standing, answer.demand) = (to, from, standing, .none)
+        return answer
+    }
+
+    /// Layout: header or name · from 8 · to 8 · demand 1 · repetition 1 · origin 4 · standing 1 ·
+    /// decision.
     func encode(to writer: inout ByteWriter) {
-        header.encode(to: &writer)
+        if let header { header.encode(to: &writer) } else { name.encode(to: &writer) }
         writer.identifier(from)
         writer.identifier(to)
         writer.uint8(demand.rawValue)
@@ -64,13 +101,22 @@ package struct TransactionMessage: Hashable, Sendable {
             decision.encode(to: &writer)
         case .gone: writer.uint8(4)
         case .deleted: writer.uint8(5)
+        case .unanimous(let decision):
+            writer.uint8(6)
+            decision.encode(to: &writer)
+        case .settled: writer.uint8(7)
         }
     }
 }
 
 extension TransactionMessage {
-    init(from reader: inout ByteReader) throws(DecodingError) {
-        header = try TransactionHeader(from: &reader)
+    init(from reader: inout ByteReader, isBrief: Bool) throws(DecodingError) {
+        if isBrief {
+            name = try TransactionName(from: &reader)
+        } else {
+            let whole = try TransactionHeader(from: &reader)
+            (name, header) = (TransactionName(of: whole), whole)
+        }
         from = try reader.identifier(TabletID.self)
         to = try reader.identifier(TabletID.self)
         demand = try reader.choice("demand")
@@ -82,11 +128,16 @@ extension TransactionMessage {
         case 3: standing = .committed(try Decision(from: &reader))
         case 4: standing = .gone
         case 5: standing = .deleted
+        case 6: standing = .unanimous(try Decision(from: &reader))
+        case 7: standing = .settled
         case let kind: throw .unknownKind(field: "standing", value: UInt64(kind))
         }
-        let tablets = header.participants.lazy.map(\.tablet)
-        guard from != to, tablets.contains(from), tablets.contains(to) else {
+        guard from != to, isBrief || names(from) && names(to) else {
             throw .malformed("a vote between tablets \(from) and \(to), which take no part")
         }
+    }
+
+    private func names(_ tablet: TabletID) -> Bool {
+        header?.participants.contains { $0.tablet == tablet } ?? false
     }
 }

@@ -78,7 +78,7 @@ package final class MergeSender {
             propose(.freeze, to: tablet)
             return false
         }
-        tablet.transactions.lead?.votes.forgetConfirmed()
+        tablet.transactions.lead?.votes.forgetSettled()
         return tablet.machine.transactionCounts == (0, 0) || isPlanted(.mergeWhileOpen)
     }
 

@@ -10,19 +10,24 @@ extension Tablet {
     private static let stepsPerEntryMax = 1_024
 
     /// Takes a message from the leader of another participant. This replica serves as the leader.
-    package func receive(_ message: TransactionMessage, now: Instant) {
-        followLeadership(now: now)
+    ///
+    /// - Returns: whether the tablet needs a visit. Most votes and commits are only counted.
+    package func receive(_ message: TransactionMessage, now: Instant) -> Bool {
+        let isNewLeader = followLeadership(now: now)
         let machine = machine
         transactions.lead?.votes.receive(
             message, lastVersion: machine.lastVersion,
-            isPastVoting: machine.isPastVoting(for: message.header))
+            isPastVoting: message.header.map(machine.isPastVoting)
+                ?? machine.hasVoted(on: message.name.id), now: now)
+        return isNewLeader || transactions.lead?.votes.hasResults == true
     }
 
     /// Starts the exchange when this replica begins to serve as the leader, and drops the exchange
-    /// when the leadership ends.
-    private func followLeadership(now: Instant) {
+    /// when the leadership ends. Returns whether the leadership has changed.
+    @discardableResult
+    private func followLeadership(now: Instant) -> Bool {
         let term = servesAsLeader ? raft.term : nil
-        guard transactions.lead?.term != term else { return }
+        guard transactions.lead?.term != term else { return false }
         transactions.ending = SlotTable()
         transactions.proposed = ProposedLocks()
         transactions.closing = ClosingPools()
@@ -30,10 +35,12 @@ extension Tablet {
         transactions.splitPause.end()
         transactions.queue.locksChanged()
         transactions.lead = term.map { term in
-            var votes = VoteExchange(tablet: id)
-            for event in machine.standingEvents { votes.note(event, now: now) }
-            return (term, votes)
+            let standing = machine.standingEvents
+            return (
+                term, VoteExchange(tablet: id, logic: proposalLogic, standing: standing, now: now)
+            )
         }
+        return true
     }
 
     /// Takes the events of the entry that was just applied.
@@ -42,6 +49,7 @@ extension Tablet {
         var declined: Set<TransactionID> = []
         var hasEnded = false
         let (leads, now) = (transactions.lead?.term == machine.appliedTerm, times.lastTurn)
+        if leads { transactions.lead?.votes.follow(machine.logic) }
         for event in machine.events {
             if leads { transactions.lead?.votes.note(event, now: now) }
             switch event {

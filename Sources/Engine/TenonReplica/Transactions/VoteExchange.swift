@@ -7,10 +7,15 @@ import TenonNodeBase
 /// The exchange takes the events of the tablet's log and the messages of other leaders. It returns
 /// messages, and steps for the log:
 ///
-///     voted ──▶ asks for the other votes ──all yes──▶ step commit ──▶ committed
-///                      │ a no                                            │ all have it
-///                      ▼                                                 ▼
-///                 step abort                                        step forget
+///     voted ──▶ learns the other votes ──all yes──▶ step commit ──▶ committed
+///                      │ a no                                          │ all have it
+///                      ▼                                               ▼
+///                 step abort                                      step forget
+///
+/// Two participants tell each other. Among more, one is the *collector*, and the others tell only
+/// the collector. It reports when the votes are *unanimous*, and when the commit is *settled*.
+/// The collector decides nothing that the logs have not decided. So a participant can always bypass
+/// it, and ask all others.
 ///
 /// All state can be rebuilt from the log, so a new leader starts with a new exchange.
 ///
@@ -20,90 +25,65 @@ struct VoteExchange {
     static let roundInterval = TimeSpan.milliseconds(100)
     /// The time after which a missing vote is demanded. The client may have died.
     static let patience = TimeSpan.seconds(1)
+    /// The time before the first repetition of a commit, for which no lock waits.
+    private static let commitPatience = TimeSpan.milliseconds(500)
+    /// The number of repetitions that go only to the collector. They outlast ``patience``.
+    private static let collectorRepetitions: UInt8 = 14
     /// The number of fast repetitions. Later repetitions come every ``patience``.
     private static let fastRepetitions: UInt8 = 20
     /// The number of messages of one round, above which further repetitions wait (Rule S9).
     private static let messagesPerRoundMax = 4_096
 
-    /// An open transaction, or a remembered commit.
-    private struct Entry {
-        let header: TransactionHeader
-        /// The tablet's own vote, or the commit.
-        var own: Decision
-        var isCommitted = false
-        /// All votes so far.
-        var votes: Decision
-        /// The participants whose vote is missing. After the commit: that may lack the commit.
-        var missing: ParticipantSet
-        /// The participants that are known to have the commit.
-        var confirmed: ParticipantSet = []
-        var since: Instant
-        var sentAt: Instant
-        var repetition: UInt8 = 0
-        var isDemanded = false
-        /// Whether a participant was deleted before its vote arrived. The transaction then aborts,
-        /// but only when all others have answered without a commit (Rule C10).
-        var hasLostVote = false
-        /// Whether the step that ends the present stage is on its way to the log.
-        var isDecided = false
-
-        var standing: TransactionMessage.Standing { isCommitted ? .committed(own) : .yes(own) }
-
-        /// Takes the statement of another participant. Returns the step that it decides.
-        mutating func take(_ standing: TransactionMessage.Standing, from sender: ParticipantSet)
-            -> CommitStep?
-        {
-            switch (standing, isCommitted) {
-            case (.committed, true), (.gone, true): missing.subtract(sender)
-            case (.committed(let decision), false):
-                confirmed.formUnion(sender)
-                return decide(.commit(header.id, decision.joined(with: own)))
-            case (.yes(let vote), false):
-                votes = votes.joined(with: vote)
-                return count(sender)
-            case (.deleted, false):
-                if isPlanted(.lostVoteCountsAsNo) { return decide(.abort(header.id)) }
-                hasLostVote = hasLostVote || !missing.isDisjoint(with: sender)
-                return count(sender)
-            case (.no, false): return decide(.abort(header.id))
-            case (.yes, true), (.no, true), (.gone, false), (.deleted, true): break
-            }
-            return nil
-        }
-
-        private mutating func count(_ voter: ParticipantSet) -> CommitStep? {
-            missing.subtract(voter)
-            guard missing.isEmpty else { return nil }
-            return decide(hasLostVote ? .abort(header.id) : .commit(header.id, votes))
-        }
-
-        private mutating func decide(_ step: CommitStep) -> CommitStep? {
-            exchange(&isDecided, with: true) ? nil : step
-        }
-    }
-
     private let tablet: TabletID
-    private var entries = SlotTable<TransactionID, Entry>()
+    /// Whether all nodes know brief messages and collectors (Rule U1).
+    private var isBrief = false
+    /// The open transactions, and the commits that another participant may lack.
+    private var tallies = SlotTable<TransactionID, VoteTally>()
+    private var early = EarlyVotes()
     private var messages: [TransactionMessage] = []
     private var steps: [CommitStep] = []
-    /// Transactions whose `refuse` is on its way to the log.
-    private var refusing: Set<TransactionID> = []
+    /// The settled commits. They join the next steps, and get an entry of their own at `forgetAt`.
+    private var settled: [TransactionID] = []
+    private var forgetAt = Instant.zero
+    /// The transactions whose `refuse` is on its way to the log, and the tablets that have asked.
+    private var refusing: [TransactionID: TabletID] = [:]
+    private var refusingUntil = Instant.zero
     /// Transactions whose part the node has refused lately. They get no second of patience.
     private var turnedAway: Set<TransactionID> = []
     private var lastRound = Instant.zero
-    private var nextForgetting = Instant.zero
     /// Participants that do not answer. New transactions with them would only lock further keys.
     private(set) var silent: Set<TabletID> = []
 
-    init(tablet: TabletID) { self.tablet = tablet }
+    /// Creates the exchange of a new leader, which asks all participants about `standing` events.
+    /// Messages to its predecessor may be lost, and a recovery may have cut the collector's log.
+    init(tablet: TabletID, logic: LogicVersion, standing: [TransactionEvent] = [], now: Instant) {
+        self.tablet = tablet
+        follow(logic)
+        for event in standing {
+            switch event {
+            case .voted(let header, let vote): inherit(header, vote, isCommitted: false, now: now)
+            case .committed(let header, let all): inherit(header, all, isCommitted: true, now: now)
+            case .declined, .aborted: continue
+            }
+        }
+    }
 
     var hasMessages: Bool { !messages.isEmpty }
+    /// Whether there is something to propose or to send.
+    var hasResults: Bool { !steps.isEmpty || !messages.isEmpty }
     /// Whether there is nothing to repeat, to propose or to send.
-    var isIdle: Bool { entries.isEmpty && steps.isEmpty && messages.isEmpty }
+    var isIdle: Bool { tallies.isEmpty && settled.isEmpty && !hasResults }
 
-    /// The time of the next call of ``runRound(now:)``; nil without work.
+    /// The time of the next call of ``runRound(now:lag:)``; nil without work.
     var nextRound: Instant? {
-        entries.isEmpty && steps.isEmpty ? nil : lastRound + VoteExchange.roundInterval
+        let round = lastRound + VoteExchange.roundInterval
+        guard tallies.isEmpty, steps.isEmpty else { return round }
+        return settled.isEmpty ? nil : max(round, forgetAt)
+    }
+
+    /// Notes the logic version in force. Open transactions keep their routes.
+    mutating func follow(_ logic: LogicVersion) {
+        if logic >= .judging || isPlanted(.briefBeforeUpgrade) { isBrief = true }
     }
 
     // MARK: The own log
@@ -111,36 +91,77 @@ struct VoteExchange {
     /// Takes an event of an applied entry.
     mutating func note(_ event: TransactionEvent, now: Instant) {
         switch event {
-        case .voted(let header, let vote):
-            if !refusing.isEmpty { refusing.remove(header.id) }
-            let entry = makeEntry(header, vote, now: now)
-            entries.remove(header.id)
-            entries.findOrAdd(header.id, entry)
-            send(entry.standing, header, to: entry.missing, demand: .answer)
+        case .voted(let header, let vote): open(header, vote, now: now)
         case .committed(let header, let decision):
-            var entry = makeEntry(header, decision, now: now)
-            entry.isCommitted = true
-            send(entry.standing, header, to: entry.missing, demand: .none)
-            let slot = entries.findOrAdd(header.id, entry)
-            entry.missing.subtract(entries[slot].confirmed)
-            entries[slot] = entry
-            if isPlanted(.commitForgottenEarly) { forget(header.id) }
-        case .declined(let header), .aborted(let header):
-            refusing.remove(header.id)
-            entries.remove(header.id)
-            send(.no, header, to: others(in: header), demand: .none)
+            guard let slot = tallies.slot(of: header.id) else {
+                return inherit(header, decision, isCommitted: true, now: now)
+            }
+            tallies[slot].commit(decision, now: now)
+            send(.committed(decision), about: slot, to: tallies[slot].listeners)
+            if tallies[slot].isSettled || isPlanted(.commitForgottenEarly) {
+                settle(slot, now: now)
+            }
+        case .declined(let header), .aborted(let header): end(header)
         }
-        if entries.isEmpty { silent = [] }
+        if tallies.isEmpty, !silent.isEmpty { silent = [] }
     }
 
-    private func makeEntry(_ header: TransactionHeader, _ own: Decision, now: Instant) -> Entry {
-        Entry(
-            header: header, own: own, votes: own, missing: others(in: header), since: now,
-            sentAt: now)
+    private mutating func open(_ header: TransactionHeader, _ vote: Decision, now: Instant) {
+        if !refusing.isEmpty { refusing[header.id] = nil }
+        let slot = add(header, vote, route(of: header), now: now)
+        // From logic version 6 on, a leader keeps early votes. So no yes needs to be asked for.
+        send(.yes(vote), about: slot, to: tallies[slot].listeners, isBrief ? .objection : .answer)
+        early.take(for: tallies[slot].name, now: now)?.forEach { vote in
+            take(vote.standing, from: vote.voter, at: slot)
+        }
     }
 
-    private func others(in header: TransactionHeader) -> ParticipantSet {
-        ParticipantSet(of: header) { $0 != tablet }
+    private mutating func inherit(
+        _ header: TransactionHeader, _ own: Decision, isCommitted: Bool, now: Instant
+    ) {
+        let slot = add(
+            header, own, route(of: header) == .collecting ? .collecting : .direct, now: now)
+        if isCommitted { tallies[slot].commit(own, now: now) }
+        send(tallies[slot].standing, about: slot, to: tallies[slot].others, .answer)
+    }
+
+    private mutating func add(
+        _ header: TransactionHeader, _ own: Decision, _ route: VoteTally.Route, now: Instant
+    ) -> Int {
+        tallies.remove(header.id)
+        return tallies.findOrAdd(header.id, VoteTally(header, at: tablet, own, route, now: now))
+    }
+
+    private func route(of header: TransactionHeader) -> VoteTally.Route {
+        guard isBrief, let collector = header.collector else { return .direct }
+        return collector == tablet ? .collecting : .through(.init(of: header) { $0 == collector })
+    }
+
+    /// Reports a no vote or an abort. The receivers abort, and the collector tells all others.
+    private mutating func end(_ header: TransactionHeader) {
+        let asker = refusing.removeValue(forKey: header.id)
+        let known = tallies.slot(of: header.id).map { tallies.remove(at: $0).route }
+        var receivers = ParticipantSet(of: header) { $0 != tablet }
+        if case .through(let collector) = known ?? route(of: header) {
+            receivers = collector.union(ParticipantSet(of: header) { $0 == asker })
+        }
+        var message = TransactionMessage(
+            TransactionName(of: header), from: tablet, to: tablet, standing: .no, demand: .none,
+            repetition: 0)
+        if !isBrief { message.header = header }
+        receivers.forEachTablet(of: header) {
+            message.to = $0
+            messages.append(message)
+        }
+    }
+
+    /// Drops a commit that all participants have.
+    private mutating func settle(_ slot: Int, now: Instant) {
+        if tallies[slot].route == .collecting {
+            send(.settled, about: slot, to: tallies[slot].others)
+        }
+        if settled.isEmpty { forgetAt = now + VoteExchange.patience }
+        settled.append(tallies.remove(at: slot).name.id)
     }
 
     // MARK: Other participants
@@ -151,33 +172,57 @@ struct VoteExchange {
     ///   - lastVersion: the version of the last applied command.
     ///   - isPastVoting: whether the applied entries prove that the tablet casts no further vote.
     mutating func receive(
-        _ message: TransactionMessage, lastVersion: Timestamp, isPastVoting: @autoclosure () -> Bool
+        _ message: TransactionMessage, lastVersion: Timestamp,
+        isPastVoting: @autoclosure () -> Bool, now: Instant
     ) {
         precondition(message.to == tablet, "a message for tablet \(message.to) reaches \(tablet)")
         if !silent.isEmpty { silent.remove(message.from) }
-        let known = entries.slot(of: message.header.id)
-        if let known, entries[known].header.participants == message.header.participants {
-            let sender = ParticipantSet(of: message.header) { $0 == message.from }
-            if let step = entries[known].take(message.standing, from: sender) {
-                steps.append(step)
-            }
-            let own = entries[known].standing
-            // A sender that has the commit does not need this tablet's vote.
-            if case .committed = message.standing, case .yes = own { return }
-            return answer(message, own)
+        let known = tallies.slot(of: message.name.id)
+        if let known, tallies[known].name == message.name {
+            return receive(message, at: known, now: now)
         }
         switch message.standing {
         case .yes where known != nil || isPastVoting(): answer(message, .no)
-        case .yes where message.demand == .vote: refuse(message)
-        case .yes where message.repetition > 0 && turnedAway.contains(message.header.id):
-            refuse(message)
+        case .yes where isOverdue(message): refuse(message, now: now)
+        case .yes: early.add(message, now: now)
+        case .no where known == nil && !isPastVoting(): early.add(message, now: now)
         // The tablet's own vote is not above the commit's version. So the tablet has applied its
         // vote, and has ended the transaction.
         case .committed(let decision) where lastVersion >= decision.version:
             reached(.commitReportedGone)
             answer(message, .gone)
-        case .yes, .committed, .no, .gone, .deleted: break
+        case .committed, .no, .gone, .deleted, .unanimous, .settled: break
         }
+    }
+
+    private mutating func receive(_ message: TransactionMessage, at slot: Int, now: Instant) {
+        take(message.standing, from: message.from, at: slot)
+        if message.demand == .vote, tallies[slot].route == .collecting { demandVotes(at: slot) }
+        switch (message.standing, tallies[slot].standing) {
+        // A sender that has the commit does not need this tablet's vote.
+        case (.committed, .yes): break
+        case (_, let own): if message.demand != .objection { answer(message, own) }
+        }
+        if tallies[slot].isSettled { settle(slot, now: now) }
+    }
+
+    private mutating func take(
+        _ standing: TransactionMessage.Standing, from sender: TabletID, at slot: Int
+    ) {
+        guard let step = tallies[slot].take(standing, from: sender) else { return }
+        steps.append(step)
+        guard tallies[slot].route == .collecting, case .commit(_, let decision) = step else {
+            return
+        }
+        reached(.votesCollected)
+        send(.unanimous(decision), about: slot, to: tallies[slot].others)
+    }
+
+    /// Whether a question must no longer wait for this tablet's prepare.
+    private func isOverdue(_ question: TransactionMessage) -> Bool {
+        question.demand == .vote
+            || question.repetition > 0
+                && (turnedAway.contains(question.name.id) || early.hasNo(for: question.name))
     }
 
     /// Notes whether the node has refused or accepted the part of a transaction (Rule Q6).
@@ -187,104 +232,103 @@ struct VoteExchange {
     }
 
     /// Returns the time since which a transaction is open under this leader.
-    func start(of id: TransactionID) -> Instant? { entries.slot(of: id).map { entries[$0].since } }
+    func start(of id: TransactionID) -> Instant? { tallies.slot(of: id).map { tallies[$0].since } }
 
-    private mutating func refuse(_ message: TransactionMessage) {
-        if isPlanted(.refusedInMemory) { return answer(message, .no) }
-        if refusing.insert(message.header.id).inserted { steps.append(.refuse(message.header)) }
+    private mutating func refuse(_ question: TransactionMessage, now: Instant) {
+        if isPlanted(.refusedInMemory) { return answer(question, .no) }
+        // A `refuse` has no event if the session's time is still ahead. A later demand repeats it.
+        if now >= refusingUntil { (refusing, refusingUntil) = ([:], now + VoteExchange.patience) }
+        guard let header = question.header,
+            refusing.updateValue(question.from, forKey: header.id) == nil
+        else { return }
+        steps.append(.refuse(header))
     }
 
     /// Demands the missing votes of an open transaction at once, because an older transaction waits
     /// for its locks. If the two wait for each other, this transaction gets a no vote.
     mutating func demandVotes(for id: TransactionID) {
-        guard let slot = entries.slot(of: id) else { return }
-        var entry = entries[slot]
-        guard !entry.isCommitted, !entry.isDecided, !entry.isDemanded else { return }
+        if let slot = tallies.slot(of: id) { demandVotes(at: slot) }
+    }
+
+    private mutating func demandVotes(at slot: Int) {
+        guard !tallies[slot].isCommitted, !tallies[slot].isDecided, !tallies[slot].isDemanded
+        else { return }
         reached(.voteDemanded)
-        entry.isDemanded = true
-        entries[slot] = entry
-        send(entry.standing, entry.header, to: entry.missing, demand: .vote)
+        tallies[slot].isDemanded = true
+        send(tallies[slot].standing, about: slot, to: tallies[slot].awaited, .vote)
     }
 
     private mutating func answer(_ question: TransactionMessage, _ own: TransactionMessage.Standing)
     {
         guard question.demand != .none else { return }
-        send(
-            own, question.header, to: ParticipantSet(of: question.header) { $0 == question.from },
-            demand: .none,
-            repetition: question.repetition)
+        var answer = question.answer(own)
+        if isBrief { answer.header = nil }
+        messages.append(answer)
     }
 
     private mutating func send(
-        _ standing: TransactionMessage.Standing, _ header: TransactionHeader,
-        to receivers: ParticipantSet, demand: TransactionMessage.Demand, repetition: UInt8 = 0
+        _ standing: TransactionMessage.Standing, about slot: Int, to receivers: ParticipantSet,
+        _ demand: TransactionMessage.Demand = .none, repetition: UInt8 = 0
     ) {
-        receivers.forEachTablet(of: header) { receiver in
-            messages.append(
-                TransactionMessage(
-                    header: header, from: tablet, to: receiver, standing: standing, demand: demand,
-                    repetition: repetition))
+        let header = tallies[slot].header
+        var message = TransactionMessage(
+            tallies[slot].name, from: tablet, to: tablet, standing: standing, demand: demand,
+            repetition: repetition)
+        let mayBeRefused = demand == .vote || repetition > 0 && !tallies[slot].isCommitted
+        if !isBrief || mayBeRefused { message.header = header }
+        receivers.forEachTablet(of: header) {
+            message.to = $0
+            messages.append(message)
         }
     }
 
     // MARK: Time
 
-    /// Repeats unanswered messages, and forgets commits once per second. Does nothing before
+    /// Repeats unanswered messages, and forgets settled commits after a second. Does nothing before
     /// ``nextRound``.
     ///
     /// - Parameter lag: the lag of the most distant node. An answer needs a commit and a round trip.
-    /// - Complexity: O(entries).
+    /// - Complexity: O(unsettled transactions).
     mutating func runRound(now: Instant, lag: TimeSpan = .zero) {
         guard let nextRound, now >= nextRound else { return }
-        lastRound = now
-        silent = []
-        var due: [(sentAt: Instant, id: TransactionID)] = []
-        for slot in entries.slots where !entries[slot].missing.isEmpty && !entries[slot].isDecided {
-            let entry = entries[slot]
-            let isFast = entry.repetition < VoteExchange.fastRepetitions
+        (lastRound, silent) = (now, [])
+        var due: [(sentAt: Instant, slot: Int)] = []
+        for slot in tallies.slots where !tallies[slot].isDecided {
+            let tally = tallies[slot]
+            let isFast = tally.repetition < VoteExchange.fastRepetitions
             let interval = isFast ? VoteExchange.roundInterval : VoteExchange.patience
-            if now.since(entry.sentAt) >= interval, now.since(entry.since) >= lag * 3 {
-                due.append((entry.sentAt, entry.header.id))
+            let delay = lag * 3 + (tally.isCommitted ? VoteExchange.commitPatience : .zero)
+            if now.since(tally.sentAt) >= interval, now.since(tally.since) >= delay {
+                due.append((tally.sentAt, slot))
             }
-            if !isFast, !entry.isCommitted {
-                entry.missing.forEachTablet(of: entry.header) { silent.insert($0) }
+            if !isFast, !tally.isCommitted {
+                tally.awaited.forEachTablet(of: tally.header) { silent.insert($0) }
             }
         }
-        for (_, id) in due.sorted(by: <) where messages.count < VoteExchange.messagesPerRoundMax {
-            repeatMessage(of: id, now: now, patience: VoteExchange.patience + lag * 4)
+        for (_, slot) in due.sorted(by: <) where messages.count < VoteExchange.messagesPerRoundMax {
+            repeatMessage(at: slot, now: now, patience: VoteExchange.patience + lag * 4)
         }
-        guard now >= nextForgetting else { return }
-        nextForgetting = now + VoteExchange.patience
-        // A `refuse` has no event if the session's time is still ahead. The next demand repeats it.
-        refusing = []
-        forgetConfirmed()
+        if now >= forgetAt { forgetSettled() }
     }
 
-    /// Forgets the commits that all other participants have.
-    mutating func forgetConfirmed() {
-        let confirmed = entries.slots.compactMap {
-            entries[$0].isCommitted && entries[$0].missing.isEmpty ? entries.key(at: $0) : nil
-        }
-        for id in confirmed.sorted() { forget(id) }
+    /// Lets the log forget the commits that all participants have.
+    mutating func forgetSettled() {
+        for id in settled { steps.append(.forget(id)) }
+        settled.removeAll(keepingCapacity: settled.count < 64)
     }
 
-    private mutating func repeatMessage(of id: TransactionID, now: Instant, patience: TimeSpan) {
-        guard let slot = entries.slot(of: id) else { return }
-        var entry = entries[slot]
-        if now.since(entry.since) >= patience, !isPlanted(.deadClientAwaited) {
-            entry.isDemanded = true
+    private mutating func repeatMessage(at slot: Int, now: Instant, patience: TimeSpan) {
+        var tally = tallies[slot]
+        if now.since(tally.since) >= patience, !isPlanted(.deadClientAwaited) {
+            tally.isDemanded = !tally.isCommitted
         }
-        entry.sentAt = now
-        entry.repetition = entry.repetition == .max ? Self.fastRepetitions : entry.repetition + 1
-        entries[slot] = entry
+        if tally.repetition >= VoteExchange.collectorRepetitions { tally.bypassCollector() }
+        tally.sentAt = now
+        tally.repetition = tally.repetition == .max ? Self.fastRepetitions : tally.repetition + 1
+        tallies[slot] = tally
         send(
-            entry.standing, entry.header, to: entry.missing,
-            demand: entry.isDemanded ? .vote : .answer, repetition: entry.repetition)
-    }
-
-    private mutating func forget(_ id: TransactionID) {
-        entries.remove(id)
-        steps.append(.forget(id))
+            tally.standing, about: slot, to: tally.awaited, tally.isDemanded ? .vote : .answer,
+            repetition: tally.repetition)
     }
 
     // MARK: Results
@@ -296,6 +340,8 @@ struct VoteExchange {
     /// - Parameter latest: the highest version at which the tablet may commit now (Rule S2). Later
     ///   commits wait.
     mutating func takeSteps(notAfter latest: Timestamp, countMax: Int) -> [CommitStep] {
+        guard !steps.isEmpty else { return [] }
+        forgetSettled()
         if steps.count <= countMax, steps.allSatisfy({ $0.version ?? .zero <= latest }) {
             return exchange(&steps, with: [])
         }
@@ -310,28 +356,6 @@ struct VoteExchange {
 
     /// Takes back steps that could not be proposed.
     mutating func putBack(_ unproposed: [CommitStep]) { steps = unproposed + steps }
-}
-
-/// Some participants of a transaction, with one bit for each place in its header.
-private struct ParticipantSet: OptionSet {
-    var rawValue: UInt64
-
-    init(rawValue: UInt64) { self.rawValue = rawValue }
-
-    init(of header: TransactionHeader, where isMember: (TabletID) -> Bool) {
-        let count = header.participants.count
-        precondition(count <= UInt64.bitWidth, "a set of \(count) participants")
-        rawValue = 0
-        for place in 0..<count where isMember(header.participants[place].tablet) {
-            rawValue |= 1 << place
-        }
-    }
-
-    func forEachTablet(of header: TransactionHeader, _ body: (TabletID) -> Void) {
-        for place in header.participants.indices where rawValue & (1 << place) != 0 {
-            body(header.participants[place].tablet)
-        }
-    }
 }
 
 extension CommitStep {
