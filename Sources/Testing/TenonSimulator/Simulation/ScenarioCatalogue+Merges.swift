@@ -32,4 +32,14 @@ extension ScenarioCatalogue {
         scenario.workloads = [LedgerWorkload.name, BookingWorkload.name, PaydayWorkload.name]
         return scenario
     }()
+
+    static let collectors: Scenario = {
+        var scenario = merges
+        scenario.name = "collectors"
+        scenario.summary = "Transactions over many tablets, beside merges and an upgrade."
+        scenario.mix.weights += [(.oneWay, 2), (.loss, 2), (.handOver, 2)]
+        (scenario.tabletCount, scenario.operationsPerSecond) = (5, 400)
+        scenario.workloads = [LedgerWorkload.name]
+        return scenario.with(Setting([.mergeMilliseconds: 2_000, .upgradeMilliseconds: 1_000]))
+    }()
 }

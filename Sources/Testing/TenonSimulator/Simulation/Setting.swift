@@ -55,6 +55,8 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case balanceAbove = "balance-above"
     /// The longest time between two orders to merge or split a tablet, in ms; see ``Merger``.
     case mergeMilliseconds = "merge-ms"
+    /// The time of the load after which the previous logic version ends, in ms; see ``Upgrader``.
+    case upgradeMilliseconds = "upgrade-ms"
     /// The silence after which a node's voters are replaced, in ms; see ``RepairOutages``. A cluster
     /// without cities then has at least four nodes.
     case repairMilliseconds = "repair-ms"

@@ -113,11 +113,8 @@ package final class Simulation {
     // MARK: The run
 
     private func run() {
-        cluster.startAll()
-        guard pass(atMost: Simulation.formationBound, until: { self.isServed }) else {
-            return fail(.liveness, "no cluster formed within \(Simulation.formationBound)")
-        }
-        guard joinWitnesses() else { return }
+        let upgrader = Upgrader(cluster, scenario)
+        guard form(for: upgrader), joinWitnesses() else { return }
         for run in runs { run.begin() }
         let placement = PlacementChecker(checker, scenario)
         prepare(for: scenario)
@@ -134,6 +131,7 @@ package final class Simulation {
         layLines(of: scenario)
         SiteOperator(cluster, scenario, seed: report.seed)?.run(until: cluster.now + scenario.span)
         injector.begin()
+        upgrader?.finish(before: cluster.now + scenario.span)
         RepairOutages(injector, scenario, seed: report.seed)?.begin()
         if let pause = scenario.setting[.mergeMilliseconds] {
             let cut = scenario.setting.hasInnerCuts ? rooms : []
@@ -173,6 +171,18 @@ package final class Simulation {
         if injector.importer.isUsed { checkImports() }
         if let seconds = scenario.setting[.restSeconds] { checkRest(of: .seconds(seconds)) }
         checkWorkloads()
+    }
+
+    /// Starts the nodes, and waits until all tablets serve. Returns false if the run has failed.
+    private func form(for upgrader: Upgrader?) -> Bool {
+        cluster.startAll()
+        var isFormed = pass(atMost: Simulation.formationBound) { self.isServed }
+        if isFormed, let upgrader {
+            upgrader.installPrograms()
+            isFormed = pass(atMost: Simulation.formationBound) { self.isServed }
+        }
+        if !isFormed { fail(.liveness, "no cluster formed within \(Simulation.formationBound)") }
+        return isFormed
     }
 
     private func checkWorkloads() {

@@ -148,9 +148,10 @@ package final class LedgerWorkload: Workload {
         return watchers[index].call(of: client, isClosing: true, &generator)
     }
 
-    /// Returns a transfer. Some transfers also depend on an account that they do not write.
+    /// Returns a transfer. Some transfers also depend on accounts that they do not write.
     private func transfer() -> Transaction {
-        let keys = Array(accounts.shuffled(using: &generator).prefix(2 + Int(generator.below(2))))
+        let shuffled = accounts.shuffled(using: &generator)
+        let keys = Array(shuffled.prefix(2 + Int(generator.below(UInt64(max(2, rooms.count - 1))))))
         let values = keys.compactMap { balances[$0] }
         guard values.count == keys.count, !generator.happens(percent: 3) else {
             return Transaction(
