@@ -56,7 +56,9 @@ struct ModelCluster {
         let parts = place.split(separator: "/")
         return Directory.Node(
             id: NodeID(UInt32(number)), name: "n\(number)", address: "10.0.0.\(number):7501",
-            locality: parts.count == 2 ? "city=\(parts[0]),dc=\(parts[1])" : "")
+            locality: parts.count < 2
+                ? ""
+                : zip(["city", "dc", "host"], parts).map { "\($0)=\($1)" }.joined(separator: ","))
     }
 
     var directory: Directory { state.directory }

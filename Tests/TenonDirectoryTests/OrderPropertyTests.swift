@@ -24,7 +24,12 @@ private struct DrawnHistory {
     init(seed: UInt64) throws {
         var random = SeededGenerator(seed: seed)
         let cities = Array(["a", "b", "c"].prefix(random.pick([1, 2, 3, 3])))
-        let places = (0..<3 + Int(random.below(4))).map { Self.place($0, cities, &random) }
+        var places = (0..<3 + Int(random.below(4))).map { Self.place($0, cities, &random) }
+        // In every fourth history, the first hosts have two nodes each (Rule G4).
+        if seed % 4 == 3 {
+            let hosts = places.prefix(3).enumerated().map { "\($1)/h\($0)" }
+            places = hosts + hosts + places.dropFirst(3).prefix(1)
+        }
         // Nodes report their disks in two ways, below and above some gibibytes.
         unit = random.pick([4 << 20, 16 << 30])
         (cluster, self.cities, self.random) = (try ModelCluster(places), cities, random)
