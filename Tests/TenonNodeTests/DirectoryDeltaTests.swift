@@ -103,8 +103,10 @@ import Testing
                 == [TabletID(last - 1), TabletID(last)])
     }
 
-    @Test func `sixty simultaneous orders all commit at their first attempt`() throws {
+    @Test func `sixty simultaneous orders commit at once, and move no older leader`() throws {
         let cluster = try settled()
+        func terms() -> [UInt64?] { [1, 2].map { cluster.status(1, TabletID($0))?.term } }
+        let before = terms()
         let orders = (1...60).map {
             (
                 DirectoryOrder.createKeyspace(name: "k\($0)", KeyspaceSettings()),
@@ -117,6 +119,8 @@ import Testing
                 let tablets = cluster.host(1).node?.cluster.directory.tablets ?? []
                 return tablets.count { !$0.voters.isEmpty } == 62
             })
+        cluster.run(for: .seconds(3))
+        #expect(terms() == before)
     }
 
     @Test func `an order that has waited behind the revocation of its right is denied`() throws {

@@ -78,7 +78,7 @@ package struct MoveHistory: Sendable {
     /// The transfers of leadership that are under way.
     private var wanted: [TabletID: Handover] = [:]
     /// The leader of each tablet, and the time at which the planner first saw this leader.
-    private var leaders: [TabletID: (node: NodeID, since: Instant)] = [:]
+    private var leaders: [TabletID: (node: NodeID, since: Instant, isFirst: Bool)] = [:]
 
     /// The changes of members that are under way.
     package var progress = MoveProgress()
@@ -200,9 +200,22 @@ package struct MoveHistory: Sendable {
     }
 
     /// Records the current leader of a tablet. A transfer to this node is then complete.
-    package mutating func note(_ tablet: TabletID, ledBy node: NodeID, now: Instant) {
+    ///
+    /// - Parameter hasJustStarted: whether the tablet's first members have just formed its group.
+    package mutating func note(
+        _ tablet: TabletID, ledBy node: NodeID, hasJustStarted: Bool = false, now: Instant
+    ) {
         if wanted[tablet]?.node == node { wanted[tablet] = nil }
-        if leaders[tablet]?.node != node { leaders[tablet] = (node, now) }
+        guard case let known = leaders[tablet]?.node, known != node else { return }
+        leaders[tablet] = (node, now, known == nil && hasJustStarted)
+    }
+
+    /// The time for which a tablet counts as new after its start.
+    private static let newTabletSpan = TimeSpan.seconds(10)
+
+    /// Whether a tablet has started empty a moment ago, and still has its first leader.
+    func isNew(_ tablet: TabletID, now: Instant) -> Bool {
+        leaders[tablet].map { $0.isFirst && now < $0.since + Self.newTabletSpan } ?? false
     }
 
     /// Returns the time since which the current leader of a tablet has led.

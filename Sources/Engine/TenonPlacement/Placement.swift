@@ -193,7 +193,8 @@ package struct Placement: Sendable {
     /// - Complexity: O(tablets · nodes).
     package func steps(_ history: inout MoveHistory, now: Instant) -> [Step] {
         for tablet in tablets {
-            history.note(tablet.id, ledBy: tablet.leader, now: now)
+            let hasJustStarted = tablet.target == tablet.voters
+            history.note(tablet.id, ledBy: tablet.leader, hasJustStarted: hasJustStarted, now: now)
             history.note(tablet.id, voters: tablet.voters)
         }
         history.note(nodes, now: now)

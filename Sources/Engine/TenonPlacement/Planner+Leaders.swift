@@ -21,7 +21,7 @@ extension Planner {
         for place in tablets.indices where !isHandled[place] {
             guard transfers < Placement.transfersMax else { return }
             let view = view(of: tablets[place])
-            guard let from = self.index(of: tablets[place].leader),
+            guard let from = self.index(of: tablets[place].leader), view.rank(of: from) > 0,
                 let to = bestLeader(for: tablets[place]), view.rank(of: to) < view.rank(of: from),
                 history.beginHomeTransfer(of: tablets[place].id, to: nodes[to].id, now: now)
             else { continue }
@@ -32,20 +32,25 @@ extension Planner {
 
     /// Transfers leadership from nodes that lead more tablets to nodes that lead fewer.
     ///
-    /// The oldest leaderships move first. So after an operator's transfer, another tablet restores
+    /// The tablets of new keyspaces move first, so that their creation disturbs no other keyspace.
+    /// Then follow the oldest leaderships. So after an operator's transfer, another tablet restores
     /// the balance.
     mutating func balanceLeaders(_ history: inout MoveHistory, now: Instant) {
         guard let fewest = leaderCounts.min(), !awaitsReports(history, now: now) else { return }
+        let isNew = tablets.map { history.isNew($0.id, now: now) }
+        // These nodes can give up a new tablet in a later round.
+        let awaited = Set(
+            tablets.indices.filter { isNew[$0] && isHandled[$0] }.map { tablets[$0].leader })
         let candidates = tablets.indices.filter { place in
-            guard !isHandled[place], let from = index(of: tablets[place].leader) else {
-                return false
-            }
+            guard !isHandled[place], let from = index(of: tablets[place].leader),
+                isNew[place] || !awaited.contains(tablets[place].leader)
+            else { return false }
             let stays = tablets[place].id == .directory && leaderCounts[from] >= Planner.manyLeaders
             return !stays && leaderCounts[from] >= fewest + 2
                 && !history.load.isPlacedByLoad(tablets[place].id, now: now)
-        }.map { (since: history.ledSince(tablets[$0].id), place: $0) }
+        }.map { (age: isNew[$0] ? 0 : 1, since: history.ledSince(tablets[$0].id), place: $0) }
         var transfers = 0
-        for (_, place) in candidates.sorted(by: <) {
+        for (_, _, place) in candidates.sorted(by: <) {
             guard transfers < Placement.transfersMax else { return }
             let view = view(of: tablets[place])
             guard let from = self.index(of: tablets[place].leader),
