@@ -130,6 +130,7 @@ package struct DirectoryController {
     /// Replaces ``state`` by the content of tablet 1 after the entry `index`.
     package mutating func read(_ content: DirectoryState, through index: LogIndex) {
         noteRead(through: index, after: exchange(&state, with: content).merges)
+        hasNews = true
     }
 
     /// Applies the changes of tablet 1 up to the entry `index` to ``state``.
@@ -144,6 +145,7 @@ package struct DirectoryController {
             return nil
         }
         noteRead(through: index, after: merges)
+        if changes.concernsController { hasNews = true }
         return delta
     }
 
@@ -155,7 +157,6 @@ package struct DirectoryController {
             if record.isConfirmed { forgetReports(of: record.plan.source.tablet) }
         }
         stateIndex = index
-        hasNews = true
     }
 
     private mutating func forgetReports(of id: TabletID) {

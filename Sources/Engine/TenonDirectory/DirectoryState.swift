@@ -207,6 +207,17 @@ package struct ChangedRecords {
 
     /// Begins without any change.
     package init(version: Timestamp) { self.version = version }
+
+    /// Whether a step of the controller can depend on the changes. Mere results of audits and checks
+    /// need no round, which would visit all tablets.
+    var concernsController: Bool {
+        (written.map(\.key) + deleted).contains {
+            switch try? DirectoryKey($0) {
+            case .event, .drills, .verification, .comparison: false
+            default: true
+            }
+        }
+    }
 }
 
 /// The value of a key of tablet 1.

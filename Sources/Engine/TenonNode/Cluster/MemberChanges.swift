@@ -192,6 +192,7 @@ final class MemberChanges: NodeComponent {
         reportsDue.insert(tablet.id)
         guard tablet.isLeader else { return }
         incomplete.insert(tablet.id)
+        copies.noteChange(of: tablet.id)
         owner.rules.checkFloor(of: tablet.id)
     }
 

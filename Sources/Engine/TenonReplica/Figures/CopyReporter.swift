@@ -12,6 +12,15 @@ package struct CopyReporter {
     /// A number is reported again when it has changed by this part.
     private static let precision = 8
 
+    /// The number of tablets that a look measures in turns, besides those with news.
+    private static let tabletsPerLook = 128
+
+    /// Whether the next look measures all tablets, because the receiver lacks some sizes.
+    private var isIncomplete = true
+    /// The tablets with a new leader or key range since the last look.
+    private var changed: Set<TabletID> = []
+    /// The place in the table at which the next turn of tablets begins.
+    private var nextPlace = 0
     private var nextLook = Instant.zero
     private var lastLook = Instant.zero
     private var nextRepeat = Instant.zero
@@ -25,6 +34,13 @@ package struct CopyReporter {
     /// Creates a reporter that has sent no report.
     package init() {}
 
+    /// Lets the next report have the size of a tablet that is led here, if the size is new.
+    package mutating func noteChange(of tablet: TabletID) {
+        guard !isIncomplete else { return }
+        changed.insert(tablet)
+        if changed.count > CopyReport.tabletsMax { (isIncomplete, changed) = (true, []) }
+    }
+
     /// Whether ``report(to:space:of:targets:now:copied:reaches:)`` should be called.
     package func isDue(for node: NodeID, now: Instant) -> Bool {
         node != NodeID(0) && (now >= nextLook || node != receiver)
@@ -33,7 +49,7 @@ package struct CopyReporter {
     /// Returns the report for `node`; nil if it has no news.
     ///
     /// - Parameter copied: the tablets whose snapshots have advanced since a time.
-    /// - Complexity: O(tablets).
+    /// - Complexity: O(tablets) once in ``repeatInterval``, and otherwise O(changes).
     package mutating func report(
         to node: NodeID, space: Int?, of tablets: TabletTable,
         targets: [TabletID: MemberTarget], now: Instant,
@@ -42,10 +58,11 @@ package struct CopyReporter {
     ) -> CopyReport? {
         if node != receiver || now >= nextRepeat {
             (receiver, told, nextRepeat) = (node, (nil, [:]), now + Self.repeatInterval)
+            isIncomplete = true
         }
         var report = CopyReport()
         report.spaceBytes = space
-        for tablet in tablets.all where tablet.raft.role == .leader {
+        for tablet in takeDue(of: tablets) where tablet.raft.role == .leader {
             var needs = SpaceNeeds()
             needs.add(tablet.store)
             let bytes = needs.largestStore
@@ -55,6 +72,7 @@ package struct CopyReporter {
             told.sizes[tablet.id] = bytes
             report.sizes.append(CopyReport.Size(tablet: tablet.id, bytes: bytes))
         }
+        isIncomplete = report.sizes.count == CopyReport.tabletsMax
         report.advancing = copied(lastLook)
         watch(targets, of: tablets, reaches, &report)
         (lastLook, nextLook) = (now, now + Self.interval)
@@ -65,6 +83,15 @@ package struct CopyReporter {
         else { return nil }
         told.space = space
         return report
+    }
+
+    /// Returns the tablets that this look measures.
+    private mutating func takeDue(of tablets: TabletTable) -> [Tablet] {
+        let news = exchange(&changed, with: []).sorted()
+        guard !isIncomplete, tablets.count > Self.tabletsPerLook else { return tablets.all }
+        let first = nextPlace < tablets.count ? nextPlace : 0
+        nextPlace = first + Self.tabletsPerLook
+        return news.compactMap(tablets.peek) + tablets.all[first...].prefix(Self.tabletsPerLook)
     }
 
     /// Adds the state of the new voters that the tablets wait for.
