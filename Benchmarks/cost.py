@@ -10,11 +10,13 @@ import subprocess
 import sys
 import tempfile
 import time
+from collections import Counter
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 from typing import NamedTuple
 
 from cluster import TENON, Cluster
-from commands import Failure, run
+from commands import Failure, eventually, run
 
 RECORDED = Path(__file__).with_suffix(".tsv")
 NODES = ["n1", "n2", "n3"]
@@ -42,7 +44,11 @@ LOADS = {
     "lone-put": Load("put", 1, 1_000_000, 0.02),
     "put": Load("put", 100, 1_000_000, 0.1),
     "transfer": Load("transfer", 100, WARM_KEYS, 0.04),
+    "spread-get": Load("get", 256, WARM_KEYS, 0.04),
+    "spread-put": Load("put", 256, 1_000_000, 0.03),
 }
+# These loads get a cluster of their own, with a tablet for each pair of hexadecimal digits.
+SPREAD_LOADS, SPREAD_TABLETS = {"spread-get", "spread-put"}, 256
 
 
 class Counts(NamedTuple):
@@ -78,8 +84,9 @@ def read_profile(path: Path, operations: int) -> Counts:
 class Callgrind:
     """Runs the nodes of a filled cluster again, and counts their work."""
 
-    def __init__(self, work: Path, folder: Path, is_encrypted: bool) -> None:
-        self.work, self.folder, self.is_encrypted = work, folder, is_encrypted
+    def __init__(self, work: Path, folder: Path, is_encrypted: bool, is_spread: bool) -> None:
+        self.work, self.folder = work, folder
+        self.is_encrypted, self.is_spread = is_encrypted, is_spread
         self.environment: dict[str, str] = {}
         self.nodes: list[subprocess.Popen[bytes]] = []
 
@@ -112,11 +119,40 @@ class Callgrind:
             self.environment = cluster.environment
             if self.is_encrypted:
                 self.run(TENON, "key", "enable")
-            for keys in WARM_KEYS, STORED_KEYS:
+            if self.is_spread:
+                self.split(cluster)
+            for keys in [WARM_KEYS] if self.is_spread else [WARM_KEYS, STORED_KEYS]:
                 self.run(*self.bench(Load("get", 1, keys, 2)), "--rate", 10)
             # One flush writes all keys, so the number of tables does not depend on timing.
             self.run(TENON, "keyspace", "compact", "default")
             return [(p / "cmdline").read_text().split("\0")[:-1] for p in cluster.processes()]
+
+    def split(self, cluster: Cluster) -> None:
+        """Halves all tablets in each pass, because a tablet takes one split at a time."""
+
+        def split_at(number: int) -> None:
+            cluster.tenon("tablet", "split", "default", "--at", f"{number:02x}")
+
+        with ThreadPoolExecutor(16) as pool:
+            step = SPREAD_TABLETS
+            while step > 1:
+                list(pool.map(split_at, range(step // 2, SPREAD_TABLETS, step)))
+                step //= 2
+
+    def are_leaders_spread(self) -> bool:
+        """Once the clocks stand still, neither an election nor a hand-over would end."""
+        status = run(
+            TENON, "status", "--json", "--timeout", "300s", env=self.environment, status=None
+        )
+        led = Counter(
+            node["name"]
+            for node in json.loads(status.stdout or "{}").get("nodes", [])
+            for tablet in node.get("tablets", [])
+            if tablet["role"] == "leader"
+        )
+        # The directory and the audit log are tablets, too.
+        is_even = all(abs(led[node] - led.total() / len(NODES)) <= 2 for node in NODES)
+        return is_even and led.total() == SPREAD_TABLETS + 2
 
     def start(self) -> None:
         commands = self.fill()
@@ -129,6 +165,8 @@ class Callgrind:
             with (self.folder / name / "log").open("a") as log:
                 self.nodes.append(subprocess.Popen(self.counted(name) + words, stderr=log))
         self.run(TENON, "put", "ready", "yes", "--timeout", "300s")
+        if self.is_spread:
+            eventually(self.are_leaders_spread, 600, what="the leaders are spread", pause=2)
         self.run(*self.bench(Load("get", 1, WARM_KEYS, 8)), "--rate", 10)
         with control.open("r+b", buffering=0) as file:
             file.seek(16)
@@ -140,7 +178,7 @@ class Callgrind:
     def bench(self, load: Load) -> list[object]:
         options = [word for name, value in load._asdict().items() for word in (f"--{name}", value)]
         # The warm keys lie together, so that they need few blocks.
-        prefix = "w" if load.keys == WARM_KEYS else "c"
+        prefix = "" if self.is_spread else "w" if load.keys == WARM_KEYS else "c"
         if load.keys == STORED_KEYS:
             options += ["--value-size", STORED_VALUE_BYTES]
         return [TENON, "bench", "--json", "--key-prefix", prefix, *options]
@@ -161,6 +199,10 @@ class Callgrind:
                 shutil.copy(paths[process], profiles / f"{name}.{role}.{operations}-operations")
         for path in paths.values():
             path.unlink()
+        if self.is_spread:
+            # Each node leads a third of the tablets, so only the sum has a meaning.
+            total = Counts(*map(sum, zip(*(counts[node] for node in NODES), strict=True)))
+            return {(name, "client"): counts["client"], (name, "nodes"): total}
         return {(name, role): counts[process] for role, process in roles.items()}
 
     def stop(self) -> None:
@@ -182,6 +224,8 @@ def lines(table: Table) -> str:
 
 
 def growths(table: Table, recorded: Table) -> list[str]:
+    if missing := sorted(table.keys() - recorded.keys()):
+        return [f"{', '.join(key)}: {RECORDED.name} has no counts" for key in missing]
     return [
         f"{', '.join(key)}: {field} have grown from {old:.2f} to {new:.2f}"
         for key, counts in table.items()
@@ -190,6 +234,22 @@ def growths(table: Table, recorded: Table) -> list[str]:
         )
         if new - old >= max(0.05 * old, resolution)
     ]
+
+
+def measure_all(names: list[str], is_spread: bool, arguments: argparse.Namespace) -> Table:
+    table: Table = {}
+    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
+        work = Path(sys.argv[1])
+        nodes = Callgrind(work, Path(folder) / "cluster", arguments.encrypted, is_spread)
+        try:
+            nodes.start()
+            for name in names:
+                measured = nodes.measure(name, arguments.profiles)
+                print(lines(measured).expandtabs(14), end="")
+                table |= measured
+        finally:
+            nodes.stop()
+    return table
 
 
 def main() -> None:
@@ -205,16 +265,9 @@ def main() -> None:
     header = "\t".join(["load", "process", *Counts._fields]) + "\n"
     print(header.expandtabs(14), end="")
     table: Table = {}
-    with tempfile.TemporaryDirectory(dir="/dev/shm") as folder:
-        nodes = Callgrind(Path(sys.argv[1]), Path(folder) / "cluster", arguments.encrypted)
-        try:
-            nodes.start()
-            for name in arguments.loads or LOADS:
-                measured = nodes.measure(name, arguments.profiles)
-                print(lines(measured).expandtabs(14), end="")
-                table |= measured
-        finally:
-            nodes.stop()
+    for is_spread in False, True:
+        if names := [n for n in arguments.loads or LOADS if (n in SPREAD_LOADS) == is_spread]:
+            table |= measure_all(names, is_spread, arguments)
     if arguments.record:
         RECORDED.write_text(header + lines(read_recorded() | table))
     elif not arguments.encrypted and (grown := growths(table, read_recorded())):

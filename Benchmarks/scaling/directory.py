@@ -2,7 +2,6 @@
 
 import contextlib
 import json
-import statistics
 import subprocess
 import time
 from collections.abc import Callable
@@ -14,7 +13,7 @@ from load import BYTES, MESSAGES
 from report import Report, Row
 from subject import Options, Subject, progress, started
 
-COMMANDS_IN_FLIGHT = 256
+COMMANDS_IN_FLIGHT = 128
 PUT_PAUSE = 0.01
 # The seconds after a command in which the nodes finish its work.
 AFTERMATH = 0.5
@@ -54,13 +53,18 @@ def create_many(subject: Subject, count: int) -> Row:
         """Returns the error. The commands yield to the nodes, as if they ran on other hosts."""
         command = subject.command("keyspace", "create", f"k{number}")
         done = run("nice", "-19", *command, env=subject.environment, status=None)
+        if number % 100 == 99:
+            progress(f"keyspace {number + 1} of {count}")
         return (done.stderr.strip() or "no message") if done.returncode else ""
 
     old = [tablet["tablet"] for tablet in subject.full_status()[0]["tablets"]]
     leaders, spent, began = subject.new_leaders(old), subject.processor_seconds(), time.monotonic()
     with ThreadPoolExecutor(COMMANDS_IN_FLIGHT) as pool, ThreadPoolExecutor(1) as starter:
         errors = starter.submit(lambda: list(filter(None, pool.map(create, range(count)))))
-        puts = watch_puts(subject, errors.done)
+        try:
+            puts = watch_puts(subject, errors.done)
+        finally:
+            pool.shutdown(cancel_futures=True)
     if errors.result():
         progress(f"a command has failed: {errors.result()[0]}")
     return {
@@ -98,13 +102,19 @@ def cost(subject: Subject, *command: object) -> list[float]:
     return [micros, sent[MESSAGES], sent[BYTES]]
 
 
+def lowest(samples: list[list[float]]) -> list[float]:
+    return [min(column) for column in zip(*samples, strict=True)]
+
+
 def changes(sizes: list[int], options: Options) -> Report:
     """Alters one keyspace beside many tablets.
 
     Each new client fetches the whole directory, and idle nodes work, too. So a command that only
-    reads takes turns with the change, and the rows have the medians of the differences.
+    reads takes turns with the change, and the rows have the difference. Periodic reports only add
+    to a sample, so the lowest sample of each command counts.
     """
-    samples: dict[int, list[list[float]]] = {size: [] for size in sizes}
+    changed: dict[int, list[list[float]]] = {size: [] for size in sizes}
+    read: dict[int, list[list[float]]] = {size: [] for size in sizes}
     with contextlib.ExitStack() as stack:
         subjects = {size: stack.enter_context(started(options, tablets=size)) for size in sizes}
         for subject in subjects.values():
@@ -113,14 +123,17 @@ def changes(sizes: list[int], options: Options) -> Report:
         for number in range(1, 3 * options.rounds + 1):
             progress(f"change {number} of {3 * options.rounds}")
             for size, subject in subjects.items():
-                change = cost(subject, "keyspace", "alter", "small", "--retention", f"{number}h")
-                read = cost(subject, "keyspace", "describe", "small")
-                samples[size].append([c - r for c, r in zip(change, read, strict=True)])
+                change = "keyspace", "alter", "small", "--retention", f"{number}h"
+                changed[size].append(cost(subject, *change))
+                read[size].append(cost(subject, "keyspace", "describe", "small"))
     report = Report("tablets", [])
-    for size, differences in samples.items():
-        medians = (round(statistics.median(column)) for column in zip(*differences, strict=True))
-        figures = dict(zip(("micros", "messages", "bytes"), medians, strict=True))
-        report.rows.append({"load": "change", "size": size} | figures)
+    for size in sizes:
+        pairs = zip(lowest(changed[size]), lowest(read[size]), strict=True)
+        differences = (round(more - less) for more, less in pairs)
+        figures = dict(zip(("micros", "messages", "bytes"), differences, strict=True))
+        row: Row = {"load": "change", "size": size} | figures
+        # Older programs do not count their messages.
+        report.rows.append(row | {"messages": row["messages"] or None})
     for what, figure, bound, aim in ("bytes", "bytes", 2, None), ("time", "micros", None, 2):
         ratio = report.ratio("change", figure, 2_000, 10)
         name = f"the {what} of a change beside 2000 tablets, relative to 10"
