@@ -101,6 +101,14 @@ struct DeployedDrillTests {
         }
     }
 
+    @Test func `a host stands for all its nodes, and a node only for itself`() throws {
+        var directory = directory
+        for place in 0...1 { directory.nodes[place].locality = "city=a,dc=x,host=h" }
+        let host = try PlannedLoss(["host=h"], in: directory)
+        #expect(host.names == "n1, n2" && host.site == "a/x/h")
+        #expect(try PlannedLoss(["node=n2"], in: directory).names == "n2")
+    }
+
     @Test func `a loss is refused if it stops a tablet, now or after a move`() throws {
         let loss = try PlannedLoss(["city=a"], in: directory)
         _ = try LossProcedure.of(DeployedDrill(), losing: loss, in: directory)

@@ -33,6 +33,16 @@ struct TopologyFileTests {
         }
     }
 
+    @Test func `nodes share the hosts that a file or a number names`() throws {
+        let file = try read(Self.places.replacing(#""dc": "b""#, with: #""dc": "b", "host": "x""#))
+        #expect(file.nodes.prefix(2).map(\.locality) == ["city=sh,dc=a", "city=sh,dc=b,host=x"])
+        var layout = ClusterLayout(
+            addresses: (1...7).map { "127.0.0.1:\($0)" }, tablets: nil, serveOptions: [])
+        #expect(throws: ClusterError.self) { try layout.spread(overHosts: 8) }
+        try layout.spread(overHosts: 3)
+        #expect(layout.hostCount == 3 && layout.nodes(onHost: "h2").map(\.name) == ["n4", "n5"])
+    }
+
     @Test("Distances there and back are the round trip, and each node gets its own")
     func distances() throws {
         let file = try read(TopologyFileTests.places)
