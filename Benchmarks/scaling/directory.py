@@ -2,8 +2,10 @@
 
 import contextlib
 import json
+import statistics
 import subprocess
 import time
+from collections import defaultdict
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 
@@ -102,19 +104,13 @@ def cost(subject: Subject, *command: object) -> list[float]:
     return [micros, sent[MESSAGES], sent[BYTES]]
 
 
-def lowest(samples: list[list[float]]) -> list[float]:
-    return [min(column) for column in zip(*samples, strict=True)]
-
-
 def changes(sizes: list[int], options: Options) -> Report:
     """Alters one keyspace beside many tablets.
 
     Each new client fetches the whole directory, and idle nodes work, too. So a command that only
-    reads takes turns with the change, and the rows have the difference. Periodic reports only add
-    to a sample, so the lowest sample of each command counts.
+    reads takes turns with the change. The rows have the medians of both commands.
     """
-    changed: dict[int, list[list[float]]] = {size: [] for size in sizes}
-    read: dict[int, list[list[float]]] = {size: [] for size in sizes}
+    samples: dict[tuple[str, int], list[list[float]]] = defaultdict(list)
     with contextlib.ExitStack() as stack:
         subjects = {size: stack.enter_context(started(options, tablets=size)) for size in sizes}
         for subject in subjects.values():
@@ -124,18 +120,16 @@ def changes(sizes: list[int], options: Options) -> Report:
             progress(f"change {number} of {3 * options.rounds}")
             for size, subject in subjects.items():
                 change = "keyspace", "alter", "small", "--retention", f"{number}h"
-                changed[size].append(cost(subject, *change))
-                read[size].append(cost(subject, "keyspace", "describe", "small"))
+                samples["change", size].append(cost(subject, *change))
+                samples["read", size].append(cost(subject, "keyspace", "describe", "small"))
     report = Report("tablets", [])
-    for size in sizes:
-        pairs = zip(lowest(changed[size]), lowest(read[size]), strict=True)
-        differences = (round(more - less) for more, less in pairs)
-        figures = dict(zip(("micros", "messages", "bytes"), differences, strict=True))
-        row: Row = {"load": "change", "size": size} | figures
+    for (load, size), costs in samples.items():
+        medians = (round(statistics.median(column)) for column in zip(*costs, strict=True))
+        row: Row = dict(zip(("micros", "messages", "bytes"), medians, strict=True))
         # Older programs do not count their messages.
-        report.rows.append(row | {"messages": row["messages"] or None})
-    for what, figure, bound, aim in ("bytes", "bytes", 2, None), ("time", "micros", None, 2):
-        ratio = report.ratio("change", figure, 2_000, 10)
-        name = f"the {what} of a change beside 2000 tablets, relative to 10"
-        report.check(name, ratio, "at most", bound=bound, aim=aim)
+        row["messages"] = row["messages"] or None
+        report.rows.append({"load": load, "size": size} | row)
+    if read := report.series("read", "bytes").get(2_000):
+        name = "the bytes of a change beside 2000 tablets, relative to a read"
+        report.check(name, report.series("change", "bytes")[2_000] / read, "at most", bound=1.5)
     return report

@@ -54,7 +54,7 @@ class Report:
     def ratio(self, load: str, figure: str, size: int, base: int) -> float | None:
         """Returns None unless the run has both sizes."""
         figures = self.series(load, figure)
-        return figures[size] / max(1, figures[base]) if {size, base} <= set(figures) else None
+        return figures[size] / figures[base] if {size, base} <= set(figures) else None
 
     def check(
         self,
