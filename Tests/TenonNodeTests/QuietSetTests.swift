@@ -252,6 +252,12 @@ import Testing
                 QuietChange(
                     boot: BootNumber(1), peerBoot: BootNumber(2), epoch: .first, from: 3, to: 4,
                     joined: [group], gone: [TabletID(5)])),
+            .readRound(
+                ReadRound(
+                    boot: BootNumber(1), epoch: .first, number: 2,
+                    groups: [.init(tablet: TabletID(3), receiver: ReplicaID(4), term: Term(5))])),
+            .readRoundAnswer(
+                ReadRoundAnswer(boot: BootNumber(1), number: 2, refused: [TabletID(3)])),
             .relayed(
                 RelayedMessages(
                     origin: PeerHello(

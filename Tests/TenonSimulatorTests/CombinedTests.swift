@@ -44,7 +44,7 @@ import Testing
         #expect(
             Set(Feature.allCases).subtracting(report.features) == [
                 .load, .quotas, .lifts, .unevenCities, .switchOvers, .nodeChanges, .repairs,
-                .drains, .stalledNodes, .slowNodes, .tunnels, .batches,
+                .drains, .stalledNodes, .slowNodes, .tunnels, .batches, .sharedHeartbeats,
             ])
     }
 

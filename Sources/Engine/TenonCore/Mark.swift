@@ -133,6 +133,9 @@ package enum Mark: Int, CaseIterable, Sendable {
     case secondReplicaOnNodeRefused
     case quietGroupsWokenBySilence
     case quietGroupLeftByFollower
+    case heartbeatsShared
+    case readsSharedRound
+    case sharedRoundRefused
     case diskStallNoted
     case splitDeferred
     case splitWithoutEffect

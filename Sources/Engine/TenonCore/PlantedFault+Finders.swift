@@ -30,6 +30,8 @@
                 .mergeEndsHistory, .sourceRemovedEarly:
                 true
             case .batchSkipsRules, .batchSharesOutcome: true
+            case .sharedRoundIgnoresTerm, .formerLeaderStaysShared, .absentFollowerStaysShared: true
+            case .timersIgnoreLoad: true
             case .sideRequestsUnbounded, .sessionsUnshared, .locksUnshared, .refusedPartAwaited,
                 .memoryExcessIgnored, .fullDiskRefusesTransactions, .comparisonLosesHistory:
                 true

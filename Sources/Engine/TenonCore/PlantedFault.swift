@@ -134,6 +134,14 @@ package enum PlantedFault: Sendable {
     /// A node applies a change to a peer's set of idle groups although it missed an earlier change
     /// (Rule C9).
     case quietSetNumberIgnored
+    /// A follower confirms a shared read round although it is in a later term (Rule C15).
+    case sharedRoundIgnoresTerm
+    /// The heartbeats of a node still speak for a group whose leader has stepped down (Rule C15).
+    case formerLeaderStaysShared
+    /// A group rests again without dropping a follower that has missed entries (Rule C15).
+    case absentFollowerStaysShared
+    /// Timeouts stay fixed while the nodes lack processor time (Rule C16).
+    case timersIgnoreLoad
     /// The new tablet of a split begins without sessions (Rule S3).
     case splitForgetsSessions
     /// A split copies the store for the new tablet before the memtable is flushed.

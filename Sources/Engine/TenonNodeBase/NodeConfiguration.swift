@@ -106,6 +106,9 @@ package struct NodeConfiguration: Sendable {
     package var compressesLinks = false
     /// Whether a busy leader sends in batches to the followers that its quorum does not need.
     package var isThrifty = true
+    /// The number of replicas from which a node's heartbeats also speak for groups with work (Rule
+    /// C15). The heartbeats of fewer groups cost little. Only simulations change it.
+    package var sharedHeartbeatsFrom = 8
     /// The cost of the requests that may run at once however slow the node is, in small puts.
     package var admissionWindowMin = 2_048
     /// The number of requests per connection that may wait for an answer. The node refuses further

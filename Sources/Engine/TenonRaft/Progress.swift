@@ -55,6 +55,10 @@ struct Progress: Sendable {
     private(set) var sentRound: UInt64 = 0
     /// The newest heartbeat round that the follower has answered.
     private(set) var answeredRound: UInt64 = 0
+    /// The newest round that confirms reads: a heartbeat round, or a shared round (Rule C15).
+    private(set) var confirmedRound: UInt64 = 0
+    /// Whether the heartbeats of the nodes speak for the follower (Rule C15).
+    private(set) var isShared = false
     /// The start of the newest round trip: the time at which the answered heartbeat was *sent*
     /// (Rule C1). In an idle group, heartbeats between the nodes count (Rule C9).
     private(set) var heardAt: Instant
@@ -276,10 +280,31 @@ struct Progress: Sendable {
     /// round trip counts for the follower (Rule C9).
     mutating func heard(at moment: Instant) { heardAt = max(heardAt, moment) }
 
+    /// Records that the follower was in the leader's term after the start of `round`.
+    mutating func confirmed(round: UInt64) { confirmedRound = max(confirmedRound, round) }
+
+    /// Records how the follower is heard.
+    /// - Returns: whether the follower can do without the heartbeats of its group.
+    mutating func take(_ contact: Raft.Contact, now: Instant) -> Bool {
+        let wasShared = exchange(&isShared, with: false)
+        switch contact {
+        case .absent: return true
+        case .own:
+            // The first heartbeat of the group needs time for its answer.
+            if wasShared { heard(at: now) }
+            return false
+        case .shared(let moment):
+            isShared = true
+            heard(at: min(moment, now))
+            return state == .replicate && !isLogFull && !member.isWitness
+        }
+    }
+
     /// Records the answer to a heartbeat, which arrived at `now`. An older answer changes nothing.
     mutating func heard(_ answer: RaftMessage.HeartbeatAnswer, now: Instant) {
         guard answer.round > answeredRound else { return }
         answeredRound = answer.round
+        confirmed(round: answer.round)
         heardAt = max(heardAt, min(answer.sentAt, now))
         answeredAt = max(answeredAt, min(answer.sentAt, now))
         closedQuestion = answer.question

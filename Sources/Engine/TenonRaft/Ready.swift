@@ -64,6 +64,8 @@ package struct Ready: Sendable {
     package var confirmedReads: [ConfirmedRead] = []
     /// Reads that the replica cannot confirm. The caller can repeat them at the leader.
     package var rejectedReads: [ReadToken] = []
+    /// A read round for the node to send, instead of heartbeats (Rule C15).
+    package var sharedRound: Raft.SharedRound?
     /// Followers that need a snapshot. The node sends a snapshot to each follower, and then calls
     /// ``Raft/snapshotInstalled(by:at:)`` or ``Raft/snapshotFailed(to:)``.
     package var snapshotsWanted: [ReplicaID] = []
@@ -76,5 +78,6 @@ package struct Ready: Sendable {
     package var isEmpty: Bool {
         ticket == nil && messages.isEmpty && committed.isEmpty && confirmedReads.isEmpty
             && rejectedReads.isEmpty && snapshotsWanted.isEmpty && roleChange == nil
+            && sharedRound == nil
     }
 }

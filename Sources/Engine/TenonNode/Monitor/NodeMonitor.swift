@@ -110,14 +110,14 @@ final class NodeMonitor: NodeComponent {
         guard let start = loop.log.busySince, result.failure == nil else { return }
         metrics.logSyncs.record(now.since(start))
         if result.status.bytesWritten - loop.log.status.bytesWritten <= Self.forecastBytesMax {
-            forecast.note(sync: now.since(start), now: now)
+            forecast.note(sync: peers.heartbeats.withoutOwnDelay(now.since(start)), now: now)
         }
     }
 
     /// Notes the round trip of a heartbeat.
     func observe(roundTrip span: TimeSpan, to node: NodeID, now: Instant) {
         metrics.roundTrips[node, default: DurationHistogram()].record(span)
-        forecast.note(roundTrip: span, to: node, now: now)
+        forecast.note(roundTrip: peers.heartbeats.withoutOwnDelay(span), to: node, now: now)
     }
 
     /// Notes a turn of the event loop, which only the server can measure.

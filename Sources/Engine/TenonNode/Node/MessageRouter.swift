@@ -11,8 +11,12 @@ final class MessageRouter: NodeComponent {
         guard let tablet = tablets.peek(message.tablet) else {
             return owner.splits.keepEarlyPreVote(message, from: node)
         }
-        let isCopy = if case .appendAccepted = message.body { !tablet.isResting } else { false }
-        if !isCopy { tablets.prepare(tablet) }
+        var isCopy = false
+        switch message.body {
+        case .appendAccepted where !tablet.isResting: isCopy = true
+        case .append: tablets.prepareForTraffic(tablet)
+        default: tablets.prepare(tablet)
+        }
         let removal = tablet.step(message, from: node, in: loop, now: now) {
             owner.idle.wake(tablet, now: now)
         }
@@ -108,6 +112,8 @@ extension MessageRouter: PeerListener {
             if isFormed { owner.idle.heard(answer, from: node, now: now) }
         case .quietChange(let change):
             if isFormed { owner.idle.apply(change, from: node, now: now) }
+        case .readRound(let round): owner.readRounds.answer(round, of: node)
+        case .readRoundAnswer(let answer): owner.readRounds.heard(answer, from: node)
         case .proposeCluster, .acknowledgeCluster, .announceCluster, .relayed, .peerQuestion,
             .peerAnswer, .flow:
             break  // `Peers` handles these itself.

@@ -124,7 +124,10 @@ extension Node {
 
     private func recordsDurable(_ completion: RecordBatch.Completion, now: Instant) {
         switch completion.event {
-        case .persisted(let ticket): tablets.persisted(ticket, of: completion.tablet, now: now)
+        case .persisted(let ticket):
+            tablets.persisted(ticket, of: completion.tablet, now: now) {
+                _ = peers.send($0, to: $1)
+            }
         case .replicaRemoved: replicas.removeFolder(ofReplicaIn: completion.tablet)
         case .newTabletRecorded: splits.newTabletRecorded(of: completion.tablet)
         }

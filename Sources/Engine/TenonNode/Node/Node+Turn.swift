@@ -35,6 +35,7 @@ extension Node {
     private func takeTime(now: Instant, wallTime: WallTime) {
         gate.meter.now = now
         health.beginTurn(now: now)
+        if isFormed { peers.heartbeats.beginTurn(replicas: tablets.count, now: now) }
         time.read(wallTime, now: now)
         peers.continueInquiries(now: now)
     }
@@ -70,7 +71,7 @@ extension Node {
             requests.runUpkeep(now: now)
             orders.runUpkeep(now: now)
             snapshots.notePressure(now: now)
-            space.runUpkeep(now: now)
+            space.runUpkeep(slack: peers.heartbeats.slack, now: now)
             keys.runRound(now: now)
             monitor.runRound(now: now)
         }
@@ -82,6 +83,7 @@ extension Node {
     private func collectOutput(now: Instant) {
         if loop.log.mayHaveWork(now: now) { loop.effects.logWork = loop.log.takeWork(now: now) }
         if isFormed {
+            readRounds.send(now: now)
             idle.continueHeartbeats(now: now)
             health.endTurn(now: now)
             elections.callWaiting()

@@ -40,6 +40,7 @@ package final class Node {
     let replicas: ReplicaLifeCycle
     let removals: ReplicaRemovals
     let idle: IdleGroups
+    let readRounds: ReadRounds
     let holds: HoldSpread
     let snapshots: Snapshots
     let repairs: Repairs
@@ -74,6 +75,7 @@ package final class Node {
         (idle, holds, snapshots) = (IdleGroups(parts), HoldSpread(parts), Snapshots(parts))
         (repairs, comparisons) = (Repairs(parts), Comparisons(parts))
         (splits, merges, router) = (Splits(parts), Merges(parts), MessageRouter(parts))
+        readRounds = ReadRounds(parts)
         visits = TabletVisits(parts, workers: workers, idle, holds, removals, snapshots)
         (directory, control) = (DirectoryFollower(parts), ControlPlane(parts))
         orders = OrderQueue(parts)

@@ -28,6 +28,7 @@ final class TabletVisits: NodeComponent {
     ///   - time: the agreed time; nil while unknown (Rule S2).
     func run(now: Instant, wallTime: WallTime, time: WallTime?) {
         let visited = tablets.takeTouched(now: now)
+        if tablets.hasTouched { wantTurn() }
         if let workers, workers.mayHelp(withTablets: visited.count) {
             for first in stride(from: 0, to: visited.count, by: TabletWorkers.groupMax) {
                 let group = visited[first...].prefix(TabletWorkers.groupMax)
@@ -67,16 +68,12 @@ final class TabletVisits: NodeComponent {
         into output: inout TabletOutput
     ) {
         let id = tablet.id
-        tablet.observe(access, clock, peers.roundTrips, now: now)
-        tablet.noteLinks(
-            relaysAny: peers.relaysAny, isRelayed: { peers.entryRelay(to: $0) != nil },
-            freeBytes: { peers.freeBytes(for: id, to: peers.entryRelay(to: $0) ?? $0) ?? .max })
-        tablet.tick(now: now, wallTime: wallTime) {
-            elections.admit(tablet, now: now) { idle.isThere($0, now: now) }
-        }
-        if tablet.upkeepIfDue(now: now, time: time, into: &output) {
-            owner.repairs.runUpkeep(of: tablet, now: now)
-            tablet.stepDownIfUntimely(latest: clock.agreed.latestByClocks(at: now), now: now)
+        tablet.observe(access, clock, peers.roundTrips, slack: peers.heartbeats.slack, now: now)
+
+        if tablet.hasChores {
+            runTimers(of: tablet, now: now, wallTime: wallTime, time: time, into: &output)
+        } else {
+            tablet.skipUpkeep(now: now)
         }
         tablet.releaseGatedWrites(bytesMax: Peers.linkBytesMax, now: now, into: &output) {
             // A relay takes one append at a time, so its link says nothing about the follower.
@@ -84,6 +81,25 @@ final class TabletVisits: NodeComponent {
                 ? peers.freeBytes(for: id, to: $0) : Limits.entryBytesMax
         }
         tablet.beginTurn(time: time, now: now, into: &output)
+        tablet.noteLinks(
+            relaysAny: peers.relaysAny, isRelayed: { peers.entryRelay(to: $0) != nil },
+            freeBytes: { peers.freeBytes(for: id, to: peers.entryRelay(to: $0) ?? $0) ?? .max })
+        tablet.takeReadies(now: now, into: &output)
+    }
+
+    private func runTimers(
+        of tablet: Tablet, now: Instant, wallTime: WallTime, time: WallTime?,
+        into output: inout TabletOutput
+    ) {
+        if tablet.isTickDue(now: now) {
+            idle.shareHeartbeats(of: tablet, now: now)
+            tablet.tick(now: now, wallTime: wallTime) {
+                elections.admit(tablet, now: now) { idle.isThere($0, now: now) }
+            }
+        }
+        guard tablet.upkeepIfDue(now: now, time: time, into: &output) else { return }
+        owner.repairs.runUpkeep(of: tablet, now: now)
+        tablet.stepDownIfUntimely(latest: clock.agreed.latestByClocks(at: now), now: now)
     }
 
     /// Does the work of a tablet that no worker has done, and notes the tablet's new state.
@@ -93,13 +109,20 @@ final class TabletVisits: NodeComponent {
         tablet.finishTurn(time: time, now: now, into: &output)
         pass(output, of: tablet, now: now)
         for node in tablet.nodesBehindBusyLinks { peers.wait(tablet.id, for: node) }
-        space.note(tablet)
-        if logicInForce >= .combining {
+        let hasChores = tablet.hasChores
+        space.note(tablet, hasGrown: hasChores || output.hasApplied || !output.tickets.isEmpty)
+        if hasChores || output.hasApplied, logicInForce >= .combining {
             clock.observe(committed: tablet.lastVersion.wallTime, now: now)
         }
-        holds.tellNewMembers(of: tablet, now: now)
-        idle.note(tablet, now: now)
-        if tablet.beginMembershipQuestion(now: now) { removals.askWhetherMember(tablet, now: now) }
+        if hasChores { holds.tellNewMembers(of: tablet, now: now) }
+        if hasChores || tablet.isLeader && !tablet.sharesHeartbeats {
+            idle.note(tablet, now: now)
+        } else {
+            peers.heartbeats.hurry()
+        }
+        if hasChores, tablet.beginMembershipQuestion(now: now) {
+            removals.askWhetherMember(tablet, now: now)
+        }
         if census.noteVisit(of: tablet) { owner.monitor.countHandOver(of: tablet) }
         tablets.endVisit(of: tablet)
         if tablet.id == .directory { loop.schedule.wantRounds() }
@@ -125,6 +148,7 @@ final class TabletVisits: NodeComponent {
                 tablets.peek(message.tablet)?.noteHeartbeatPassed(to: message.to)
             }
         }
+        if let round = output.sharedRound { owner.readRounds.add(round, of: tablet) }
         for (node, message) in output.nodeMessages { peers.send(message, to: node) }
         for job in output.jobs {
             // A split also fills the folder of the new tablet.

@@ -13,7 +13,7 @@ final class Comparisons: NodeComponent {
 
     /// Answers the question of a tablet's leader, or counts an answer to this node's own question.
     func compareDigest(_ report: DigestReport, isQuestion: Bool, from node: NodeID) {
-        guard let tablet = tablets.prepare(report.tablet), !tablet.isWitness else { return }
+        guard let tablet = tablets.peek(report.tablet), !tablet.isWitness else { return }
         if isQuestion {
             guard let own = tablet.answer(digestQuestion: report, of: node) else { return }
             peers.send(.logDigest(own, isQuestion: false), to: node)

@@ -2,14 +2,18 @@ import TenonCore
 import TenonDirectory
 import TenonRaft
 
-/// Heartbeats between nodes, which also speak for the nodes' idle groups (Rule C9).
+/// Heartbeats between nodes, which also speak for the nodes' idle groups (Rule C9). On a node with
+/// many replicas, they speak for groups with work, too (Rule C15).
 final class IdleGroups: NodeComponent {
-    /// The age up to which a round trip speaks for idle groups: from one to four election timeouts.
+    /// The age up to which a round trip speaks for idle groups: from one to four election timeouts,
+    /// and the slack of a busy node (Rule C16).
     ///
     /// A single late heartbeat wakes all idle groups. With thousands of groups, their elections
     /// would delay the next heartbeats too. So the node waits as long as these elections would
     /// take.
-    private var patience: TimeSpan {
+    private var patience: TimeSpan { basePatience + peers.heartbeats.slack }
+
+    private var basePatience: TimeSpan {
         let least = configuration.timers.electionMin
         return min(max(least, Elections.spread(of: tablets.count)), least * 4)
     }
@@ -124,17 +128,14 @@ final class IdleGroups: NodeComponent {
             return peers.heartbeats[tablet.leaderNode]?.following.contains(tablet.id) ?? false
         }
         return mayLeadIdleGroups && tablet.hasQuorum { holds(tablet, $0, now: now) }
-            && othersThere(of: tablet, now: now).allSatisfy { holds(tablet, $0, now: now) }
+            && tablet.membership.members.allSatisfy {
+                $0.node == id || holds(tablet, $0.node, now: now) || !isThere($0.node, now: now)
+            }
     }
 
     /// Whether `node` has confirmed that the group is idle, and has answered a recent heartbeat.
     private func holds(_ tablet: Tablet, _ node: NodeID, now: Instant) -> Bool {
-        peers.heartbeats[node]?.leading.isHeld(tablet.id) == true && isHeard(node, now: now)
-    }
-
-    private func othersThere(of tablet: Tablet, now: Instant) -> [NodeID] {
-        tablet.membership.members.map(\.node)
-            .filter { $0 != id && isThere($0, now: now) }
+        peers.heartbeats.heardAt(tablet.id, on: node) != nil && isHeard(node, now: now)
     }
 
     /// The time of the next heartbeat, or of the next check for silence.
@@ -160,7 +161,9 @@ final class IdleGroups: NodeComponent {
         owner.monitor.observe(roundTrip: now.since(answer.sentAt), to: node, now: now)
         peers.note(roundTrip: now.since(answer.sentAt), to: node)
         for id in news.confirmed {
-            if let tablet = tablets.peek(id), !tablet.isResting { tablets.touch(tablet) }
+            if let tablet = tablets.peek(id), !tablet.isResting, !tablet.sharesHeartbeats {
+                tablets.touch(tablet)
+            }
         }
         for id in news.left {
             reached(.quietGroupLeftByFollower)
@@ -181,9 +184,18 @@ final class IdleGroups: NodeComponent {
     }
 
     private func rest(_ group: QuietGroup, under node: NodeID, now: Instant) {
-        let tablet = tablets.schedule(group.tablet)
-        let former = tablet.map { $0.rest(as: group, under: node, now: now) } ?? node
-        if let former { peers.heartbeats.stopFollowing(group.tablet, under: former) }
+        guard let tablet = tablets.peek(group.tablet) else {
+            return peers.heartbeats.stopFollowing(group.tablet, under: node)
+        }
+        let wasResting = tablet.isResting
+        guard let former = tablet.rest(as: group, under: node, now: now) else {
+            // An idle follower has only learnt of a commit.
+            return wasResting ? tablets.prepareForTraffic(tablet) : tablets.touch(tablet)
+        }
+        tablets.touch(tablet)
+        // Outside of the set, nothing would wake a follower that has refused the announcement.
+        if former == node, !tablet.isLeader { wake(tablet, now: now) }
+        peers.heartbeats.stopFollowing(group.tablet, under: former)
     }
 
     // MARK: Idle groups
@@ -194,9 +206,9 @@ final class IdleGroups: NodeComponent {
         tablets.touch(tablet)
         let isLeader = tablet.isLeader
         tablet.wake(now: now) { node in
-            guard let peer = peers.heartbeats[node] else { return nil }
-            guard isLeader else { return peer.following.heardAt }
-            return peer.leading.isHeld(tablet.id) ? peer.pulse.answeredAt : nil
+            isLeader
+                ? peers.heartbeats.heardAt(tablet.id, on: node)
+                : peers.heartbeats[node]?.following.heardAt
         }
     }
 
@@ -204,7 +216,7 @@ final class IdleGroups: NodeComponent {
     ///
     /// A leader without work announces its group to the members' nodes. The group becomes idle when
     /// these nodes have confirmed the announcement. A group with work leaves the sets, and the
-    /// other nodes wake their replicas.
+    /// other nodes wake their replicas, unless the group may share the heartbeats of the nodes.
     func note(_ tablet: Tablet, now: Instant) {
         defer {
             elections.note(tablet, lag: peers.roundTrips.longestLag, now: now) {
@@ -215,26 +227,77 @@ final class IdleGroups: NodeComponent {
         if let node = tablet.takeEndedRest() {
             peers.heartbeats.stopFollowing(tablet.id, under: node)
         }
-        guard tablet.isIdle(for: quietDelay, now: now), mayLeadIdleGroups else {
-            return withdraw(tablet, now: now)
+        guard tablet.isLeader, mayLeadIdleGroups else {
+            // Followers of a leader that has stepped down would wait for it forever.
+            if tablet.isLeader || !isPlanted(.formerLeaderStaysShared) {
+                withdraw(tablet, now: now)
+            }
+            return
         }
-        guard !tablet.isResting else { return }
-        guard let point = tablet.restPoint(isHere: { isThere($0, now: now) }) else {
-            return withdraw(tablet, now: now)
+        let isIdle = tablet.isIdle(for: quietDelay, now: now)
+        if isIdle, tablet.isResting { return }
+        guard isIdle, let point = tablet.restPoint(isHere: { isThere($0, now: now) }) else {
+            if tablet.isAnnounced, !mayShare(tablet, now: now) { withdraw(tablet, now: now) }
+            return
         }
         announce(tablet, at: point, now: now)
-        // The other nodes confirm the announcement later, and the group becomes idle in a later
+        // The other nodes confirm a first announcement later, and the group becomes idle in a later
         // turn. Without other nodes, the group becomes idle now.
-        if mayRest(tablet, now: now) { tablet.rest() }
+        guard mayRest(tablet, now: now) else { return }
+        tablet.rest()
+        if mayShare(tablet, now: now) { tellContacts(to: tablet, now: now) }
     }
 
-    private func announce(_ tablet: Tablet, at point: Raft.RestPoint, now: Instant) {
+    // MARK: Groups with work
+
+    private func mayShare(_ tablet: Tablet, now: Instant) -> Bool {
+        tablets.count >= configuration.sharedHeartbeatsFrom && logicInForce >= .judging
+            && tablet.mayShareHeartbeats(now: now) && mayLeadIdleGroups
+    }
+
+    /// Lets the heartbeats of the nodes speak for an awake leader, before its tick (Rule C15).
+    func shareHeartbeats(of tablet: Tablet, now: Instant) {
+        guard tablet.isLeader, !tablet.isResting, mayShare(tablet, now: now) else { return }
         for member in tablet.membership.members
-        where member.node != id && isHeard(member.node, now: now) {
-            let group = QuietGroup(tablet: tablet.id, receiver: member.replica, point: point)
-            peers.heartbeats.announce(group, to: member.node)
-            tablet.noteAnnouncement()
+        where member.node != id && !peers.heartbeats.isAnnounced(tablet.id, to: member.node) {
+            guard isHeard(member.node, now: now), let point = tablet.workPoint(for: member.replica)
+            else { continue }
+            announce(tablet, at: point, to: member)
         }
+        tellContacts(to: tablet, now: now)
+    }
+
+    private func tellContacts(to tablet: Tablet, now: Instant) {
+        guard tablet.isAnnounced else { return }
+        // The leader waits as long as the followers do.
+        let grace = TimeSpan(
+            nanoseconds: basePatience.nanoseconds - configuration.timers.electionMin.nanoseconds)
+        tablet.share(now: now) { node in
+            if isHeard(node, now: now), let heard = peers.heartbeats.heardAt(tablet.id, on: node) {
+                return .shared(heard + grace)
+            }
+            return isThere(node, now: now) ? .own : .absent
+        }
+        if tablet.sharesHeartbeats, !tablet.isResting { reached(.heartbeatsShared) }
+    }
+
+    // MARK: The sets
+
+    private func announce(_ tablet: Tablet, at point: Raft.RestPoint, now: Instant) {
+        for member in tablet.membership.members where member.node != id {
+            if isHeard(member.node, now: now) {
+                announce(tablet, at: point, to: member)
+            } else if !isPlanted(.absentFollowerStaysShared) {
+                // The member may lack entries. Outside of the set, its return wakes the group.
+                peers.heartbeats.withdraw(tablet.id, from: member.node)
+            }
+        }
+    }
+
+    private func announce(_ tablet: Tablet, at point: Raft.RestPoint, to member: Member) {
+        let group = QuietGroup(tablet: tablet.id, receiver: member.replica, point: point)
+        peers.heartbeats.announce(group, to: member.node)
+        tablet.noteAnnouncement()
     }
 
     /// Removes a tablet from all sets of idle groups, because its replica is being removed from
@@ -248,6 +311,10 @@ final class IdleGroups: NodeComponent {
     private func withdraw(_ tablet: Tablet, now: Instant) {
         guard tablet.withdrawAnnouncement() else { return }
         if tablet.isResting, tablet.isLeader { wake(tablet, now: now) }
+        if tablet.sharesHeartbeats {
+            tablets.touch(tablet)
+            tablet.share(now: now) { _ in .own }
+        }
         peers.heartbeats.withdraw(tablet.id)
     }
 }

@@ -10,6 +10,7 @@ protocol Arrival {
     /// The logic version that must be in force (Rule U1).
     var logicVersion: LogicVersion { get }
     var isWrite: Bool { get }
+    var isForData: Bool { get }
 
     /// The access rules, the safeguards and the audit log (Rule P1).
     mutating func checkRights(_ requests: ClientRequests) throws(Stop)
@@ -53,7 +54,8 @@ extension ClientRequests {
         try arrival.checkDestination(self)
         try checkEpoch(of: arrival)
         let id = arrival.header.tablet
-        guard let tablet = tablets.prepare(id) else { throw .answer(.refusal(missing(id))) }
+        guard let tablet = tablets.peek(id) else { throw .answer(.refusal(missing(id))) }
+        if arrival.isForData { tablets.prepareForTraffic(tablet) } else { tablets.prepare(tablet) }
         return tablet
     }
 

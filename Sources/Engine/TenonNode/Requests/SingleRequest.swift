@@ -29,6 +29,8 @@ struct SingleRequest: Arrival {
     var logicVersion: LogicVersion { request.body.logicVersion }
     var isWrite: Bool { if case .write = request.body { true } else { false } }
 
+    var isForData: Bool { request.body.isForData }
+
     mutating func checkRights(_ requests: ClientRequests) throws(Stop) {
         guard let signature else { return }
         do throws(Refusal) {
@@ -39,7 +41,7 @@ struct SingleRequest: Arrival {
     }
 
     func checkDestination(_ requests: ClientRequests) throws(Stop) {
-        guard !request.body.isForData else { return }
+        guard !isForData else { return }
         if let answer = try requests.answerWithoutTablet(self) { throw .answer(answer) }
     }
 

@@ -67,7 +67,7 @@ final class TransactionRouter: NodeComponent {
     private func deliver(_ message: TransactionMessage, to tablet: Tablet?, now: Instant) -> Bool {
         guard let tablet, tablet.servesAsLeader else { return false }
         if tablet.receive(message, now: now) {
-            tablets.prepare(tablet)
+            tablets.prepareForTraffic(tablet)
             wantTurn()
         }
         return true

@@ -12,6 +12,7 @@ struct WholeBatch: Arrival {
     var header: RequestHeader { batch.header }
     var logicVersion: LogicVersion { .first }
     var isWrite: Bool { batch.kind == .puts }
+    var isForData: Bool { true }
 
     private func require(_ condition: Bool) throws(Stop) { if !condition { throw .divided } }
 

@@ -45,6 +45,9 @@ package enum NodeMessage: Sendable {
     case nodeHeartbeatAnswer(NodeHeartbeatAnswer)
     /// A change of the sender's set of idle groups (Rule C9).
     case quietChange(QuietChange)
+    /// Confirms the reads of many tablets at once (Rule C15). From logic version 6 on.
+    case readRound(ReadRound)
+    case readRoundAnswer(ReadRoundAnswer)
     /// Consensus messages on their way through a third node (Rule C8).
     case relayed(RelayedMessages)
     /// Asks for the receiver's record of a node that has connected to the sender with an unknown
@@ -166,6 +169,12 @@ extension NodeMessage {
         case .transaction(let message):
             writer.uint8(message.header == nil ? 36 : 35)
             message.encode(to: &writer)
+        case .readRound(let round):
+            writer.uint8(50)
+            round.encode(to: &writer)
+        case .readRoundAnswer(let answer):
+            writer.uint8(51)
+            answer.encode(to: &writer)
         case .flow(let message): message.encode(to: &writer)
         }
     }
@@ -240,6 +249,8 @@ extension NodeMessage {
         case 33: self = .repairAnswer(try RepairAnswer(from: &reader))
         case 34: self = .snapshotRequest(try reader.identifier(TabletID.self))
         case 35, 36: self = .transaction(try TransactionMessage(from: &reader, isBrief: kind == 36))
+        case 50: self = .readRound(try ReadRound(from: &reader))
+        case 51: self = .readRoundAnswer(try ReadRoundAnswer(from: &reader))
         case FlowMessage.kinds: self = .flow(try FlowMessage(kind: kind, from: &reader))
         default: throw .unknownKind(field: "node message", value: UInt64(kind))
         }

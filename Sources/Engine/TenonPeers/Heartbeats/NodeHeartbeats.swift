@@ -26,6 +26,8 @@ package struct NodeHeartbeats {
     package private(set) var pace: HeartbeatPace
     /// The round trips of the routes to the peers, as of the last heartbeat (Rule C1).
     package private(set) var roundTrips = RoundTrips()
+    private var delays = SlackMeter()
+
     /// The silence after which a peer's distance lengthens no timer.
     private static let distanceLife = TimeSpan.seconds(5)
 
@@ -77,6 +79,22 @@ package struct NodeHeartbeats {
         return due
     }
 
+    /// The time by which a lack of processor time lengthens all timeouts (Rule C16).
+    package var slack: TimeSpan { delays.slack }
+
+    /// Returns a measured duration without the part that this node's own loop may have caused.
+    package func withoutOwnDelay(_ span: TimeSpan) -> TimeSpan {
+        span.less(delays.ownDelay)
+    }
+
+    /// Updates the ``slack`` of a node with this number of replicas.
+    package mutating func beginTurn(replicas: Int, now: Instant) {
+        delays.beginTurn(due: pace.next, replicas: replicas, now: now)
+    }
+
+    /// Returns the age of a round trip at which the node looks for a relay (Rule C8).
+    func relayAfter(now: Instant) -> TimeSpan { pace.relayAfter(now: now) + slack }
+
     /// Shortens the current pause to the normal interval, because the node is not idle.
     package mutating func hurry() { pace.hurry() }
     /// Makes a heartbeat due at once.
@@ -108,12 +126,12 @@ package struct NodeHeartbeats {
 
     /// Whether `node` has missed several heartbeats, and no relay reaches it.
     package func isSilent(_ node: NodeID, now: Instant) -> Bool {
-        !isFresh(node, now: now, bound: pace.relayAfter(now: now)) && via(node) == nil
+        !isFresh(node, now: now, bound: relayAfter(now: now)) && via(node) == nil
     }
 
     /// Returns a heartbeat for each peer.
     package func round(now: Instant) -> [(to: NodeID, heartbeat: NodeHeartbeat)] {
-        let reaches = fresh(now: now, bound: pace.relayAfter(now: now))
+        let reaches = fresh(now: now, bound: relayAfter(now: now))
         return peers.map { peer in
             let heartbeat = NodeHeartbeat(
                 boot: boot, peerBoot: peer.pulse.boot, sentAt: now, set: peer.leading.number,
@@ -147,6 +165,7 @@ package struct NodeHeartbeats {
         guard answer.peerBoot == boot, let place = meet(answer.boot, of: node, waking: &waking),
             peers[place].pulse.answered(sentAt: answer.sentAt, now: now)
         else { return nil }
+        delays.note(answerDelay: now.since(answer.sentAt + peers[place].pulse.distance.roundTrip))
         let confirmed = peers[place].leading.answered(held: answer.heldSet, named: answer.namedSet)
         return (confirmed, answer.left.filter { peers[place].leading.isHeld($0) })
     }
@@ -218,6 +237,7 @@ package struct NodeHeartbeats {
         guard let place = index(of: node) else { return }
         if let told = peers[place].leading.point(of: group.tablet) {
             guard told != group.point else { return }
+            if told.term == group.point.term { return peers[place].leading.renew(group) }
             peers[place].leading.leave(group.tablet)
         }
         peers[place].leading.join(group)
@@ -226,6 +246,23 @@ package struct NodeHeartbeats {
     /// Removes a group from all sets that this node leads.
     package mutating func withdraw(_ tablet: TabletID) {
         for place in peers.indices { peers[place].leading.leave(tablet) }
+    }
+
+    /// Removes a group from the set for `node`.
+    package mutating func withdraw(_ tablet: TabletID, from node: NodeID) {
+        if let place = index(of: node) { peers[place].leading.leave(tablet) }
+    }
+
+    /// Whether a group that is led here is in the set for `node`, confirmed or not.
+    package func isAnnounced(_ tablet: TabletID, to node: NodeID) -> Bool {
+        index(of: node).map { peers[$0].leading.contains(tablet) } ?? false
+    }
+
+    /// Returns the start of the newest round trip that speaks for a group that is led here; nil
+    /// unless `node` holds the group.
+    package func heardAt(_ tablet: TabletID, on node: NodeID) -> Instant? {
+        guard let place = index(of: node), peers[place].leading.isHeld(tablet) else { return nil }
+        return peers[place].pulse.answeredAt
     }
 
     /// Notes that a group of `node` is not idle here.

@@ -12,7 +12,7 @@ extension Peers {
     ///
     /// - Returns: whether the message is a heartbeat that can arrive before earlier entries.
     package func send(_ message: RaftMessage, to node: NodeID) -> Bool {
-        guard !inquiries.isOpen(about: node), !registry.isRefuted(node) else { return false }
+        guard acceptsPromises(of: node) else { return false }
         var mayOvertake = false
         switch message.body {
         case .append where entryRelay(to: node) == nil:
@@ -27,6 +27,11 @@ extension Peers {
             links.send(.raft(message), to: node)
         }
         return mayOvertake
+    }
+
+    /// Whether the folder of `node` is beyond doubt, so that its replicas may take part (Rule I2).
+    package func acceptsPromises(of node: NodeID) -> Bool {
+        !inquiries.isOpen(about: node) && !registry.isRefuted(node)
     }
 
     /// Returns the node that relays entries to `node`; nil for the direct route. Entries stay on a
@@ -54,7 +59,7 @@ extension Peers {
         }
         // Relays would hide these planted faults, which show only if links are cut or slow.
         if isPlanted(.everyTimeoutRaisesTerm) || isPlanted(.slowestVoterCounts) { return false }
-        return heartbeats.findWays(now: now, bound: heartbeats.pace.relayAfter(now: now))
+        return heartbeats.findWays(now: now, bound: heartbeats.relayAfter(now: now))
     }
 
     /// Whether this node reaches a quorum of `members` directly, and `successor` would need a relay
@@ -67,7 +72,7 @@ extension Peers {
                 members.node(of: voter).map { $0 == leader || reaches($0) } ?? false
             }
         }
-        let relayAfter = heartbeats.pace.relayAfter(now: now)
+        let relayAfter = heartbeats.relayAfter(now: now)
         return hasDirectQuorum(id) { heartbeats.isFresh($0, now: now, bound: relayAfter) }
             && !hasDirectQuorum(successor) { heartbeats.isLinked(successor, to: $0) }
     }
@@ -92,7 +97,7 @@ extension Peers {
         let target = relayed.origin.receiver
         // The sender keeps this route only while it gets recent heartbeats.
         heartbeats.hurry()
-        let relayAfter = heartbeats.pace.relayAfter(now: now)
+        let relayAfter = heartbeats.relayAfter(now: now)
         guard heartbeats.isFresh(target, now: now, bound: relayAfter) else { return }
         let bytes = relayed.bytesEstimate
         guard heartbeats.takeRelayBudget(bytes, of: node, now: now) else {

@@ -34,6 +34,8 @@ package struct QuietSet {
     /// The set number up to which the peer was sent all changes. If this is 0, the peer gets the
     /// whole set.
     private var sentNumber: UInt64 = 0
+    /// The set number at the last repetition of lost changes.
+    private var repeatedAt: UInt64 = 0
     /// The set number that the peer held at its last answer; 0 for none.
     private(set) var heldNumber: UInt64 = 0
     /// The peer's boot; 0 while unknown. A restarted peer holds no set.
@@ -60,6 +62,13 @@ package struct QuietSet {
     mutating func join(_ group: QuietGroup) {
         number += 1
         elements[group.tablet] = Element(group: group, joinedAt: number)
+        note(group.tablet)
+    }
+
+    /// Moves a group of the set to a later entry. A peer that holds the group continues to hold it.
+    mutating func renew(_ group: QuietGroup) {
+        number += 1
+        elements[group.tablet]?.group = group
         note(group.tablet)
     }
 
@@ -148,8 +157,10 @@ package struct QuietSet {
         let isKnown = held >= base && held <= number
         heldNumber = held <= number ? held : 0
         // The peer lacks changes that were sent before the heartbeat, so these changes were lost.
-        // They are sent again, unless later changes are already on their way.
-        if !isKnown || held < named, named >= sentNumber { sentNumber = isKnown ? held : 0 }
+        // They are sent again, unless a repetition is already on its way.
+        if !isKnown || held < named, named >= repeatedAt {
+            (sentNumber, repeatedAt) = (isKnown ? held : 0, number)
+        }
         guard isKnown else { return [] }
         let taken = changes.prefix { $0.number <= held }
         changes.removeFirst(taken.count)

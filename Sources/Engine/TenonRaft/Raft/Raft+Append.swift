@@ -60,10 +60,15 @@ extension Raft {
 
     /// Acknowledges all appends with one message, as far as their entries are durable.
     mutating func answerAppends() {
-        guard isAnswerDue, let leader else { return }
+        if let message = takeAcknowledgement() { output.messages.append(message) }
+    }
+
+    /// Returns the acknowledgement that the next ``Ready`` would contain; nil if none is due.
+    package mutating func takeAcknowledgement() -> RaftMessage? {
+        guard isAnswerDue, let leader else { return nil }
         following.acknowledged = durablyMatched
         following.owesAnswer = writes.durable < following.matched
-        send(.appendAccepted(match: durablyMatched), to: leader)
+        return message(.appendAccepted(match: durablyMatched), to: leader)
     }
 
     /// Rejects an append. The hint is the last position at which the logs may agree: the last entry

@@ -12,6 +12,13 @@ extension Raft {
         noteLagsOfFollowers()
     }
 
+    /// Takes the time, the round trips and the slack of the node (Rule C16).
+    package mutating func note(_ measured: RoundTrips, slack: TimeSpan, now: Instant) {
+        advanceClock(to: now)
+        note(measured)
+        self.slack = slack
+    }
+
     mutating func noteLagsOfFollowers() {
         for position in leadership.progress.indices {
             let node = leadership.progress[position].member.node

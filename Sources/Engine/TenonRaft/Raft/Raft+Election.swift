@@ -5,6 +5,12 @@ extension Raft {
     /// Whether this replica votes in the configuration in force.
     package var isVoter: Bool { membership.isVoter(configuration.replica) }
 
+    /// The time at which this replica stands for election. A replica that waits for a leader or for
+    /// votes allows for the slack; a replica whose leader's process has ended does not.
+    var electionDue: Instant {
+        leader != nil || role != .follower ? electionDeadline + slack : electionDeadline
+    }
+
     /// Starts a pre-vote, because the replica has heard no leader for its election timeout.
     ///
     /// A pre-vote asks whether an election could succeed (section 9.6). A replica that was cut off
@@ -102,7 +108,7 @@ extension Raft {
         }
         role = .follower
         vote = candidate
-        electionDeadline = clock + randomElectionTimeout() + lag
+        electionDeadline = clock + randomElectionTimeout() + lag + slack
         sendOnceDurable(.voteAnswer(granted: true), to: candidate)
     }
 

@@ -60,7 +60,8 @@ extension Raft {
             precondition(
                 role == .leader || (role == .follower && leader != nil), "a \(role) that rests")
             precondition(
-                commit == log.lastIndex, "a rest at \(commit) of a log to \(log.lastIndex)")
+                role != .leader || commit == log.lastIndex,
+                "a rest at \(commit) of a log to \(log.lastIndex)")
         }
         guard role == .leader else {
             precondition(leadership.progress.isEmpty, "a \(role) that has followers")

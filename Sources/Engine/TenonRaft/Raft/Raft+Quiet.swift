@@ -13,8 +13,8 @@ extension Raft {
     package struct RestPoint: Hashable, Sendable {
         package var leader: ReplicaID
         package var term: Term
-        /// The last entry, which is committed and has term `term`. So two logs that end with this
-        /// entry are equal.
+        /// A committed entry of `term`; the last entry if the leader is idle. Two logs with this
+        /// entry are equal up to the entry.
         package var commit: LogIndex
 
         package init(leader: ReplicaID, term: Term, commit: LogIndex) {
@@ -73,6 +73,7 @@ extension Raft {
     /// confirmed the ``RestPoint``.
     package mutating func rest() {
         precondition(role == .leader && commit == log.lastIndex, "a rest with work under way")
+        leadership.sharing.settleAt = nil
         isResting = true
         for position in leadership.progress.indices { leadership.progress[position].rested() }
         checkInvariants()
@@ -81,7 +82,7 @@ extension Raft {
     /// Makes the group idle on a follower. The call has the effect of a heartbeat from the leader
     /// in `point`.
     ///
-    /// - Returns: whether the group is idle here now. If the follower's log does not end at
+    /// - Returns: whether the group is idle here now. If the follower's log does not contain
     ///   `point`, the follower stays awake, but has still heard the leader.
     package mutating func rest(at point: RestPoint, now: Instant) -> Bool {
         advanceClock(to: now)
@@ -93,8 +94,10 @@ extension Raft {
         defer { checkInvariants() }
         // A replica that lost entries must tell its leader with each heartbeat answer (Rule L7).
         guard isWhole else { return false }
-        // Logs whose last entries have equal index and term are equal (log matching, section 3.5).
-        guard log.last == LogPosition(index: point.commit, term: point.term) else { return false }
+        // Logs with an entry of equal index and term are equal up to there (section 3.5).
+        guard point.commit <= commit || log.term(at: point.commit) == point.term else {
+            return false
+        }
         following.matched = max(following.matched, point.commit)
         advanceCommit(to: max(commit, point.commit))
         isResting = true
@@ -113,6 +116,7 @@ extension Raft {
                 let node = leadership.progress[position].member.node
                 if let moment = heardAt(node) { leadership.progress[position].heard(at: moment) }
             }
+            leadership.sharing.isActive = false
             endRest()
         } else {
             if let moment = leader.flatMap({ membership.node(of: $0) }).flatMap(heardAt) {
@@ -131,7 +135,7 @@ extension Raft {
     /// Whether this replica will stand for election at the next tick, because it has heard no
     /// leader.
     package var isElectionDue: Bool {
-        role != .leader && !isResting && electionDeadline <= clock
+        role != .leader && !isResting && electionDue <= clock
     }
 
     /// Postpones this replica's election by a random part of `span`. When thousands of groups lose
@@ -143,12 +147,14 @@ extension Raft {
 
     /// Whether `message` must wake this replica before the replica handles the message. In the
     /// current term, heartbeats, their answers and reads do not wake the replica, unless a
-    /// heartbeat shows missing entries.
+    /// heartbeat shows missing entries. Entries wake the replica only if it has no space (Rule
+    /// C15).
     package func endsRest(_ message: RaftMessage) -> Bool {
         if message.term != term { return message.term > term }
         return switch message.body {
         case .heartbeat(let heartbeat):
             message.from != leader || heartbeat.sentThrough > log.lastIndex
+        case .append: message.from != leader || isLogFull
         case .heartbeatAnswer, .appendAccepted, .preVoteAnswer, .voteAnswer: false
         // The leader confirms the reads of followers by a heartbeat round, which wakes no replica.
         case .readRequest, .readAnswer: false
@@ -169,8 +175,12 @@ extension Raft {
     mutating func becomeBusy() {
         leadership.busyAt = clock
         guard isResting else { return }
-        leadership.isWaking = true
         endRest()
+        guard sharesHeartbeats else { return leadership.isWaking = true }
+        leadership.tickDeadline = clock + tickInterval
+        for position in leadership.progress.indices where leadership.progress[position].isShared {
+            leadership.progress[position].heard(at: clock)
+        }
     }
 
     /// Counts all followers as heard, at the first tick after ``becomeBusy()``.

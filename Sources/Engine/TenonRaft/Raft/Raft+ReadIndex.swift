@@ -44,7 +44,8 @@ extension Raft {
 
     /// Whether the gathered reads can start a heartbeat round.
     var isReadRoundDue: Bool {
-        hasCommittedInTerm && !leadership.isMuted && leadership.reads.canStartRound
+        leadership.reads.hasGathered && (sharesHeartbeats || !leadership.reads.isRoundUnderWay)
+            && hasCommittedInTerm && !leadership.isMuted
     }
 
     /// Confirms each read whose heartbeat round a quorum has answered.
@@ -57,7 +58,7 @@ extension Raft {
                 return leadership.lastRound
             }
             guard let position = leadership.position(of: voter) else { return 0 }
-            return leadership.progress[position].answeredRound
+            return leadership.progress[position].confirmedRound
         }
         let confirmed = leadership.reads.takeConfirmed(through: round)
         if !confirmed.isEmpty { noteSpareFollowers(ofRound: round) }
@@ -76,6 +77,7 @@ extension Raft {
             return send(.readAnswer(batch: batch, index: nil), to: follower)
         }
         supplySpareFollowers()
+        pauseSharing()
         if let index = leaseIndex {
             return send(.readAnswer(batch: batch, index: index), to: follower)
         }
@@ -158,6 +160,8 @@ struct ReadQueue: Sendable {
         var number: UInt64
         var index: LogIndex
         var reads: [Read]
+        /// The time at which a leader with shared heartbeats repeats the round.
+        var retryAt: Instant
     }
 
     private var gathering: [Read] = []
@@ -165,7 +169,14 @@ struct ReadQueue: Sendable {
     private(set) var count = 0
 
     var isRoundUnderWay: Bool { !rounds.isEmpty }
-    var canStartRound: Bool { rounds.isEmpty && !gathering.isEmpty }
+    var hasGathered: Bool { !gathering.isEmpty }
+    /// The time at which the oldest round is overdue; the distant future without a round.
+    var retryAt: Instant { rounds.isEmpty ? .distantFuture : rounds[0].retryAt }
+
+    /// Notes that a heartbeat repeats all rounds.
+    mutating func repeated(until time: Instant) {
+        for place in rounds.indices { rounds[place].retryAt = time }
+    }
 
     mutating func append(_ read: Read) {
         count += 1
@@ -177,9 +188,9 @@ struct ReadQueue: Sendable {
 
     /// Assigns all gathered reads to the round that starts now. Later reads must wait for another
     /// round.
-    mutating func startRound(_ number: UInt64, index: LogIndex) {
+    mutating func startRound(_ number: UInt64, index: LogIndex, retryAt: Instant) {
         guard !gathering.isEmpty else { return }
-        rounds.append(Round(number: number, index: index, reads: gathering))
+        rounds.append(Round(number: number, index: index, reads: gathering, retryAt: retryAt))
         gathering = []
     }
 

@@ -28,6 +28,7 @@ extension Raft {
         swap(&ready.confirmedReads, &output.confirmedReads)
         swap(&ready.rejectedReads, &output.rejectedReads)
         swap(&ready.snapshotsWanted, &output.snapshotsWanted)
+        ready.sharedRound = output.sharedRound.take()
         if output.announced != currentRole {
             output.announced = currentRole
             ready.roleChange = currentRole
@@ -107,7 +108,7 @@ extension Raft {
         output.held.removeFirst(free.count)
     }
 
-    private func message(_ body: RaftMessage.Body, to receiver: ReplicaID) -> RaftMessage {
+    func message(_ body: RaftMessage.Body, to receiver: ReplicaID) -> RaftMessage {
         RaftMessage(
             tablet: configuration.tablet, from: configuration.replica, to: receiver,
             epoch: configuration.epoch, term: term, body: body)

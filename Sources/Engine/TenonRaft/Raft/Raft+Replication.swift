@@ -55,6 +55,7 @@ extension Raft {
         _ kind: EntryKind, _ payload: [UInt8], _ membership: Membership? = nil
     ) -> LogIndex {
         if kind != .noop { becomeBusy() }
+        leadership.sharing.settleAt = nil
         countForThrift(kind, bytes: payload.count)
         let index = log.lastIndex.next
         log.append(Entry(index: index, term: term, kind: kind, payload: payload))
@@ -119,11 +120,14 @@ extension Raft {
 
     /// Starts a heartbeat round, which also confirms the waiting reads.
     mutating func broadcastHeartbeat(omittingSpare: Bool = false) {
-        leadership.heartbeatDeadline = clock + configuration.heartbeatInterval
+        leadership.heartbeatDeadline = clock + ownInterval
         guard !leadership.isMuted else { return }
         leadership.lastRound += 1
-        if hasCommittedInTerm {
-            leadership.reads.startRound(leadership.lastRound, index: commit)
+        leadership.sharing.settleAt = nil
+        if hasCommittedInTerm, leadership.reads.count > 0 {
+            leadership.reads.repeated(until: clock + roundPatience)
+            leadership.reads.startRound(
+                leadership.lastRound, index: commit, retryAt: clock + roundPatience)
         }
         let closed = closeRound()
         noteHeldInTwoSites()
@@ -168,6 +172,12 @@ extension Raft {
         }
     }
 
+    /// Whether this leader has entries that it has not sent to every follower.
+    package var hasUnsentEntries: Bool {
+        let last = log.lastIndex
+        return leadership.progress.indices.contains { leadership.progress[$0].next <= last }
+    }
+
     /// The nodes of followers that lack entries only because their links are busy. Empty for an
     /// idle group, which checks the links again after waking.
     package var nodesBehindBusyLinks: [NodeID] {
@@ -177,15 +187,15 @@ extension Raft {
             .map(\.member.node)
     }
 
-    /// Tells the leader that its last heartbeat to `follower` may arrive before earlier appends. The
-    /// answer then does not show that these appends are lost.
+    /// Tells the leader that its last heartbeat to `follower` may arrive before earlier appends.
+    /// The answer then does not show that these appends are lost.
     package mutating func noteHeartbeatPassed(to follower: ReplicaID) {
         guard role == .leader, let position = leadership.position(of: follower) else { return }
         leadership.progress[position].passed(by: leadership.lastRound)
     }
 
-    /// Returns the bytes of new entries that could leave now for enough followers to commit. Returns
-    /// nil if too few followers take entries at all, so that links are not the obstacle.
+    /// Returns the bytes of new entries that could leave now for enough followers to commit.
+    /// Returns nil if too few followers take entries at all, so that links are not the obstacle.
     ///
     /// - Parameter space: the bytes that the link to a node takes; nil if the link is down.
     package func spaceForCommit(_ space: (NodeID) -> Int?) -> Int? {
@@ -248,6 +258,7 @@ extension Raft {
     }
 
     private mutating func accept(_ match: LogIndex, at position: Int) {
+        if match == log.lastIndex, match > leadership.progress[position].match { settleSoon() }
         leadership.progress[position].accepted(match, now: clock)
         advanceCommitAsLeader()
         handOverFromWitness()
@@ -277,6 +288,7 @@ extension Raft {
             leadership.uncommittedBytes -= log[LogIndex(index)].payload.count
         }
         advanceCommit(to: reached)
+        settleSoon()
         noteSpareFollowers()
     }
 

@@ -72,6 +72,7 @@ extension Raft {
         var reads = ReadQueue()
         var entryThrift = Thrift()
         var readThrift = Thrift()
+        var sharing = Sharing()
         var transfer: Transfer?
         /// The end of the log at each tick during the last election timeout, and at a single
         /// earlier tick. Oldest first.
@@ -129,6 +130,7 @@ extension Raft {
         var held: [(ticket: WriteTicket, message: RaftMessage)] = []
         var confirmedReads: [ConfirmedRead] = []
         var rejectedReads: [ReadToken] = []
+        var sharedRound: SharedRound?
         var snapshotsWanted: [ReplicaID] = []
         /// Repaired entries that no ticket contains yet.
         var repaired: [Entry] = []

@@ -3,8 +3,9 @@ internal import TenonCore
 /// Thrifty replication: a busy leader sends at once only to the followers of its last quorum.
 ///
 /// The other followers are *spare*. They get the entries of ``Configuration/spareDelay`` in one
-/// append, and write them with one sync. If a member of the quorum is slow, a spare follower answers
-/// first and takes its place. No rule for quorums changes: the delay acts like a slower network.
+/// append, and write them with one sync. If a member of the quorum is slow, a spare follower
+/// answers first and takes its place. No rule for quorums changes: the delay acts like a slower
+/// network.
 extension Raft {
     /// The payload from which an entry is worth a message and a sync of its own.
     private static let bulkBytes = 32 << 10
@@ -59,6 +60,7 @@ extension Raft {
         leadership.readThrift.count(now: clock, delay: delay)
         let isThrifty =
             leadership.readThrift.pause(now: clock, delay: delay) && allowsThrift && !usesLeases
+        if sharesHeartbeats { return startSharedRound(omittingSpare: isThrifty) }
         broadcastHeartbeat(omittingSpare: isThrifty)
         // If this round finds no quorum, a round with all followers comes soon.
         if isThrifty { leadership.heartbeatDeadline = clock + delay }
@@ -68,7 +70,7 @@ extension Raft {
     mutating func noteSpareFollowers(ofRound round: UInt64) {
         for position in leadership.progress.indices {
             leadership.progress[position].isSpareForReads =
-                leadership.progress[position].answeredRound < round
+                leadership.progress[position].confirmedRound < round
         }
     }
 }

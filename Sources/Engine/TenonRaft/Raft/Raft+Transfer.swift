@@ -22,6 +22,7 @@ extension Raft {
         // A witness would only hand over to another voter (Rule C7).
         guard !leadership.progress[position].member.isWitness else { throw .witness }
         if let transfer = leadership.transfer { throw .underWay(to: transfer.target) }
+        pauseSharing()
         becomeBusy()
         finishWaking()
         // Send the proposals of this turn first, so that they count as in flight.
@@ -43,7 +44,7 @@ extension Raft {
 
     mutating func beginTransfer(to target: ReplicaID) {
         leadership.transfer = Transfer(
-            target: target, deadline: clock + configuration.electionTimeoutMin + lag * 2)
+            target: target, deadline: clock + configuration.electionTimeoutMin + lag * 2 + slack)
         sendTimeoutNowIfDue()
     }
 
@@ -55,7 +56,7 @@ extension Raft {
 
     /// Whether the follower has answered within an election timeout.
     func hasAnsweredLately(_ progress: Progress) -> Bool {
-        clock < progress.heardAt + configuration.electionTimeoutMin + progress.lag
+        clock < progress.heardAt + configuration.electionTimeoutMin + progress.lag + slack
     }
 
     /// Whether the follower can take over from a leader that must not stay.
@@ -132,11 +133,9 @@ extension Raft {
             replicate()
             if clock < nextDeadline { return }
         }
-        leadership.tickDeadline = clock + configuration.heartbeatInterval
+        leadership.tickDeadline = clock + tickInterval
         if isResting {
-            if clock >= leadership.heartbeatDeadline, leadership.reads.count > 0 {
-                broadcastHeartbeat()
-            }
+            if clock >= heartbeatDue { broadcastHeartbeat() }
             return
         }
         finishWaking()
@@ -146,7 +145,8 @@ extension Raft {
         handOverFromWitness()
         handOverWhenStalled()
         leaveJointConfiguration()
-        if clock >= leadership.heartbeatDeadline {
+        leaveSettlingToNode()
+        if clock >= heartbeatDue {
             // Repeat the request at each heartbeat, because messages can be lost.
             leadership.transfer?.isSent = false
             broadcastHeartbeat()
@@ -301,7 +301,7 @@ extension Raft {
 
     private func isOverdue(_ start: Instant?, by bound: TimeSpan? = nil) -> Bool {
         guard let start else { return false }
-        return clock.since(start) > bound ?? configuration.stallBound
+        return clock.since(start) > (bound ?? configuration.stallBound) + slack
     }
 
     private var otherVotersProgress: [Progress] {

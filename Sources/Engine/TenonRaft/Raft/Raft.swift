@@ -80,6 +80,9 @@ package struct Raft: ~Copyable, Sendable {
     var succession = Succession()
     /// The round trips of this replica's node, as of the last turn.
     package internal(set) var roundTrips = RoundTrips()
+    /// The time by which a lack of processor time lengthens the timeouts (Rule C16). No lease or
+    /// promise uses the slack.
+    var slack = TimeSpan.zero
     var following: Following
     var leadership = Leadership()
     /// The age of this replica's data (Rule S8).
@@ -95,6 +98,9 @@ package struct Raft: ~Copyable, Sendable {
     /// A random number that differs between the starts of this replica.
     let startNonce: UInt64
     var output = Output()
+    /// Always nil. A value with an existential stays at its address. Otherwise, the compiler would
+    /// copy the whole value to the stack for each property that another module computes.
+    private let anchor: (any Sendable)? = nil
 
     /// Creates a replica from its state on disk.
     ///
@@ -226,7 +232,7 @@ extension Raft {
         expireFollowerReads()
         if role == .leader {
             tickAsLeader()
-        } else if !isResting, clock >= electionDeadline {
+        } else if !isResting, clock >= electionDue {
             if isPlanted(.silentLeaderKept), leader != nil {
                 electionDeadline = clock + randomElectionTimeout()
             } else {
@@ -240,11 +246,10 @@ extension Raft {
     package var nextDeadline: Instant {
         // A round for reads is also a heartbeat round, and postpones the next heartbeat.
         // `tickDeadline` does not move, so a leader checks its own disk even under constant reads.
-        var own =
-            role == .leader
-            ? min(leadership.heartbeatDeadline, leadership.tickDeadline) : electionDeadline
-        // An idle leader sends heartbeats only while reads wait for their round.
-        if isResting, leadership.reads.count == 0 { own = .distantFuture }
+        var own = isResting ? Instant.distantFuture : electionDue
+        if role == .leader {
+            own = isResting ? heartbeatDue : min(heartbeatDue, leadership.tickDeadline)
+        }
         if let end = leadership.entryThrift.pauseEnd { own = min(own, end) }
         return min(own, following.batches.first?.deadline ?? .distantFuture)
     }

@@ -43,8 +43,9 @@ struct TabletTally {
 /// A turn queues each tablet that it visits, and each round of upkeep counts the queued tablets
 /// again. So idle tablets cost nothing, and a reader of ``figures`` visits no tablet.
 package final class ReplicaCensus {
-    /// The number of tablets that a round counts: about 2 ms of work.
-    private static let tabletsPerRound = 256
+    /// The number of tablets that a round counts: at most about 2 ms of work. Between these bounds,
+    /// a round counts a tenth of the queue, so a busy tablet is counted about once a second.
+    private static let tabletsPerRound = 32...256
 
     /// The figures of the counted replicas, in no particular order.
     package private(set) var figures: [ReplicaFigures] = []
@@ -78,7 +79,9 @@ package final class ReplicaCensus {
 
     /// Removes and returns the tablets that a round counts.
     package func takeRound() -> [TabletID] {
-        (0..<min(queue.count, ReplicaCensus.tabletsPerRound)).map { _ in queue.removeFirst() }
+        let bounds = ReplicaCensus.tabletsPerRound
+        let count = min(max(queue.count / 10, bounds.lowerBound), bounds.upperBound)
+        return (0..<min(queue.count, count)).map { _ in queue.removeFirst() }
     }
 
     /// Returns the figures of a replica at its last count.
@@ -95,7 +98,7 @@ package final class ReplicaCensus {
     package func count(_ tablet: Tablet, at time: WallTime, now: Instant) {
         tablet.tally.isQueued = false
         tablet.tally.updateRate(now: now)
-        if tablet.tally.hasRequests { enqueue(tablet) }
+        if tablet.tally.hasRequests { enqueue(tablet) } else { tablet.reads.releaseSpare() }
         if tablet.hasCaughtUp { tablet.tally.isBehindSinceStart = false }
         var new = tablet.figures
         // A content digest could reveal the values of a small tablet.

@@ -97,6 +97,38 @@ extension Tablet {
     /// Ends the announcement. Returns whether other nodes were told that the group is idle.
     package func withdrawAnnouncement() -> Bool { quiet.withdraw() }
 
+    /// Whether this leader has told other nodes that their heartbeats speak for the group.
+    package var isAnnounced: Bool { quiet.isAnnounced }
+
+    /// Whether this leader leaves its regular heartbeats to its node (Rule C15).
+    package var sharesHeartbeats: Bool { raft.sharesHeartbeats }
+
+    /// Whether this is a leader whose followers may stay idle while it has work (Rule C15).
+    package func mayShareHeartbeats(now: Instant) -> Bool {
+        raft.isSteadyLeader && problem == nil && now >= quiet.notBefore
+    }
+
+    /// Returns the state in which a follower can become idle while this leader has work.
+    package func workPoint(for follower: ReplicaID) -> Raft.RestPoint? {
+        raft.workPoint(for: follower)
+    }
+
+    /// Tells this leader how the nodes of its followers are heard.
+    package func share(now: Instant, _ contact: (NodeID) -> Raft.Contact) {
+        raft.note(now: now)
+        raft.share(contact)
+    }
+
+    /// Calls `body` with each follower that must be asked to confirm `round`.
+    package func forEachFollower(in round: Raft.SharedRound, _ body: (Member) -> Void) {
+        raft.forEachFollower(in: round, body)
+    }
+
+    /// Whether this replica confirms the reads of its leader, as it would by a heartbeat answer.
+    package func confirms(_ group: ReadRound.Group) -> Bool {
+        replica == group.receiver && raft.confirmsRound(in: group.term) && takesMessages
+    }
+
     /// Keeps the group awake until `time`, because a follower has refused to be idle.
     package func stayAwake(until time: Instant) { quiet.decline(until: time) }
 

@@ -1,11 +1,15 @@
 package import TenonCore
 package import TenonNodeBase
-import TenonRaft
+package import TenonRaft
 
 /// The state that ``TabletTable`` keeps with a tablet.
 struct TabletAgenda {
     /// Whether the next turn visits the tablet.
     var isTouched = false
+    /// Whether the next visit also looks at timers, the store's jobs, the members and the like. A
+    /// visit that only moves requests and entries on skips these *chores*, which would cost as much
+    /// again.
+    var hasChores = false
     /// False after the replica was removed from its node.
     var isInTable = false
     /// The slot of the tablet in ``TabletTimers``; -1 if the tablet has none.
@@ -39,9 +43,15 @@ package final class TabletTable {
     /// the loss of a node, thousands of tablets can be due at once. The bound lets other work
     /// continue (rules S9 and C9).
     static let duePerTurnMax = 1_024
+    /// The largest number of tablets that one turn visits: a few milliseconds of work. The others
+    /// keep their order, and heartbeats pass in between.
+    static let visitsPerTurnMax = 256
 
     var isEmpty: Bool { all.isEmpty }
     package var count: Int { all.count }
+
+    /// Whether tablets wait for a visit.
+    package var hasTouched: Bool { !touched.isEmpty }
 
     /// The latest time for the next turn, even if no event arrives; nil if no tablet has a
     /// deadline.
@@ -97,26 +107,50 @@ package final class TabletTable {
 
     /// Gives a tablet the node's time, and lets the next turn visit it.
     package func prepare(_ tablet: Tablet) {
-        touch(tablet)
+        prepareForTraffic(tablet)
+        tablet.agenda.hasChores = true
+    }
+
+    /// Does the same for a request for data, or for the messages that replicate it. The visit skips
+    /// the chores, unless it finds a reason for them.
+    package func prepareForTraffic(_ tablet: Tablet) {
+        enlist(tablet)
         tablet.times.agreed = clock.time
         tablet.times.newestAcceptable = clock.newestAcceptable
     }
 
     /// Notes that the node's log has the records of a tablet's `ticket` on disk (Rule L4).
-    package func persisted(_ ticket: WriteTicket, of id: TabletID, now: Instant) {
+    ///
+    /// - Parameter send: sends the acknowledgement of an idle follower, which then needs no visit.
+    package func persisted(
+        _ ticket: WriteTicket, of id: TabletID, now: Instant, send: (RaftMessage, NodeID) -> Void
+    ) {
         guard let tablet = byID[id] else { return }
         tablet.raft.note(now: now)
         tablet.raft.persisted(ticket)
-        noteCopy(of: tablet, now: now)
+        guard tablet.onlyOwesAcknowledgement, let message = tablet.raft.takeAcknowledgement() else {
+            return noteCopy(of: tablet, now: now)
+        }
+        if let node = tablet.node(of: message.to) { send(message, node) }
+        if tablet.raft.hasReady { prepareForTraffic(tablet) }
     }
 
     /// Follows the news that a disk has written entries of a tablet. Of the disks of a group, only
     /// the one that completes the quorum costs the leader a visit.
     package func noteCopy(of tablet: Tablet, now: Instant) {
-        guard !tablet.agenda.isTouched, tablet.onlyAwaitsCopies else { return prepare(tablet) }
+        guard !tablet.agenda.isTouched, tablet.onlyAwaitsCopies else {
+            return prepareForTraffic(tablet)
+        }
         tablet.proposals.note(
             durable: tablet.raft.durableIndex, commit: tablet.raft.commit, now: now)
-        setTimer(of: tablet)
+        timers.require(tablet, by: tablet.raft.nextDeadline)
+    }
+
+    /// Passes a follower's confirmation to a leader. Only a quorum costs the leader a visit.
+    package func confirmed(_ round: Raft.SharedRound, of id: TabletID, by follower: ReplicaID) {
+        guard let tablet = byID[id] else { return }
+        tablet.raft.confirmed(round, by: follower)
+        if tablet.raft.hasReady { prepareForTraffic(tablet) }
     }
 
     /// Schedules a check of all idle groups that are led here.
@@ -129,6 +163,11 @@ package final class TabletTable {
 
     /// Lets the next turn visit `tablet`.
     package func touch(_ tablet: Tablet) {
+        tablet.agenda.hasChores = true
+        enlist(tablet)
+    }
+
+    private func enlist(_ tablet: Tablet) {
         guard !tablet.agenda.isTouched else { return }
         tablet.agenda.isTouched = true
         touched.append(tablet)
@@ -145,11 +184,21 @@ package final class TabletTable {
     package func takeTouched(now: Instant) -> [Tablet] {
         for _ in 0..<TabletTable.duePerTurnMax {
             guard let tablet = timers.takeDue(now: now) else { break }
-            touch(tablet)
+            // With shared heartbeats, most deadlines have moved on before they are due.
+            if tablet.raft.sharesHeartbeats, tablet.nextDeadline > now {
+                setTimer(of: tablet)
+            } else {
+                touch(tablet)
+            }
         }
         guard !touched.isEmpty else { return [] }
-        let taken = touched
-        touched = []
+        // A timer that this turn has not reached may belong to any of these tablets.
+        if timers.first ?? .distantFuture <= now { for tablet in touched { touch(tablet) } }
+        var taken = exchange(&touched, with: [])
+        if taken.count > TabletTable.visitsPerTurnMax {
+            touched = Array(taken[TabletTable.visitsPerTurnMax...])
+            taken.removeLast(touched.count)
+        }
         for tablet in taken { tablet.agenda.isTouched = false }
         return taken
     }
@@ -163,9 +212,13 @@ package final class TabletTable {
 
     /// Schedules the next visit of a tablet. This is the last step of a visit.
     package func endVisit(of tablet: Tablet) {
+        if !tablet.keepsDeadlines { setTimer(of: tablet) }
+        // A due flush waits for the log, whose progress is traffic.
+        if tablet.agenda.hasChores, !tablet.agenda.isTouched {
+            tablet.agenda.hasChores = tablet.isFlushDue
+        }
         largeEntries.note(tablet)
-        setTimer(of: tablet)
-        if tablet.isResting { tablet.reads.releaseSpare() }
+
     }
 
     /// Lets the next tablet apply its large entry, if no other does. Returns whether there is one.
@@ -192,6 +245,9 @@ package final class TabletTable {
                 touched.count == touchedCount,
                 "the next turn visits \(touched.count) tablets, but \(touchedCount) are touched")
             for tablet in all where !tablet.agenda.isTouched {
+                precondition(
+                    tablet.agenda.hasChores || !tablet.isFlushDue,
+                    "no visit of tablet \(tablet.id) would begin its flush")
                 precondition(!tablet.hasWork, "tablet \(tablet.id) has work and nobody touched it")
                 precondition(
                     tablet.requestOutput.touched.isEmpty && tablet.requestOutput.jobs.isEmpty,

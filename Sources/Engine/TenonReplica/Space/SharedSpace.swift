@@ -63,8 +63,11 @@ package final class SharedSpace {
     }
 
     /// Updates the sums after the visit of a tablet, and tells the tablet whether it may write.
-    package func note(_ tablet: Tablet) {
+    ///
+    /// - Parameter hasGrown: whether the tablet's log or store may have changed.
+    package func note(_ tablet: Tablet, hasGrown: Bool) {
         noteUncommitted(of: tablet)
+        guard hasGrown else { return }
         noteMemory(of: tablet)
         noteSpace(of: tablet)
     }
@@ -82,8 +85,10 @@ package final class SharedSpace {
     }
 
     /// Looks for a stalled disk, asks for flushes, and measures the disk.
-    package func runUpkeep(now: Instant) {
-        noteStall(now: now)
+    ///
+    /// - Parameter slack: the time by which a busy node lengthens its timeouts (Rule C16).
+    package func runUpkeep(slack: TimeSpan, now: Instant) {
+        noteStall(bound: configuration.timers.stallBound + slack, now: now)
         wantFlushesForLogSpace(now: now)
         wantFlushesForMemory()
         runDiskUpkeep(now: now)
@@ -295,8 +300,8 @@ package final class SharedSpace {
 
     /// Tells all tablets whether a write of the log has taken longer than the stall bound. Leaders
     /// then hand over, even if their groups wait for no write yet (Rule C1).
-    private func noteStall(now: Instant) {
-        guard loop.log.updateStall(now: now, bound: configuration.timers.stallBound) else { return }
+    private func noteStall(bound: TimeSpan, now: Instant) {
+        guard loop.log.updateStall(now: now, bound: bound) else { return }
         reached(.diskStallNoted)
         for tablet in tablets.all { tablet.raft.isDiskStalled = loop.log.isStalled }
         tablets.touchAll()

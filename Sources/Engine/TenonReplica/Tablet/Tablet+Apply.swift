@@ -15,7 +15,10 @@ extension Tablet {
     func applyCommitted(into output: inout TabletOutput) {
         guard !applying.isEmpty else { return }
         let floor = machine.rulesFloor
-        defer { if machine.rulesFloor != floor { output.isReportDue = true } }
+        defer {
+            if machine.rulesFloor != floor { output.isReportDue = true }
+            if isFlushDue { agenda.hasChores = true }
+        }
         while let entry = applying.first, !applying.isPaused, problem == nil {
             // A worker leaves splits, configurations and large entries to the event loop.
             guard output.deferred == nil || entry.kind == .commands && applying.permit == .unneeded
@@ -29,6 +32,7 @@ extension Tablet {
             }
             guard isResumed || !waitsForOwnLog(entry) else { return }
             let isMerge = entry.mergeStep != nil
+            if isMerge || entry.kind != .commands { agenda.hasChores = true }
             if isMerge, output.deferred != nil || !prepareMergeStep(in: entry) { return }
             let merge = isMerge ? machine.merge.plan : nil
             let split = effectiveSplit(entry)
@@ -135,7 +139,9 @@ extension Tablet {
             answer(proposal, outcomes, of: entry, into: &output)
         }
         noteStep(into: &output)
-        if upkeep != nil, entry.mergeStep == nil { beginContentDigest(askedBy: entry) }
+        guard upkeep != nil else { return }
+        agenda.hasChores = true
+        if entry.mergeStep == nil { beginContentDigest(askedBy: entry) }
     }
 
     private func answerDigestQuestion(at index: LogIndex, into output: inout TabletOutput) {

@@ -65,7 +65,9 @@ extension Tablet {
     package func noteLinks(
         relaysAny: @autoclosure () -> Bool, isRelayed: (NodeID) -> Bool, freeBytes: (NodeID) -> Int
     ) {
-        guard raft.role == .leader, !raft.isResting else { return }
+        guard raft.role == .leader, !raft.isResting, hasChores || raft.hasUnsentEntries else {
+            return
+        }
         let relaysAny = relaysAny()
         if relaysAny || quiet.hasRelays {
             quiet.hasRelays = relaysAny

@@ -12,28 +12,31 @@ extension Tablet {
 
     /// Tells the replica what has changed on its node. This is the first step of a visit.
     package func observe(
-        _ access: AccessCheck, _ clock: NodeClock, _ roundTrips: RoundTrips, now: Instant
+        _ access: AccessCheck, _ clock: NodeClock, _ roundTrips: RoundTrips, slack: TimeSpan,
+        now: Instant
     ) {
-        raft.note(now: now)
-        raft.note(roundTrips)
+        raft.note(roundTrips, slack: slack, now: now)
         times.newestAcceptable = clock.newestAcceptable
         if expiry.rulesVersion != access.copy.rules.version {
             expiry.follow(access.copy, in: keyspace)
         }
     }
 
-    /// Runs the timers of the Raft group, if one is due.
+    /// Whether a timer of the Raft group is due.
+    package func isTickDue(now: Instant) -> Bool { raft.nextDeadline <= now && needsTicks }
+
+    /// Runs the timers of the Raft group.
     ///
     /// - Parameter mayStand: whether a due election may begin now.
     package func tick(now: Instant, wallTime: WallTime, mayStand: () -> Bool) {
-        guard needsTicks, raft.nextDeadline <= now, !raft.isElectionDue || mayStand() else {
+        guard !raft.isElectionDue || mayStand() else {
             return
         }
         raft.tick(now: now, wallTime: wallTime)
     }
 
-    /// Begins the tablet's turn. Proposes the collected writes, starts a round for the collected
-    /// reads, and does the work that Raft returns.
+    /// Begins the tablet's turn. Proposes the collected writes, and starts a round for the
+    /// collected reads.
     package func beginTurn(time: WallTime?, now: Instant, into output: inout TabletOutput) {
         times.lastTurn = now
         times.agreed = time
@@ -41,6 +44,10 @@ extension Tablet {
         if !pending.held.isEmpty { releaseHeldWrites(into: &output) }
         if !pending.draft.isEmpty { closeEntry(at: time, into: &output) }
         startReads(now: now)
+    }
+
+    /// Does the work that Raft returns.
+    package func takeReadies(now: Instant, into output: inout TabletOutput) {
         while raft.hasReady { take(raft.takeReady(), into: &output) }
         proposals.note(durable: raft.durableIndex, commit: raft.commit, now: now)
         continueRestore(into: &output)
@@ -60,8 +67,10 @@ extension Tablet {
             serveReads(into: &output)
             continueCatchUps(into: &output)
         }
-        continueTransactions(now: now, into: &output)
-        expireValues(now: now, into: &output)
+        if hasChores || output.hasApplied || output.lookUps > 0 {
+            continueTransactions(now: now, into: &output)
+        }
+        if hasChores { expireValues(now: now, into: &output) }
         if trimmer.isUnfinished || canDropMore() || trimmer.haveFollowersCaughtUp(raft) {
             trim(into: &output)
         }
@@ -69,6 +78,7 @@ extension Tablet {
         // have applied the no-op.
         if !pending.draft.isEmpty { closeEntry(at: time, into: &output) }
         if raft.hasReady { output.wantsTurn = true }
+        guard hasChores else { return }
         startStoreWork(now: now, into: &output)
         continueContentDigest(into: &output)
     }
@@ -80,6 +90,7 @@ extension Tablet {
         } else {
             output.messages += ready.messages
         }
+        if let round = ready.sharedRound { output.sharedRound = round }
         // A quarantined replica applies no entries, so the queue does not keep them.
         if problem == nil, !ready.committed.isEmpty { applying.append(ready.committed) }
         if !ready.entries.isEmpty { fetchAhead(ready.entries, into: &output) }
@@ -107,6 +118,7 @@ extension Tablet {
             output.records.append(.hardState(tablet: id, replica: replica, hardState))
         }
         if !ready.entries.isEmpty {
+            if ready.entries.contains(where: { $0.kind != .commands }) { agenda.hasChores = true }
             output.records.append(
                 .entries(tablet: id, replica: replica, entries: ready.entries))
         }
@@ -132,6 +144,7 @@ extension Tablet {
             : (.roleChanged, "\(change.role) in term \(change.term), led by \(leader)")
         output.notices.append(Notice(.info, event, tablet: id, "tablet \(id): \(text)"))
         output.isReportDue = true
+        agenda.hasChores = true
         if change.role == .candidate { tally.elections += 1 }
         if change.role != .leader {
             split.proposed = nil

@@ -14,7 +14,10 @@ extension Tablet {
     package func upkeepIfDue(
         now: Instant, time: WallTime?, into output: inout TabletOutput
     ) -> Bool {
-        guard now >= upkeepDeadline(horizon: now) else { return false }
+        guard now >= upkeepDeadline(horizon: now) else {
+            skipUpkeep(now: now)
+            return false
+        }
         upkeep(now: now, time: time, into: &output)
         return true
     }
@@ -85,7 +88,29 @@ extension Tablet {
     var onlyAwaitsCopies: Bool {
         raft.role == .leader && !raft.isResting && !hasWork && applying.isEmpty
             && pending.gate.isEmpty && pending.held.isEmpty && !trimmer.isHeldForFollowers
-            && !isFlushDue
+            && !agenda.hasChores
+    }
+
+    /// Whether this is an idle follower whose whole log is on disk, and which has nothing to apply.
+    var onlyOwesAcknowledgement: Bool {
+        raft.isResting && !agenda.isTouched && !agenda.hasChores && applying.isEmpty
+            && raft.durableIndex == raft.lastPosition.index
+    }
+
+    /// Whether the present visit has moved no deadline forward: an idle follower has only taken
+    /// entries.
+    var keepsDeadlines: Bool {
+        !agenda.hasChores && raft.role == .follower && raft.isResting && !tally.hasRequests
+            && !reads.hasWaiting && reads.watches.recent == nil
+    }
+
+    /// Whether the present visit must do more than move requests and entries on.
+    package var hasChores: Bool { agenda.hasChores }
+
+    /// Notes a visit without upkeep. No timer was due, so an overdue check had no request to look
+    /// at, and the requests of this visit need none yet.
+    package func skipUpkeep(now: Instant) {
+        if now >= times.lastCheck + TurnSchedule.upkeepInterval { times.lastCheck = now }
     }
 
     /// Refuses requests that have waited too long, and starts the next slice of the scrubber.

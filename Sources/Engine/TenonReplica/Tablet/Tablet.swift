@@ -149,6 +149,7 @@ package final class Tablet {
     ) {
         guard health.quarantine(reason) else { return }
         applying.removeAll()
+        agenda.hasChores = true
         output.notices.append(
             Notice(.error, event, tablet: id, "tablet \(id) is quarantined: \(reason)"))
         refuseAll(

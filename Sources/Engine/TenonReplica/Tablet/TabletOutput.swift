@@ -12,6 +12,8 @@ package struct TabletOutput {
     /// Events to report to the tablet when the log batch with ``records`` is durable (Rule L4).
     package internal(set) var tickets: [(tablet: TabletID, event: DurableEvent)] = []
     package internal(set) var messages: [RaftMessage] = []
+    /// The newest read round that the node must send for this leader (Rule C15).
+    package internal(set) var sharedRound: Raft.SharedRound?
     package typealias Job = (
         purpose: TabletJob, lane: BackgroundJob.Lane, perform: @Sendable () -> JobOutcome
     )
@@ -47,6 +49,8 @@ package struct TabletOutput {
     /// The commands and the look-ups of this turn so far, which count towards its bounds (Rule S9).
     var commands = 0
     var lookUps = 0
+    /// Whether this turn has applied an entry.
+    package var hasApplied: Bool { commands > 0 }
     /// Takes the answers while a worker runs the tablet; nil on the event loop. A worker may read
     /// connections and the meter, but must not change them.
     var deferred: DeferredAnswers?

@@ -25,6 +25,8 @@ struct LineGate {
     private var credit = LineGate.floorBytes
     private var passBytes = LineGate.passBytesMax
     private var grantEnd = Instant.zero
+    /// The credit below which a tablet writes so much that it looks at its links again.
+    private var creditMin = LineGate.floorBytes
     /// Bytes of the commands of all waiting writes.
     private(set) var bytes = 0
 
@@ -60,11 +62,21 @@ struct LineGate {
         bytes += write.command.count
     }
 
-    func wantsGrant(now: Instant) -> Bool { !isEmpty || credit <= 0 || now >= grantEnd }
+    /// Whether the links must be looked at. A tablet that writes little keeps the rest of an old
+    /// grant instead, up to ``floorBytes``.
+    mutating func wantsGrant(now: Instant) -> Bool {
+        guard isOpen else { return true }
+        guard now >= grantEnd else { return false }
+        guard credit > creditMin else { return true }
+        let excess = max(0, credit - Self.floorBytes)
+        (credit, creditMin) = (credit - excess, creditMin - excess)
+        return false
+    }
 
     /// Sets the bytes that may continue. The last write may exceed them.
     mutating func grant(_ count: Int, now: Instant) {
         (credit, grantEnd) = (count, now + Self.grantSpan)
+        creditMin = count - Self.turnBytes
         if count > 0 { passBytes = Self.passBytesMax }
     }
 

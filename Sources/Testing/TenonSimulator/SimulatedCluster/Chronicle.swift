@@ -20,7 +20,7 @@ struct Chronicle {
         (.acknowledgementLifted, .lifts),
         (.tabletsRanSideBySide, .threads), (.tabletMerged, .merges), (.splitByLoad, .load),
         (.quotaRefused, .quotas), (.valueExpired, .lifetimes), (.staleReadServed, .staleReads),
-        (.deadVoterReplaced, .repairs),
+        (.deadVoterReplaced, .repairs), (.heartbeatsShared, .sharedHeartbeats),
     ]
 
     /// Takes a node's directory after each turn, so that no border is missed.

@@ -40,6 +40,8 @@ package enum Feature: String, Sendable, CaseIterable {
     case tunnels
     /// Several calls have got their answers in one frame.
     case batches
+    /// The heartbeats of the nodes have spoken for a group with work.
+    case sharedHeartbeats = "shared-heartbeats"
 
     /// Returns the names of all pairs among `features`, such as `threads+merges`.
     package static func pairs(among features: [Feature]) -> [String] {

@@ -101,6 +101,7 @@ package struct Scenario: Sendable {
                 // Between two faults, the load is seldom steady for seconds.
                 configuration.balancePatience = .zero
             }
+            if let count = setting[.sharedFrom] { configuration.sharedHeartbeatsFrom = count }
             if let seconds = setting[.compareSeconds] {
                 configuration.comparisonInterval = .seconds(min(max(1, seconds), 86_400))
             }

@@ -66,6 +66,18 @@ extension ScenarioCatalogue {
         workloads: ["scans", "registers"]
     ).with(Setting([.retentionMilliseconds: 500, .pageMilliseconds: 3_000]))
 
+    /// Followers stay idle while they take entries, and nodes confirm reads together (Rule C15).
+    static let shared = Scenario(
+        name: "shared", summary: "Ten busy tablets that share the heartbeats of their nodes.",
+        mix: FaultMix(
+            weights: FaultMix.network + [
+                (.crash, 3), (.powerCut, 2), (.pause, 4), (.handOver, 3), (.diskStall, 1),
+                (.split, 1),
+            ],
+            gapMax: .seconds(3)),
+        span: .seconds(15)
+    ).with(Setting([.tablets: 10, .mergeMilliseconds: 3_000]))
+
     /// The nodes measure different round trips, and forget them when they restart (Rules C1, C3).
     static let far = Scenario(
         name: "far", summary: "Leases between cities whose distances change.",

@@ -57,8 +57,8 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case mergeMilliseconds = "merge-ms"
     /// The time of the load after which the previous logic version ends, in ms; see ``Upgrader``.
     case upgradeMilliseconds = "upgrade-ms"
-    /// The silence after which a node's voters are replaced, in ms; see ``RepairOutages``. A cluster
-    /// without cities then has at least four nodes.
+    /// The silence after which a node's voters are replaced, in ms; see ``RepairOutages``. A
+    /// cluster without cities then has at least four nodes.
     case repairMilliseconds = "repair-ms"
     /// The same silence, but without outages of its own.
     case deadMilliseconds = "dead-ms"
@@ -69,6 +69,8 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case ballastKibibytes = "ballast-kib"
     /// The pause between two scheduled comparisons of the replicas, in seconds.
     case compareSeconds = "compare-s"
+    /// The number of replicas from which a node's heartbeats speak for groups with work.
+    case sharedFrom = "shared-from"
     /// The length of the load and of the faults, in seconds.
     case spanSeconds = "span-s"
     /// The threads of each lane. With more than one, the nodes also have workers.

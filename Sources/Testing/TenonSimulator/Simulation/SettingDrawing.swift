@@ -37,6 +37,7 @@ struct SettingDrawing {
         if mergeDraws.below(3) == 0, !scenario.workloads.contains(StaleWorkload.name) {
             setting[.mergeMilliseconds] = mergeDraws.pick([300, 2_000])
         }
+        if mergeDraws.below(2) == 0 { setting[.sharedFrom] = 1 }
         setting.apply(to: &scenario)
         return setting
     }

@@ -1,0 +1,115 @@
+import TenonCore
+import TenonRaft
+
+/// Confirms the reads of all tablets with one round for each peer (Rules C2, C15).
+///
+///     leader's node                                       follower's node
+///     tablets a, b, c have reads ── round 7: a, b, c ──▶  compares three terms
+///     a and c count this follower ◀─ answer 7: not b ───
+///
+/// A leader repeats a round that finds no quorum, with heartbeats of its own. So a round may be
+/// lost.
+final class ReadRounds: NodeComponent {
+    /// A tablet's part of a round.
+    private struct Question {
+        let tablet: TabletID
+        let follower: ReplicaID
+        let round: Raft.SharedRound
+    }
+
+    /// The rounds with one peer.
+    private final class Line {
+        let node: NodeID
+        var gathered: [Question] = []
+        /// The rounds without an answer, oldest first.
+        var sent = FIFO<(number: UInt64, questions: [Question])>()
+        var sentAt = Instant.zero
+
+        init(to node: NodeID) { self.node = node }
+    }
+
+    /// The number of unanswered rounds that a line remembers.
+    private static let sentMax = 4_096
+    /// The time for which questions wait for the answer of a near peer, to share the next round.
+    private static let gatherSpan = TimeSpan.milliseconds(5)
+
+    private var lines: [Line] = []
+    private var lastNumber: UInt64 = 0
+
+    /// Adds the round of a leader to the next rounds with the nodes of its followers.
+    func add(_ round: Raft.SharedRound, of tablet: Tablet) {
+        let id = tablet.id
+        tablet.forEachFollower(in: round) { follower in
+            line(to: follower.node).gathered.append(
+                Question(tablet: id, follower: follower.replica, round: round))
+        }
+    }
+
+    private func line(to node: NodeID) -> Line {
+        for line in lines where line.node == node { return line }
+        lines.removeAll { peers.heartbeats[$0.node] == nil }
+        lines.append(Line(to: node))
+        return lines[lines.count - 1]
+    }
+
+    /// Sends the gathered questions, at the end of a turn.
+    func send(now: Instant) {
+        for line in lines where !line.gathered.isEmpty {
+            guard owner.idle.isHeard(line.node, now: now) else {
+                (line.gathered, line.sent) = ([], FIFO())
+                continue
+            }
+            let mayWait = !line.sent.isEmpty && now < line.sentAt + Self.gatherSpan
+            if mayWait, peers.roundTrips[line.node] == .zero { continue }
+            while line.gathered.count > ReadRound.groupsMax {
+                send(Array(line.gathered.prefix(ReadRound.groupsMax)), on: line)
+                line.gathered.removeFirst(ReadRound.groupsMax)
+            }
+            send(exchange(&line.gathered, with: []), on: line)
+            line.sentAt = now
+        }
+    }
+
+    private func send(_ questions: [Question], on line: Line) {
+        guard peers.acceptsPromises(of: line.node) else { return }
+        lastNumber += 1
+        let groups = questions.map {
+            ReadRound.Group(tablet: $0.tablet, receiver: $0.follower, term: $0.round.term)
+        }
+        let round = ReadRound(
+            boot: peers.identity.boot, epoch: peers.identity.epoch, number: lastNumber,
+            groups: groups)
+        peers.send(.readRound(round), to: line.node)
+        if line.sent.count == Self.sentMax { _ = line.sent.removeFirst() }
+        line.sent.append((lastNumber, questions))
+    }
+
+    /// Answers the round of a peer. No replica changes, so none needs a visit.
+    func answer(_ round: ReadRound, of node: NodeID) {
+        guard isFormed, round.epoch == peers.identity.epoch, peers.acceptsPromises(of: node) else {
+            return
+        }
+        var answer = ReadRoundAnswer(boot: round.boot, number: round.number, refused: [])
+        for group in round.groups where tablets.peek(group.tablet)?.confirms(group) != true {
+            reached(.sharedRoundRefused)
+            answer.refused.append(group.tablet)
+        }
+        peers.send(.readRoundAnswer(answer), to: node)
+    }
+
+    /// Passes the answer of a peer to the leaders that have asked.
+    func heard(_ answer: ReadRoundAnswer, from node: NodeID) {
+        guard answer.boot == peers.identity.boot else { return }
+        let line = line(to: node)
+        let refused = answer.refused.isEmpty ? nil : Set(answer.refused)
+        while let number = line.sent.first?.number, number <= answer.number {
+            let questions = line.sent.removeFirst().questions
+            // The answer says nothing about the tablets of an earlier round, which was lost.
+            guard number == answer.number else { continue }
+            for question in questions where refused?.contains(question.tablet) != true {
+                tablets.confirmed(question.round, of: question.tablet, by: question.follower)
+            }
+            reached(.readsSharedRound)
+        }
+    }
+}

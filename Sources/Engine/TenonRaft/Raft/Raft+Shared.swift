@@ -1,0 +1,159 @@
+package import TenonCore
+
+/// Shared heartbeats (Rule C15): the heartbeats between the nodes also speak for a group with work.
+///
+/// The followers stay idle while they take entries, so they have no election timer. The leader
+/// sends a heartbeat of its own only once in each election timeout, to find lost appends. Its read
+/// rounds become part of its node's rounds. If anything is unusual, the leader returns to its own
+/// heartbeats.
+extension Raft {
+    /// The way in which a leader hears a follower.
+    package enum Contact: Sendable {
+        /// The follower's node is unreachable.
+        case absent
+        /// The follower needs the heartbeats of its group.
+        case own
+        /// The heartbeats of the nodes speak for the follower, which counts as heard at this time.
+        case shared(Instant)
+    }
+
+    /// A read round that the node must confirm with the nodes of the followers (Rule C2).
+    package struct SharedRound: Hashable, Sendable {
+        package var term: Term
+        package var number: UInt64
+        var omitsSpare: Bool
+    }
+
+    /// A leader's use of shared heartbeats.
+    struct Sharing: Sendable {
+        var isActive = false
+        /// The group keeps its own heartbeats until this time.
+        var pausedUntil = Instant.zero
+        /// The time at which the followers must learn the commit index, unless an append follows.
+        var settleAt: Instant?
+    }
+
+    /// The time for which a group keeps its own heartbeats after it has needed their answers.
+    private static let pauseOfSharing = TimeSpan.seconds(10)
+
+    /// Whether this leader leaves its regular heartbeats and its read rounds to its node.
+    package var sharesHeartbeats: Bool { leadership.sharing.isActive && !usesLeases }
+
+    /// Whether followers may rely on this leader without hearing it. Otherwise they need their
+    /// election timers, or the members are changing.
+    package var isSteadyLeader: Bool {
+        hasCommittedInTerm && leadership.transfer == nil && !leadership.isMuted && !isLogFull
+            && history.activeIndex <= commit && !isWitness
+    }
+
+    /// Returns the state in which a follower can become idle although its leader has work; nil if
+    /// the committed entries are not on their way to the follower yet.
+    package func workPoint(for follower: ReplicaID) -> RestPoint? {
+        guard hasCommittedInTerm, let position = leadership.position(of: follower),
+            leadership.progress[position].state == .replicate,
+            leadership.progress[position].sentThrough >= commit,
+            !leadership.progress[position].isLogFull
+        else { return nil }
+        return RestPoint(leader: configuration.replica, term: term, commit: commit)
+    }
+
+    /// Tells a leader how its followers are heard. The node calls this method before each tick.
+    package mutating func share(_ contact: (NodeID) -> Contact) {
+        var isRegular = role == .leader && clock >= leadership.sharing.pausedUntil && !isStalled
+        for position in leadership.progress.indices {
+            let found = contact(leadership.progress[position].member.node)
+            if !leadership.progress[position].take(found, now: clock) { isRegular = false }
+        }
+        leadership.sharing.isActive =
+            isRegular
+            && membership.hasQuorum { voter in
+                leadership.position(of: voter).map { leadership.progress[$0].isShared } ?? true
+            }
+    }
+
+    /// Returns to the group's own heartbeats for a while, because their answers are needed: for a
+    /// transfer, or for the age of a follower's data (Rule S8).
+    mutating func pauseSharing() {
+        leadership.sharing.pausedUntil = clock + Raft.pauseOfSharing
+        leadership.sharing.isActive = false
+    }
+
+    // MARK: Time
+
+    /// The time between two heartbeats of a leader that does not share them.
+    /// It stays far below the election timeout, because followers may have no slack.
+    var ownInterval: TimeSpan {
+        configuration.heartbeatInterval + min(slack, configuration.electionTimeoutMin) / 4
+    }
+
+    /// The time between two ticks of an awake leader.
+    var tickInterval: TimeSpan {
+        sharesHeartbeats ? ownInterval * 4 : ownInterval
+    }
+
+    /// The time of the leader's next heartbeat of its own.
+    var heartbeatDue: Instant {
+        guard sharesHeartbeats else {
+            // An idle leader sends heartbeats only while reads wait for their round.
+            let isDue = !isResting || leadership.reads.count > 0
+            return isDue ? leadership.heartbeatDeadline : .distantFuture
+        }
+        guard !isResting else { return leadership.reads.retryAt }
+        let regular = leadership.heartbeatDeadline + configuration.electionTimeoutMin + slack
+        return min(regular, leadership.reads.retryAt, leadership.sharing.settleAt ?? regular)
+    }
+
+    /// Notes news that the followers learn with the next append, or else after four intervals.
+    mutating func settleSoon() {
+        leadership.sharing.settleAt = clock + ownInterval * 4
+    }
+
+    /// Leaves the last commit to the node, if the group can become idle. The node's announcement
+    /// then tells the followers, and needs no answer.
+    mutating func leaveSettlingToNode() {
+        let last = log.lastIndex
+        guard sharesHeartbeats, let due = leadership.sharing.settleAt, clock >= due, commit == last,
+            leadership.progress.allSatisfy({ !$0.isShared || $0.match == last })
+        else { return }
+        leadership.sharing.settleAt = nil
+    }
+
+    // MARK: Reads
+
+    /// The time after which a heartbeat repeats a read round that has all followers.
+    var roundPatience: TimeSpan { ownInterval * 4 + lag }
+
+    /// Starts a round for the gathered reads, which the node sends.
+    mutating func startSharedRound(omittingSpare: Bool) {
+        leadership.lastRound += 1
+        let patience = omittingSpare ? configuration.spareDelay : roundPatience
+        leadership.reads.startRound(leadership.lastRound, index: commit, retryAt: clock + patience)
+        output.sharedRound = SharedRound(
+            term: term, number: leadership.lastRound, omitsSpare: omittingSpare)
+    }
+
+    /// Calls `body` with each follower that the node asks to confirm `round`.
+    package func forEachFollower(in round: SharedRound, _ body: (Member) -> Void) {
+        for position in leadership.progress.indices
+        where leadership.progress[position].isShared
+            && !(round.omitsSpare && leadership.progress[position].isSpareForReads)
+        {
+            body(leadership.progress[position].member)
+        }
+    }
+
+    /// Whether this replica confirms a shared round of the leader of `leaderTerm`. The replica has
+    /// then voted for no later leader.
+    package func confirmsRound(in leaderTerm: Term) -> Bool {
+        term == leaderTerm || isPlanted(.sharedRoundIgnoresTerm)
+    }
+
+    /// Reports that `follower` has confirmed a round, after the ``Ready`` that contained the round.
+    package mutating func confirmed(_ round: SharedRound, by follower: ReplicaID) {
+        guard role == .leader, round.term == term, let position = leadership.position(of: follower)
+        else { return }
+        leadership.progress[position].confirmed(round: round.number)
+        confirmReads()
+        checkInvariants()
+    }
+}

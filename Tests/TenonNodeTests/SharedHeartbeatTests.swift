@@ -1,0 +1,191 @@
+import TenonCore
+import TenonDirectory
+import TenonLog
+import TenonRaft
+import TenonWire
+import Testing
+
+@testable import TenonNode
+@testable import TenonNodeBase
+@testable import TenonReplica
+@testable import TenonSimulator
+
+/// The heartbeats of nodes with many tablets also speak for groups with work (Rules C15, C16).
+@Suite struct SharedHeartbeatTests {
+    private let key = Bytes("0")
+    private let first = InitialDirectory.firstTablet
+
+    /// Returns a cluster whose leaders are balanced, and whose groups rest.
+    private func calm(tablets: Int = 9, adjust: ((inout NodeConfiguration) -> Void)? = nil)
+        -> SimulatedCluster
+    {
+        var options = ClusterOptions(seed: 1)
+        options.tabletCount = tablets
+        (options.log.segmentBytes, options.log.batchBytesMax) = (1 << 20, 256 << 10)
+        let cluster = SimulatedCluster(options)
+        for host in cluster.hosts { host.adjust = adjust }
+        precondition(cluster.form())
+        cluster.run(for: .seconds(12))
+        return cluster
+    }
+
+    private func replica(_ cluster: SimulatedCluster, _ node: Int) throws -> Tablet {
+        try #require(cluster.host(node).node?.tablets.peek(first))
+    }
+
+    /// Returns the node of the first tablet's leader, and the two others.
+    private func roles(_ cluster: SimulatedCluster) throws -> (Int, Int, Int) {
+        let leader = try #require(cluster.leader())
+        return (leader, leader % 3 + 1, (leader + 1) % 3 + 1)
+    }
+
+    /// Writes for a second, and returns whether a follower was idle after each write.
+    private func followerStaysIdle(in cluster: SimulatedCluster) throws -> Bool {
+        let follower = try replica(cluster, try roles(cluster).1)
+        return (0..<50).allSatisfy { _ in
+            cluster.run(for: .milliseconds(20))
+            return cluster.put(key, "1") != nil && follower.isResting
+        }
+    }
+
+    @Test func `followers stay idle during writes, and apply the last write soon`() throws {
+        let cluster = calm()
+        let staysIdle = try followerStaysIdle(in: cluster)
+        cluster.run(for: .milliseconds(230))
+        let replicas = try (1...3).map { try replica(cluster, $0) }
+        let (applied, resting) = (Set(replicas.map(\.appliedIndex)), replicas.map(\.isResting))
+        #expect(staysIdle && applied.count == 1 && resting == [true, true, true])
+    }
+
+    @Test func `few tablets and an unfinished upgrade keep the heartbeats of the groups`() throws {
+        let few = try followerStaysIdle(in: calm(tablets: 2))
+        let old = try followerStaysIdle(in: calm { $0.logicVersions = .first ... .combining })
+        #expect(!few && !old)
+    }
+
+    @Test func `a group that never rests begins to share heartbeats`() throws {
+        let cluster = calm()
+        let (leader, follower, _) = try roles(cluster)
+        cluster.crash(follower)
+        cluster.start(follower)
+        for _ in 0..<150 {
+            _ = cluster.put(key, "1")
+            cluster.run(for: .milliseconds(20))
+        }
+        let state = (
+            try replica(cluster, leader).sharesHeartbeats, try replica(cluster, follower).isResting
+        )
+        #expect(state == (true, true))
+    }
+
+    @Test func `a read visits no follower`() throws {
+        let cluster = calm()
+        let (_, one, other) = try roles(cluster)
+        _ = cluster.put(key, "1")
+        cluster.run(for: .milliseconds(300))
+        let followers = try [one, other].map { try replica(cluster, $0) }
+        let (visits, start) = (followers.map(\.times.lastTurn), cluster.now)
+        let text = cluster.text(of: key)
+        let (later, span) = (followers.map(\.times.lastTurn), cluster.now.since(start))
+        #expect(text == "1" && later == visits && span < .milliseconds(10))
+    }
+
+    /// Elects a successor behind the back of a leader. Returns whether that leader still reads.
+    private func deposedLeaderReads() throws -> Bool {
+        let cluster = calm()
+        let (leader, successor, _) = try roles(cluster)
+        _ = cluster.put(key, "old")
+        cluster.run(for: .milliseconds(300))
+        let (old, new) = (try replica(cluster, leader), try replica(cluster, successor))
+        cluster.cut(from: successor, to: leader)
+        let order = RaftMessage(
+            tablet: first, from: old.replica, to: new.replica, epoch: .first, term: old.term,
+            body: .timeoutNow)
+        cluster.host(successor).node?.router.step(
+            order, from: NodeID(UInt32(leader)), now: cluster.now)
+        let isElected = cluster.run(within: .milliseconds(300)) { new.servesAsLeader }
+        let isUnaware = old.sharesHeartbeats
+        try #require(isElected && isUnaware)
+        guard case .value? = cluster.ask(leader, .get(key: key, at: nil)) else { return false }
+        return true
+    }
+
+    /// Lets a leader step down within its term. Returns whether another voter soon leads.
+    private func followersNoticeResignation() throws -> Bool {
+        let cluster = calm()
+        let (leader, _, _) = try roles(cluster)
+        _ = cluster.put(key, "1")
+        let tablet = try replica(cluster, leader)
+        tablet.raft.stepDown(now: cluster.now)
+        cluster.host(leader).node?.tablets.touch(tablet)
+        return cluster.run(within: .milliseconds(1_500)) { cluster.leader() != nil }
+    }
+
+    /// Writes while a follower is cut off. Returns whether it has the write soon after its return.
+    private func absentFollowerCatchesUp() throws -> Bool {
+        let cluster = calm()
+        let (leader, follower, _) = try roles(cluster)
+        cluster.isolate(follower, isBreaking: true)
+        // The follower's own timers would otherwise wake the group.
+        cluster.pause(follower)
+        cluster.run(for: .seconds(3))
+        _ = cluster.put(key, "1")
+        cluster.run(for: .seconds(2))
+        cluster.heal()
+        cluster.resume(follower)
+        let (ahead, behind) = (try replica(cluster, leader), try replica(cluster, follower))
+        return cluster.run(within: .seconds(3)) { behind.appliedIndex == ahead.appliedIndex }
+    }
+
+    /// Freezes the nodes in turns, for longer and longer. Returns the number of new terms.
+    private func electionsUnderStarvation() -> Int {
+        let cluster = calm(tablets: 300)
+        func terms() -> Int {
+            cluster.host(1).node?.tablets.all.reduce(0) { $0 + Int($1.term.rawValue) } ?? 0
+        }
+        let before = terms()
+        for milliseconds in [250, 400, 750, 750] {
+            for node in 1...3 {
+                cluster.pause(node)
+                cluster.run(for: .milliseconds(milliseconds))
+                cluster.resume(node)
+                cluster.run(for: .milliseconds(20))
+            }
+        }
+        return terms() - before
+    }
+
+    @Test func `a deposed leader confirms no read by a shared round`() throws {
+        #expect(try !deposedLeaderReads())
+    }
+
+    @Test func `idle followers notice a leader that steps down`() throws {
+        #expect(try followersNoticeResignation())
+    }
+
+    @Test func `a follower that was away gets the entries of a group that rests again`() throws {
+        #expect(try absentFollowerCatchesUp())
+    }
+
+    @Test func `nodes that all answer late keep their leaders`() {
+        #expect(electionsUnderStarvation() == 0)
+    }
+
+    #if PLANTED_FAULTS
+        @Test func `these scenarios find the planted faults`() async {
+            await #expect(processExitsWith: .success) {
+                let tests = SharedHeartbeatTests()
+                unsafe plantedFault = .sharedRoundIgnoresTerm
+                let reads = try tests.deposedLeaderReads()
+                unsafe plantedFault = .formerLeaderStaysShared
+                let notices = try tests.followersNoticeResignation()
+                unsafe plantedFault = .absentFollowerStaysShared
+                let catchesUp = try tests.absentFollowerCatchesUp()
+                unsafe plantedFault = .timersIgnoreLoad
+                let keepsLeaders = tests.electionsUnderStarvation() == 0
+                #expect(
+                    [!reads, notices, catchesUp, keepsLeaders] == [false, false, false, false])
+            }
+        }
+    #endif
+}
