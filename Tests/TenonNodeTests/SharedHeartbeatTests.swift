@@ -172,19 +172,35 @@ import Testing
     }
 
     #if PLANTED_FAULTS
-        @Test func `these scenarios find the planted faults`() async {
+        @Test func `the planted round without a term lets a deposed leader read`() async {
             await #expect(processExitsWith: .success) {
-                let tests = SharedHeartbeatTests()
                 unsafe plantedFault = .sharedRoundIgnoresTerm
-                let reads = try tests.deposedLeaderReads()
+                let isFound = try SharedHeartbeatTests().deposedLeaderReads()
+                #expect(isFound)
+            }
+        }
+
+        @Test func `the planted silent resignation leaves a group without a leader`() async {
+            await #expect(processExitsWith: .success) {
                 unsafe plantedFault = .formerLeaderStaysShared
-                let notices = try tests.followersNoticeResignation()
+                let isFound = try !SharedHeartbeatTests().followersNoticeResignation()
+                #expect(isFound)
+            }
+        }
+
+        @Test func `the planted announcement to an absent follower leaves it behind`() async {
+            await #expect(processExitsWith: .success) {
                 unsafe plantedFault = .absentFollowerStaysShared
-                let catchesUp = try tests.absentFollowerCatchesUp()
+                let isFound = try !SharedHeartbeatTests().absentFollowerCatchesUp()
+                #expect(isFound)
+            }
+        }
+
+        @Test func `the planted fixed timers start elections`() async {
+            await #expect(processExitsWith: .success) {
                 unsafe plantedFault = .timersIgnoreLoad
-                let keepsLeaders = tests.electionsUnderStarvation() == 0
-                #expect(
-                    [!reads, notices, catchesUp, keepsLeaders] == [false, false, false, false])
+                let isFound = SharedHeartbeatTests().electionsUnderStarvation() > 0
+                #expect(isFound)
             }
         }
     #endif

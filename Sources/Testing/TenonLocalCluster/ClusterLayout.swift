@@ -40,7 +40,7 @@ package struct ClusterLayout: Hashable, Codable, Sendable {
 
     static let newestFormat = 1
     /// The largest number of nodes. Local clusters serve for trials and tests, which need no more.
-    static let nodesMax = 12
+    package static let nodesMax = 12
 
     init(addresses: [String], tablets: Int?, serveOptions: [String]) {
         nodes = addresses.enumerated().map { place, address in

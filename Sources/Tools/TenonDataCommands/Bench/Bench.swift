@@ -138,7 +138,9 @@ struct Bench: AsyncParsableCommand {
             "--value-size must be from 1 to \(Limits.valueBytesMax).")
         try require(
             (0...keys).contains(watches), "--watches must be from 0 to the number of --keys.")
-        try require((1...9).contains(local ?? 1), "--local must be from 1 to 9.")
+        try require(
+            (1...ClusterLayout.nodesMax).contains(local ?? 1),
+            "--local must be from 1 to \(ClusterLayout.nodesMax).")
         try require(
             local == nil || connection.endpoints == nil, "Use either --local or --endpoints.")
         try require(
