@@ -216,7 +216,7 @@ struct BloomFilterTests {
 
     @Test("knows every key, and about one in a hundred others at ten bits a key")
     func falsePositives() throws {
-        let written = BloomFilter(hashes: (0..<10_000).map(hash), bitsPerKey: 10)
+        let written = BloomFilter(hashes: (0..<10_000).map(hash)[...], bitsPerKey: 10)
         let filter = try BloomFilter(written.content)
         #expect((0..<10_000).allSatisfy { filter.mayContain(hash($0)) })
         let wrong = (10_000..<30_000).count { filter.mayContain(hash($0)) }
@@ -238,12 +238,12 @@ struct BloomFilterTests {
 
 @Suite("Block cache")
 struct BlockCacheTests {
-    private func makeBlock(_ bytes: Int) throws -> Block {
+    private func makeBlock(_ bytes: Int) throws -> CachedBlock {
         var builder = BlockBuilder()
         builder.add(
             [1], Timestamp(1), isTombstone: false, Bytes([UInt8](repeating: 0, count: bytes - 20)))
         builder.end()
-        return try Block(builder.content)
+        return .data(try Block(builder.content))
     }
 
     @Test("forgets the least recently used block and keeps its bound")

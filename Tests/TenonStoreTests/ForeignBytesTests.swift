@@ -84,7 +84,7 @@ struct ForeignBytesTests {
         let rig = try StoreRig(SimulatedDisk(seed: 1))
         let folder = StoreFolder(fileSystem: rig.disk, path: rig.directory)
         var writer = try TableWriter(
-            TableNumber(9), in: folder, configuration: StoreConfiguration())
+            TableNumber(9), in: folder, configuration: StoreConfiguration(), logic: .newest)
         try writer.add([1, 5], Timestamp(1), isTombstone: false, "a")
         let failure = try #require(
             #expect(throws: StoreError.self) {

@@ -17,11 +17,11 @@ import Testing
         BlockKey(store: 1, block: UInt32(number / 3), table: TableNumber(UInt64(number % 3)))
     }
 
-    private func makeBlock(_ bytes: Int) throws -> Block {
+    private func makeBlock(_ bytes: Int) throws -> CachedBlock {
         var builder = BlockBuilder()
         builder.add([1], Timestamp(1), isTombstone: false, value(bytes))
         builder.end()
-        return try Block(builder.content)
+        return .data(try Block(builder.content))
     }
 
     @Test func `a map of blocks agrees with a dictionary`() {
@@ -88,7 +88,7 @@ import Testing
             rig.store.put(key(number, digits: keyBytes), value(400), at: Timestamp(1))
         }
         try rig.flush(index: 1)
-        let bytes = rig.store.levels.oldestFirst.reduce(0) { $0 + $1.index.bytes }
+        let bytes = rig.store.levels.oldestFirst.reduce(0) { $0 + $1.index.outline.bytes }
         #expect((3_000...5_000).contains(bytes))
     }
 }

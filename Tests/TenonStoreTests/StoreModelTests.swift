@@ -19,6 +19,7 @@ struct StoreModelTests {
         Variant(name: "small") { _ in },
         Variant(name: "tiny blocks", change: { $0.blockBytes = 64 }, cacheBytes: 0),
         Variant(name: "large blocks", change: { $0.blockBytes = 64 << 10 }, cacheBytes: 1 << 20),
+        Variant(name: "resident indexes") { $0.indexPageBytes = 1 << 20 },
         Variant(name: "no filter") { $0.bloomBitsPerKey = 0 },
         Variant(name: "one table starts a compaction") { $0.levelZeroTablesToCompact = 1 },
         Variant(name: "never compacts") {

@@ -38,9 +38,11 @@ final class StoreRig {
         _ disk: SimulatedDisk, _ configuration: StoreConfiguration, _ directory: String,
         _ cacheBytes: Int, _ keyring: (any Keyring)? = nil
     ) throws(StoreError) -> Store {
-        try Store.open(
+        let store = try Store.open(
             fileSystem: disk, directory: directory, configuration: configuration,
             cache: BlockCache(bytesMax: cacheBytes), keyring: keyring)
+        store.logic = .newest
+        return store
     }
 
     func reopen() throws(StoreError) {
@@ -138,6 +140,7 @@ extension StoreConfiguration {
         var configuration = StoreConfiguration()
         configuration.memtableBytesMax = 4 << 10
         configuration.blockBytes = 256
+        configuration.indexPageBytes = 64
         configuration.tableBytesMax = 4 << 10
         configuration.levelZeroTablesToCompact = 3
         configuration.levelBytesBase = 8 << 10

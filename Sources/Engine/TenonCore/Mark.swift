@@ -162,6 +162,12 @@ package enum Mark: Int, CaseIterable, Sendable {
     case messageTooLongDropped
     case historyHeldForScan
     case storeReadRepeated
+    case pageLoaded
+    case entriesArchived
+    case archivedEntriesSent
+    case archivedEntriesRepeated
+    case archiveFoundDamaged
+    case archiveDropped
     case jobAwaitedKey
     case tabletsRanSideBySide
     case restoreReadFailed

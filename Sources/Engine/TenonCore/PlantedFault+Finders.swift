@@ -32,6 +32,8 @@
             case .batchSkipsRules, .batchSharesOutcome: true
             case .sharedRoundIgnoresTerm, .formerLeaderStaysShared, .absentFollowerStaysShared: true
             case .timersIgnoreLoad: true
+            case .missingFilterDenies, .pagesBeforeUpgrade: true
+            case .archiveUnchecked, .archiveOutlivesKey, .slowLineEndsSnapshots: true
             case .sideRequestsUnbounded, .sessionsUnshared, .locksUnshared, .refusedPartAwaited,
                 .memoryExcessIgnored, .fullDiskRefusesTransactions, .comparisonLosesHistory:
                 true

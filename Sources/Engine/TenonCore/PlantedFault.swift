@@ -85,6 +85,10 @@ package enum PlantedFault: Sendable {
 
     /// A flush saves the new applied index before it saves the data (Rule L5).
     case appliedIndexApartFromData
+    /// A read takes a filter page that is not in memory for a filter without the key (Rule S9).
+    case missingFilterDenies
+    /// A store writes paged tables, although older nodes may still run (Rule U1).
+    case pagesBeforeUpgrade
     /// A flush contains entries that the node's own log has not synced yet (Rule L5).
     case flushAheadOfLog
     /// A replica loses the sessions of a snapshot that it installs (Rule S3).
@@ -142,6 +146,12 @@ package enum PlantedFault: Sendable {
     case absentFollowerStaysShared
     /// Timeouts stay fixed while the nodes lack processor time (Rule C16).
     case timersIgnoreLoad
+    /// A leader sends archived entries without verifying their checksum (Rule C17).
+    case archiveUnchecked
+    /// The archive keeps its files after the log has moved to a new key (Rule C17).
+    case archiveOutlivesKey
+    /// A snapshot is given up while its chunks wait for a line that moves (Rule C11).
+    case slowLineEndsSnapshots
     /// The new tablet of a split begins without sessions (Rule S3).
     case splitForgetsSessions
     /// A split copies the store for the new tablet before the memtable is flushed.

@@ -10,6 +10,10 @@ package struct StoreConfiguration: Sendable, Hashable {
     /// smaller index, but make reads of single keys slower. Blocks with long keys are up to four
     /// times as large. A larger entry gets a block of its own. Readers accept any size.
     package var blockBytes = 4 << 10
+    /// Size of a page of a table's index or filter: 64 B to 1 MiB. Larger pages need a smaller
+    /// outline in memory, but make reads beyond the cache slower. A table whose index and filter
+    /// fit into this size keeps them in memory.
+    package var indexPageBytes = 8 << 10
     /// Size at which a compaction ends a table and begins the next: 4 KiB to 1 GiB. Tables of level
     /// 0 have no maximum size.
     package var tableBytesMax = 32 << 20
@@ -55,6 +59,7 @@ package struct StoreConfiguration: Sendable, Hashable {
         try check("memtableBytesMax", memtableBytesMax, 4 << 10...1 << 30)
         try check("memtableBytesStall", memtableBytesStall, memtableBytesMax...1 << 30)
         try check("blockBytes", blockBytes, 64...1 << 20)
+        try check("indexPageBytes", indexPageBytes, 64...1 << 20)
         try check("tableBytesMax", tableBytesMax, 4 << 10...1 << 30)
         try check("levelZeroTablesToCompact", levelZeroTablesToCompact, 1...64)
         try check("levelZeroTablesSlow", levelZeroTablesSlow, levelZeroTablesToCompact + 1...255)

@@ -1,5 +1,5 @@
-/// A cache of decoded blocks, shared by all tablets of a node. The cache evicts the least recently
-/// used block first.
+/// A cache of decoded blocks and pages, shared by all tablets of a node. The cache evicts the least
+/// recently used block first.
 ///
 /// Only the node's event loop changes the cache. While it does not, any thread may call
 /// ``peek(_:)`` (``CacheAccess``).
@@ -39,14 +39,14 @@ package final class BlockCache {
     }
 
     /// Returns a block, and makes it the most recently used block.
-    func block(_ key: BlockKey) -> Block? {
+    func block(_ key: BlockKey) -> CachedBlock? {
         let block = ring.use(key)
         if block == nil { misses += 1 } else { hits += 1 }
         return block
     }
 
     /// Returns a block, and changes nothing.
-    func peek(_ key: BlockKey) -> Block? { ring[key] }
+    func peek(_ key: BlockKey) -> CachedBlock? { ring[key] }
 
     /// Makes a block the most recently used block. Returns false if the cache lacks the block.
     func touch(_ key: BlockKey) -> Bool { ring.use(key) != nil }
@@ -59,7 +59,9 @@ package final class BlockCache {
 
     /// Adds a block, and evicts the least recently used blocks if the cache is full. Ignores a
     /// block that is larger than the whole cache.
-    func insert(_ key: BlockKey, _ block: Block) { ring.insert(key, block, bytesMax: bytesMax) }
+    func insert(_ key: BlockKey, _ block: CachedBlock) {
+        ring.insert(key, block, bytesMax: bytesMax)
+    }
 
     /// Checks the order and the size of the blocks.
     ///
@@ -77,7 +79,7 @@ package final class BlockCache {
 private struct BlockRing {
     private struct Slot {
         var key: BlockKey
-        var block: Block?
+        var block: CachedBlock?
         var next = 0
         var previous = 0
     }
@@ -88,20 +90,20 @@ private struct BlockRing {
     private var slotOfKey = BlockMap<Int32>()
 
     /// The approximate memory of a block's slot, its cells in the map and its allocation, in bytes.
-    private static let overheadBytes = 176
+    private static let overheadBytes = 192
 
-    private static func bytes(of block: Block) -> Int { block.bytes.count + overheadBytes }
+    private static func bytes(of block: CachedBlock) -> Int { block.bytes + overheadBytes }
 
-    subscript(key: BlockKey) -> Block? { slotOfKey[key].flatMap { slots[Int($0)].block } }
+    subscript(key: BlockKey) -> CachedBlock? { slotOfKey[key].flatMap { slots[Int($0)].block } }
 
-    mutating func use(_ key: BlockKey) -> Block? {
+    mutating func use(_ key: BlockKey) -> CachedBlock? {
         guard let slot = slotOfKey[key].map({ Int($0) }) else { return nil }
         unlink(slot)
         linkFirst(slot)
         return slots[slot].block
     }
 
-    mutating func insert(_ key: BlockKey, _ block: Block, bytesMax: Int) {
+    mutating func insert(_ key: BlockKey, _ block: CachedBlock, bytesMax: Int) {
         let added = BlockRing.bytes(of: block)
         guard added <= bytesMax, slotOfKey[key] == nil else { return }
         shrink(to: bytesMax - added)

@@ -6,11 +6,17 @@ internal import TenonCore
 /// no error handling for each entry.
 protocol BlockSupply {
     /// Returns the block for the cursor of a run; nil if the cursor must stop before the block.
-    mutating func block(_ index: Int, of table: Table, inRun run: Int) -> Block?
+    mutating func block(_ block: Int, of table: Table, inRun run: Int) -> Block?
+
+    /// Returns the first block with an entry at or after (`key`, `version`), or the number of blocks
+    /// if there is none. Returns nil if the cursor must stop.
+    mutating func firstBlock(
+        atOrAfter key: [UInt8], _ version: Timestamp, of table: Table, inRun run: Int
+    ) -> Int?
 }
 
-/// Returns blocks that are in memory: pinned, in the block cache, or in the kernel's page cache.
-/// Records the blocks that are missing (Rule S9).
+/// Returns blocks and pages that are in memory: pinned, in the block cache, or in the kernel's page
+/// cache. Records those that are missing (Rule S9).
 struct MemorySupply: BlockSupply {
     /// The neighbours to load together with a missing block.
     enum Readahead {
@@ -25,9 +31,9 @@ struct MemorySupply: BlockSupply {
     /// The missing blocks, which the caller loads.
     var missing: BlockRead { lacking ?? BlockRead() }
     private var lacking: BlockRead?
-    /// Number of blocks decoded on the event loop, including blocks for earlier keys of the same
-    /// transaction.
-    private var decoded: Int
+    /// Number of blocks and pages decoded on the event loop, including those for earlier keys of
+    /// the same transaction.
+    private var decoded: (blocks: Int, pages: Int)
 
     init(pinned: PinnedBlocks, cache: CacheAccess, readahead: Readahead = .none) {
         self.pinned = pinned
@@ -43,137 +49,142 @@ struct MemorySupply: BlockSupply {
     /// other requests continue meanwhile. A scan may decode more blocks, because it restarts after
     /// each load and needs a block of every overlapping table.
     private var decodedMax: Int { readahead == .none ? 4 : 96 }
+    /// The same for pages. A get needs a filter of every overlapping table.
+    private var pagesMax: Int { readahead == .none ? 24 : 96 }
 
     /// For a scan, a large block counts once for each of these sizes that it contains.
     private static let decodedUnitBytes = 4 << 10
 
-    /// Maximum number of blocks, and of bytes on disk, to load for a single miss.
+    /// Maximum number of blocks to load for a single miss.
     private static let readaheadBlocksMax = 256
-    private static let readaheadBytesMax = 1 << 20
 
-    mutating func block(_ index: Int, of table: Table, inRun _: Int = 0) -> Block? {
-        let key = BlockKey(store: cache.store, block: UInt32(index), table: table.number)
-        if let block = pinned.block(key) { return block }
-        if let block = cache.block(key) {
-            pinned.pin(key, block)
-            return block
+    mutating func block(_ block: Int, of table: Table, inRun _: Int = 0) -> Block? {
+        let key = BlockKey(block: block, of: table, in: cache.store)
+        if case .data(let found)? = kept(key) { return found }
+        let index = index(ofSection: table.index.section(of: block), of: table)
+        if decoded.blocks < decodedMax, let index, let found = table.blockAtHand(block, of: index) {
+            let units = found.bytes.count / MemorySupply.decodedUnitBytes
+            keep(.data(found), as: key, blocks: readahead == .none ? 1 : max(1, units))
+            return found
         }
-        if decoded < decodedMax, let block = table.blockAtHand(index) {
-            let units = block.bytes.count / MemorySupply.decodedUnitBytes
-            let count = readahead == .none ? 1 : max(1, units)
-            decoded += count
-            pinned.noteDecodedOnLoop(count)
-            cache.insert(key, block)
-            pinned.pin(key, block)
-            return block
-        }
-        let part = BlockRead.Part(
-            store: cache.store, table: table, blocks: wanted(index, of: table),
-            isBackward: readahead == .backward)
-        if lacking == nil { lacking = BlockRead() }
-        lacking?.add(part)
+        need(block, of: table, index: index)
         return nil
     }
 
-    /// Returns the missing block and its neighbours in the direction of the scan. The number of
-    /// blocks doubles with each load for the same read. So a long page needs few loads, and a short
-    /// page loads few blocks in vain.
-    private func wanted(_ index: Int, of table: Table) -> Range<Int> {
-        let count = min(MemorySupply.readaheadBlocksMax, 4 << min(pinned.rounds, 16))
-        var range = index..<index + 1
-        while range.count < count, readahead != .none {
-            let wider =
-                readahead == .forward
-                ? range.lowerBound..<range.upperBound + 1
-                : range.lowerBound - 1..<range.upperBound
-            guard wider.lowerBound >= 0, wider.upperBound <= table.index.count,
-                table.bytes(of: wider) <= MemorySupply.readaheadBytesMax
-            else { break }
-            range = wider
+    mutating func firstBlock(
+        atOrAfter key: [UInt8], _ version: Timestamp, of table: Table, inRun _: Int = 0
+    ) -> Int? {
+        guard !table.index.isResident else {
+            return table.index.outline.firstBlock(atOrAfter: key, version)
         }
-        return range
-    }
-}
-
-/// Reads blocks from table files, for jobs. Each read also loads the following blocks. Every cursor
-/// has a supply of its own, which keeps the blocks until its next read.
-final class FileSupply {
-    private var table: Table?
-    private var first = 0
-    private var blocks: [Block] = []
-    /// The error of a failed read; nil if all reads succeeded.
-    private(set) var failure: StoreError?
-    /// Bytes read from table files so far.
-    private(set) var bytesRead = 0
-    /// The size of these blocks after decompression.
-    private(set) var bytesDecoded = 0
-    private let readsAhead: Bool
-
-    /// - Parameter readsAhead: false for look-ups, which need only single blocks.
-    init(readsAhead: Bool = true) { self.readsAhead = readsAhead }
-
-    /// Maximum bytes of a read from a file. A larger block is read alone.
-    private static let readBytes = 256 << 10
-
-    /// Returns a block; nil after a ``failure``.
-    fileprivate func block(_ index: Int, of table: Table) -> Block? {
-        do throws(StoreError) {
-            return try load(index, of: table)
-        } catch {
-            failure = error
+        guard let section = table.index.section(atOrAfter: key, version) else {
+            return table.index.blockCount
+        }
+        guard let index = index(ofSection: section, of: table) else {
+            need(BlockRead.Probe(key: key, version: version), in: section, of: table)
             return nil
         }
+        return index.firstBlock(atOrAfter: key, version)
     }
 
-    /// Returns a block.
-    ///
-    /// - Throws: `damaged` if the block is wrong or cannot be read.
-    func load(_ index: Int, of table: Table) throws(StoreError) -> Block {
-        if table === self.table, index >= first, index < first + blocks.count {
-            return blocks[index - first]
-        }
-        var end = index + 1
-        while readsAhead, end < table.index.count,
-            table.bytes(of: index..<end + 1) <= FileSupply.readBytes
-        {
-            end += 1
-        }
-        blocks = try FileSupply.read(index..<end, of: table)
-        bytesDecoded += blocks.reduce(0) { $0 + $1.bytes.count }
-        self.table = table
-        first = index
-        bytesRead += table.bytes(of: index..<index + blocks.count)
-        return blocks[0]
+    /// Returns the last key of a block; nil if a page is missing.
+    mutating func lastKey(of block: Int, of table: Table) -> [UInt8]? {
+        let index = index(ofSection: table.index.section(of: block), of: table)
+        if index == nil { need(block, of: table, index: nil) }
+        return index?.lastKey(of: block)
     }
 
-    /// The number of attempts to read blocks. Rebuilding a store is too expensive after a single
-    /// failed call.
-    private static let readAttemptsMax = 3
-
-    /// Reads blocks. Blocks that no attempt can read count as damaged. Otherwise, the job would
-    /// fail at the same blocks again and again.
-    private static func read(
-        _ blocks: Range<Int>, of table: Table
-    ) throws(StoreError) -> [Block] {
-        var attempts = 1
-        while true {
-            do throws(StoreError) {
-                return try table.readBlocks(blocks)
-            } catch {
-                guard case .file(let cause) = error else { throw error }
-                guard attempts < readAttemptsMax else {
-                    throw .damaged(file: table.path, reason: "\(cause)")
-                }
-                reached(.storeReadRepeated)
-                attempts += 1
-            }
+    /// Whether the filter of `table` claims `key`, whose hash is `hash`. Returns nil if its page is
+    /// missing. The load then continues to the key's entry at `time`.
+    mutating func mayContain(
+        _ key: [UInt8], _ hash: UInt64, at time: Timestamp, in table: Table
+    ) -> Bool? {
+        if let answer = table.index.filter?.mayContain(hash) { return answer }
+        guard let section = table.index.filterSection(for: key) else { return false }
+        let page = BlockKey(filterOf: section, of: table, in: cache.store)
+        if case .filter(let filter)? = kept(page) { return filter.mayContain(hash) }
+        if decoded.pages < pagesMax, let filter = table.filterAtHand(of: section) {
+            keep(.filter(filter), as: page, pages: 1)
+            return filter.mayContain(hash)
         }
+        need(BlockRead.Probe(key: key, version: time, hash: hash), in: section, of: table)
+        return isPlanted(.missingFilterDenies) ? false : nil
     }
-}
 
-/// A supply for each run of a merge.
-extension [FileSupply]: BlockSupply {
-    func block(_ index: Int, of table: Table, inRun run: Int) -> Block? {
-        self[run].block(index, of: table)
+    private mutating func index(ofSection section: Int, of table: Table) -> BlockIndex? {
+        guard !table.index.isResident else { return table.index.outline }
+        let page = BlockKey(indexOf: section, of: table, in: cache.store)
+        if case .index(let index)? = kept(page) { return index }
+        guard decoded.pages < pagesMax, let index = table.indexAtHand(of: section) else {
+            return nil
+        }
+        keep(.index(index), as: page, pages: 1)
+        return index
+    }
+
+    @inline(__always)
+    private func kept(_ key: BlockKey) -> CachedBlock? {
+        if let block = pinned.block(key) { return block }
+        guard let block = cache.block(key) else { return nil }
+        pinned.pin(key, block)
+        return block
+    }
+
+    private mutating func keep(
+        _ block: CachedBlock, as key: BlockKey, blocks: Int = 0, pages: Int = 0
+    ) {
+        decoded = (decoded.blocks + blocks, decoded.pages + pages)
+        pinned.noteDecodedOnLoop(blocks: blocks, pages: pages)
+        cache.insert(key, block)
+        pinned.pin(key, block)
+    }
+
+    // MARK: Loads
+
+    /// The number of a missing block and its neighbours in the direction of the scan. It doubles
+    /// with each load for the same read. So a long page needs few loads, and a short page loads few
+    /// blocks in vain.
+    private var wantedCount: Int {
+        readahead == .none ? 1 : min(MemorySupply.readaheadBlocksMax, 4 << min(pinned.rounds, 16))
+    }
+
+    private mutating func need(_ block: Int, of table: Table, index: BlockIndex?) {
+        let isBackward = readahead == .backward
+        let first = isBackward ? block + 1 - wantedCount : block
+        var part = BlockRead.Part(
+            store: cache.store, table: table,
+            blocks: (first..<first + wantedCount).clamped(to: 0..<table.index.blockCount),
+            isBackward: isBackward, index: index)
+        guard let index else { return add(part, in: table.index.section(of: block)) }
+        let own = index.part(
+            of: part.blocks, bytesMax: BlockRead.partBytesMax, backward: isBackward)
+        if own != part.blocks.clamped(to: index.blocks) { part.blocks = own }
+        part.bytes = index.bytes(of: own) * part.blocks.count / own.count
+        add(part)
+    }
+
+    private mutating func need(_ probe: BlockRead.Probe, in section: Int, of table: Table) {
+        // The look-ups of a reversed scan need no neighbours of their own.
+        let part = BlockRead.Part(
+            store: cache.store, table: table, blocks: 0..<(probe.hash == nil ? wantedCount : 1),
+            isBackward: readahead == .backward, probe: probe)
+        add(part, in: section)
+    }
+
+    /// Adds a part that lacks the pages of `section`.
+    private mutating func add(_ part: BlockRead.Part, in section: Int) {
+        reached(.pageLoaded)
+        var part = part
+        let index = part.table.index
+        let mean = index.meanBlockBytes(in: section)
+        part.bytes =
+            index.sections[section].index.bytes
+            + min(mean * part.blocks.count, max(mean, BlockRead.partBytesMax))
+        add(part)
+    }
+
+    private mutating func add(_ part: BlockRead.Part) {
+        if lacking == nil { lacking = BlockRead() }
+        lacking?.add(part)
     }
 }

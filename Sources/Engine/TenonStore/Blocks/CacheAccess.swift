@@ -7,7 +7,7 @@ final class CacheAccess {
     private struct Journal {
         /// The blocks that the store has found or added, in this order.
         var used: [BlockKey] = []
-        var added = BlockMap<Block>()
+        var added = BlockMap<CachedBlock>()
         var addedBytes = 0
         var hits = 0
         var misses = 0
@@ -16,7 +16,7 @@ final class CacheAccess {
         static let usesMax = 16 << 10
         static let addedBytesMax = 4 << 20
 
-        mutating func block(_ key: BlockKey, in cache: BlockCache) -> Block? {
+        mutating func block(_ key: BlockKey, in cache: BlockCache) -> CachedBlock? {
             guard let block = cache.peek(key) ?? added[key] else {
                 misses += 1
                 return nil
@@ -26,11 +26,11 @@ final class CacheAccess {
             return block
         }
 
-        mutating func insert(_ key: BlockKey, _ block: Block) {
+        mutating func insert(_ key: BlockKey, _ block: CachedBlock) {
             guard used.count < Journal.usesMax, addedBytes < Journal.addedBytesMax,
                 added.insert(key, block)
             else { return }
-            addedBytes += block.bytes.count
+            addedBytes += block.bytes
             used.append(key)
         }
     }
@@ -48,12 +48,12 @@ final class CacheAccess {
     }
 
     /// Returns a cached block, and notes its use.
-    func block(_ key: BlockKey) -> Block? {
+    func block(_ key: BlockKey) -> CachedBlock? {
         isDeferring ? journal.block(key, in: shared) : shared.block(key)
     }
 
     /// Offers a block to the cache.
-    func insert(_ key: BlockKey, _ block: Block) {
+    func insert(_ key: BlockKey, _ block: CachedBlock) {
         if isDeferring { journal.insert(key, block) } else { shared.insert(key, block) }
     }
 

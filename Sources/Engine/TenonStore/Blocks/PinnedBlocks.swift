@@ -3,16 +3,16 @@
 /// Loaded blocks stay pinned, so a repeated read makes progress. Only the thread that uses the
 /// store uses this type.
 package final class PinnedBlocks {
-    private var blocks = BlockMap<Block>()
+    private var blocks = BlockMap<CachedBlock>()
     /// Loaded blocks that the block cache has not received yet.
-    private var fresh: [(key: BlockKey, block: Block)] = []
+    private var fresh: [(key: BlockKey, block: CachedBlock)] = []
     /// Bytes of pinned blocks.
     package private(set) var bytes = 0
     /// Number of loads so far. Each load doubles the readahead of a scan.
     private(set) var rounds = 0
 
-    /// Number of blocks that the event loop decoded for the owner of this object.
-    private(set) var decodedOnLoop = 0
+    /// Number of data blocks, and of pages, that the event loop decoded for the owner.
+    private(set) var decodedOnLoop = (blocks: 0, pages: 0)
 
     private let isKeeping: Bool
 
@@ -36,16 +36,18 @@ package final class PinnedBlocks {
         other.fresh = []
     }
 
-    func pin(_ key: BlockKey, _ block: Block) {
+    func pin(_ key: BlockKey, _ block: CachedBlock) {
         guard isKeeping else { return }
-        if blocks.insert(key, block) { bytes += block.bytes.count }
+        if blocks.insert(key, block) { bytes += block.bytes }
     }
 
-    func noteDecodedOnLoop(_ count: Int) {
-        if isKeeping { decodedOnLoop += count }
+    func noteDecodedOnLoop(blocks: Int, pages: Int) {
+        guard isKeeping else { return }
+        decodedOnLoop.blocks += blocks
+        decodedOnLoop.pages += pages
     }
 
-    func block(_ key: BlockKey) -> Block? { isKeeping ? blocks[key] : nil }
+    func block(_ key: BlockKey) -> CachedBlock? { isKeeping ? blocks[key] : nil }
 
     /// Adds the blocks that were loaded since the last call of this method to `cache`.
     func moveFresh(to cache: CacheAccess) {

@@ -22,8 +22,8 @@ final class SurveyJob: StoreJob, @unchecked Sendable {
         self.context = context
         self.known = known
         waiting = Array(context.levels.tables.joined())
-        // The event loop visits all samples of a store at once (Rule S9).
-        samplesPerTable = min(max(8, 4_096 / max(1, waiting.count)), 128)
+        // The samples stay in memory, and the event loop visits those of a store at once (Rule S9).
+        samplesPerTable = min(max(8, 1_024 / max(1, waiting.count)), 128)
     }
 
     func runSlice() throws(StoreError) -> StoreJobProgress {
@@ -44,8 +44,9 @@ final class SurveyJob: StoreJob, @unchecked Sendable {
     private func begin(_ table: Table) -> TableSurvey {
         let (newer, older) = context.levels.runs(around: [table])
         guard let samples = known[table.number] else {
-            // Each sample keeps its key, so the samples take about as much memory as the index.
-            let count = min(samplesPerTable, max(8, table.index.count), table.properties.entryCount)
+            // Each sample keeps its key, so small tables and tables with long keys get fewer.
+            let affordable = min(table.index.blockCount, (16 << 10) / table.upper.count)
+            let count = min(samplesPerTable, max(8, affordable), table.properties.entryCount)
             let isDead = context.levels.isHidden(table, at: context.floor)
             return TableSurvey(
                 of: table, isDead ? [table.sampleOfGarbage] : table.samplesOfRanges,
@@ -66,7 +67,7 @@ private final class TableSurvey {
     private let olderNumbers: [TableNumber]
     private let supply = FileSupply(readsAhead: false)
     private var draws: SeededGenerator
-    private var (drawn, judged, block) = (0, 0, 0)
+    private var (drawn, judged) = (0, 0)
 
     init(
         of table: Table, _ samples: [GarbageSample], drawing count: Int, newer: [[Table]],
@@ -74,7 +75,7 @@ private final class TableSurvey {
     ) {
         self.table = table
         self.samples = samples
-        drawCount = table.index.count == 0 ? 0 : count
+        drawCount = table.index.blockCount == 0 ? 0 : count
         self.newer = TableProbe(newer)
         self.older = TableProbe(older)
         olderNumbers = older.joined().map(\.number)
@@ -96,11 +97,12 @@ private final class TableSurvey {
 
     /// Returns the entry at a random byte of the next part of the table.
     private func draw() throws(StoreError) -> GarbageSample {
-        let total = table.index.offset(of: table.index.count)
+        let total = table.index.outline.end
         let offset = (drawn * total + Int(draws.below(UInt64(total)))) / drawCount
         drawn += 1
-        while table.index.offset(of: block + 1) <= offset { block += 1 }
-        let place = table.index.place(of: block)
+        let index = try supply.index(ofSection: table.index.section(at: offset), of: table)
+        let block = index.block(at: offset)
+        let place = index.place(of: block)
         let content = try supply.load(block, of: table)
         let target = (offset - place.offset) * content.bytes.count / place.bytes
         var key: [UInt8] = []

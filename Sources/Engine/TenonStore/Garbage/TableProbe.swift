@@ -27,11 +27,12 @@ final class TableProbe {
     {
         let hash = BloomFilter.hash(of: key)
         for (tables, supply) in runs {
-            guard let table = TableProbe.candidate(for: key, hash, in: tables),
-                table.properties.oldestVersion <= time
+            guard let table = TableProbe.table(covering: key, in: tables),
+                table.properties.oldestVersion <= time,
+                try supply.mayContain(key, hash, in: table)
             else { continue }
-            let index = table.index.firstBlock(atOrAfter: key, time)
-            guard index < table.index.count else { continue }
+            let index = try supply.firstBlock(atOrAfter: key, time, of: table)
+            guard index < table.index.blockCount else { continue }
             if try supply.load(index, of: table).newestEntry(of: key, at: time) != nil {
                 return table
             }
@@ -43,9 +44,9 @@ final class TableProbe {
     func table(under deletion: RangeDeletion) throws(StoreError) -> Table? {
         for (tables, supply) in runs {
             for table in tables[Levels.overlapping(deletion.lower, deletion.upper, in: tables)] {
-                let index = table.index.firstBlock(atOrAfter: deletion.lower, .newest)
-                guard index < table.index.count else { continue }
-                var key = table.index.lastKey(of: index)
+                let index = try supply.firstBlock(atOrAfter: deletion.lower, .newest, of: table)
+                guard index < table.index.blockCount else { continue }
+                var key = try supply.index(ofBlock: index, of: table).lastKey(of: index)
                 if compareKeys(key, deletion.upper) < 0 { return table }
                 _ = try supply.load(index, of: table)
                     .firstEntry(atOrAfter: deletion.lower, .newest, key: &key)
@@ -60,13 +61,17 @@ final class TableProbe {
         var first = tombstones.compactMap { $0.firstDeletion(of: key, after: version) }.min()
         let hash = BloomFilter.hash(of: key)
         for (tables, supply) in runs {
-            guard let table = TableProbe.candidate(for: key, hash, in: tables) else { continue }
+            guard let table = TableProbe.table(covering: key, in: tables),
+                try supply.mayContain(key, hash, in: table)
+            else { continue }
             // The wanted entry comes directly before the place of (`key`, `version`).
-            let index = table.index.firstBlock(atOrAfter: key, version)
-            if index > 0, table.index.lastKey(of: index - 1) == key {
-                first = earlier(first, table.index.lastVersion(of: index - 1))
+            let index = try supply.firstBlock(atOrAfter: key, version, of: table)
+            if index > 0, case let before = try supply.index(ofBlock: index - 1, of: table),
+                before.lastKey(of: index - 1) == key
+            {
+                first = earlier(first, before.lastVersion(of: index - 1))
             }
-            guard index < table.index.count else { continue }
+            guard index < table.index.blockCount else { continue }
             let block = try supply.load(index, of: table)
             var found: [UInt8] = []
             var next = block.firstEntry(atOrAfter: key, .newest, key: &found)
@@ -78,11 +83,8 @@ final class TableProbe {
         return first
     }
 
-    private static func candidate(for key: [UInt8], _ hash: UInt64, in run: [Table]) -> Table? {
+    private static func table(covering key: [UInt8], in run: [Table]) -> Table? {
         let index = Levels.firstTable(endingAfter: key, in: run)
-        guard index < run.count, run[index].covers(key), run[index].filter.mayContain(hash) else {
-            return nil
-        }
-        return run[index]
+        return index < run.count && run[index].covers(key) ? run[index] : nil
     }
 }

@@ -135,14 +135,15 @@ struct CompactionPicker: Sendable {
 
     /// Returns a merge of the newest tables into a single table. The merge takes a table only if
     /// all newer tables together are at least as large. So each remaining table is larger than all
-    /// newer tables together, and few tables remain.
+    /// newer tables together, and few tables remain. Each merge about doubles the table of a byte,
+    /// however small the flushes are. Only the sizes of tiny tables do not count.
     ///
     /// From ``StoreConfiguration/levelZeroTablesSlow`` tables on, the sizes do not matter. Writes
     /// then wait for the progress of a merge, so a merge must begin.
     private static func mergeWithinLevelZero(
         _ tables: [Table], _ configuration: StoreConfiguration
     ) -> CompactionPlan? {
-        var bytes = max(configuration.memtableBytesMax, tables.first?.entry.bytes ?? 0)
+        var bytes = max(configuration.memtableBytesMax / 256, tables.first?.entry.bytes ?? 0)
         var count = 0
         while count < tables.count, tables[count].entry.bytes <= bytes {
             bytes += tables[count].entry.bytes

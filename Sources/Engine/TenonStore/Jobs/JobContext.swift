@@ -16,11 +16,13 @@ struct JobContext: Sendable {
     let floor: Timestamp
     /// The range of user keys that belong to the tablet; nil if all keys do.
     let userRange: UserKeyRange?
+    /// The logic version that limits the formats of new tables.
+    let logic: LogicVersion
 
     init(
         folder: StoreFolder, configuration: StoreConfiguration, manifest: Manifest,
         levels: Levels, firstTable: TableNumber, floor: Timestamp,
-        userRange: UserKeyRange?
+        userRange: UserKeyRange?, logic: LogicVersion
     ) {
         self.folder = folder
         self.configuration = configuration
@@ -29,6 +31,7 @@ struct JobContext: Sendable {
         self.firstTable = firstTable
         self.floor = floor
         self.userRange = userRange
+        self.logic = logic
     }
 
     /// Updates the manifest and the tables. No other job changes them until this job ends.

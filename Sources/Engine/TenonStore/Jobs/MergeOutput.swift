@@ -76,7 +76,7 @@ final class MergeOutput {
         let number = nextTable
         nextTable = nextTable.next
         return try TableWriter(
-            number, in: context.folder, configuration: context.configuration)
+            number, in: context.folder, configuration: context.configuration, logic: context.logic)
     }
 
     private func endTable(_ tombstones: [RangeDeletion]) throws(StoreError) {

@@ -70,8 +70,7 @@ final class SnapshotInstallJob: StoreJob, @unchecked Sendable {
             try begin()
             phase = .link
         case .link:
-            // A slice links a single table, because opening a table reads and decodes its index and
-            // filter.
+            // A slice links a single table, because opening a table reads from the disk.
             if let next = waiting.popLast() {
                 try link(next.entry, level: next.level)
             } else {

@@ -28,13 +28,15 @@ extension Store {
 }
 
 /// Verifies a table file in slices, by comparing the checksum of all bytes with the manifest.
-/// A change can keep the checksum, so the scrub also checks the tags of encrypted data blocks.
+/// A change can keep the checksum, so the scrub also checks the tags of encrypted blocks and pages.
 ///
 /// Unchecked: only one thread at a time uses the scrub.
 package final class TableScrub: @unchecked Sendable {
     private let table: Table
     private var offset = 0
     private var blocksChecked = 0
+    /// The index of the next block to check; nil at the start of a section.
+    private var index: BlockIndex?
     private var checksum = CRC32C([])
 
     init(_ table: Table) { self.table = table }
@@ -62,11 +64,18 @@ package final class TableScrub: @unchecked Sendable {
 
     /// Opens the data blocks that the slices have passed.
     private func checkTags() throws(StoreError) {
-        let index = table.index
-        let end =
-            (blocksChecked..<index.count).first { index.offset(of: $0 + 1) > offset } ?? index.count
-        while blocksChecked < end {
-            blocksChecked += try table.readBlocks(blocksChecked..<end).count
+        while blocksChecked < table.index.blockCount {
+            let page = if let index { index } else { try beginSection() }
+            let end = offset < page.end ? page.block(at: offset) : page.blocks.upperBound
+            guard blocksChecked < end else { return index = page }
+            blocksChecked += try table.readBlocks(blocksChecked..<end, of: page).count
+            index = blocksChecked < page.blocks.upperBound ? page : nil
         }
+    }
+
+    private func beginSection() throws(StoreError) -> BlockIndex {
+        let section = table.index.section(of: blocksChecked)
+        _ = try table.readFilter(of: section)
+        return try table.readIndex(of: section)
     }
 }

@@ -1,6 +1,6 @@
 internal import TenonCore
 
-/// The format of a table. The formats differ only in the block of range tombstones.
+/// The format of a table. The formats differ in the block of range tombstones, and in the index.
 enum TableFormat: UInt16, Sendable {
     /// Sorted, disjoint fragments. n deletions that overlap can take n² versions. Little-endian:
     ///
@@ -18,6 +18,8 @@ enum TableFormat: UInt16, Sendable {
     ///     4 + …   lower prefixed key
     ///     4 + …   upper prefixed key; empty for an open end
     case deletions = 2
+    /// The same list in a paged table (``TableIndex``), from logic version 6 on.
+    case paged = 3
 
     /// The oldest format that can hold `deletions` (Rule U1).
     init(for deletions: [RangeDeletion]) {
@@ -26,7 +28,7 @@ enum TableFormat: UInt16, Sendable {
 
     /// Returns the content of a range tombstone block.
     func encode(_ deletions: [RangeDeletion]) -> [UInt8] {
-        guard self == .deletions else { return TableFormat.fragments(of: deletions.rejoined()) }
+        guard self != .fragments else { return TableFormat.fragments(of: deletions.rejoined()) }
         var writer = ByteWriter()
         writer.uint32(UInt32(deletions.count))
         for deletion in deletions {

@@ -47,8 +47,8 @@ package struct UnflushedEntry {
 
 /// The progress of a look-up in the tables. With it, no block must stay pinned between two loads.
 package struct TableSearch {
-    /// The tables whose filter has wrongly claimed the key.
-    fileprivate var passed: [TableNumber] = []
+    /// The tables that lack the key.
+    var passed: [TableNumber] = []
 
     package init() {}
 }
@@ -75,17 +75,26 @@ extension Store {
         return found
     }
 
-    /// Whether the filter of any table claims `key`. If not, no table has the key.
+    /// Whether the filter of any table claims `key`, or is not in the cache. If not, no table has
+    /// the key.
     package func tablesMayContain(_ key: StoreKey) -> Bool {
         withPrefixed(key) { prefixed in
             let hash = BloomFilter.hash(of: prefixed)
             var isClaimed = false
             levels.forEachTable(covering: prefixed) { table in
-                isClaimed = table.filter.mayContain(hash)
+                isClaimed = cachedFilter(of: table, mayContain: prefixed, hash)
                 return !isClaimed
             }
             return isClaimed
         }
+    }
+
+    private func cachedFilter(of table: Table, mayContain key: [UInt8], _ hash: UInt64) -> Bool {
+        if let answer = table.index.filter?.mayContain(hash) { return answer }
+        guard let section = table.index.filterSection(for: key) else { return false }
+        let page = BlockKey(filterOf: section, of: table, in: cache.store)
+        guard case .filter(let filter)? = cache.block(page) else { return true }
+        return filter.mayContain(hash)
     }
 
     /// Returns the newest value of `key`. Reads no block.
@@ -116,24 +125,14 @@ extension Store {
         prefixed key: [UInt8], _ search: inout TableSearch, _ blocks: PinnedBlocks
     ) -> StoreRead<NewestValue?> {
         var supply = MemorySupply(pinned: blocks, cache: cache)
-        let hash = BloomFilter.hash(of: key)
-        var result = StoreRead<NewestValue?>.ready(nil)
-        levels.forEachTable(covering: key) { table in
-            guard table.filter.mayContain(hash), !search.passed.contains(table.number) else {
-                return true
+        switch newestEntry(inTablesOf: key, at: .newest, &search, &supply) {
+        case .needs(let read): return .needs(read)
+        case .ready(let found):
+            guard let found, let bytes = found.value, !isHidden(key, found.version) else {
+                return .ready(nil)
             }
-            switch Store.newestEntry(of: key, at: .newest, in: table, &supply) {
-            case .needs(let read): result = .needs(read)
-            case .ready(nil):
-                search.passed.append(table.number)
-                return true
-            case .ready(let found?):
-                guard let bytes = found.value, !isHidden(key, found.version) else { break }
-                result = .ready(NewestValue(StoredValue(bytes: bytes, version: found.version)))
-            }
-            return false
+            return .ready(NewestValue(StoredValue(bytes: bytes, version: found.version)))
         }
-        return result
     }
 
     private func isHidden(_ key: StoreKey, _ version: Timestamp) -> Bool {

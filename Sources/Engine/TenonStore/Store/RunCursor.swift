@@ -23,7 +23,10 @@ struct RunCursor {
     ) -> CursorState {
         table = Levels.firstTable(endingAfter: key, in: tables)
         guard table < tables.count else { return .end }
-        let state = load(tables[table].index.firstBlock(atOrAfter: key, version), &supply)
+        guard
+            let first = supply.firstBlock(atOrAfter: key, version, of: tables[table], inRun: number)
+        else { return .blocked }
+        let state = load(first, &supply)
         guard state == .entry else { return state }
         guard let found = block.firstEntry(atOrAfter: key, version, key: &entry.key) else {
             return enterNextBlock(&entry, &supply)
@@ -51,7 +54,7 @@ struct RunCursor {
     /// Loads a block. The first block of the next table follows the last block of a table.
     private mutating func load(_ index: Int, _ supply: inout some BlockSupply) -> CursorState {
         blockIndex = index
-        while table < tables.count, blockIndex >= tables[table].index.count {
+        while table < tables.count, blockIndex >= tables[table].index.blockCount {
             table += 1
             blockIndex = 0
         }

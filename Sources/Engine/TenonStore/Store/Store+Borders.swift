@@ -3,7 +3,7 @@ package import TenonCore
 extension Store {
     /// Returns rising user keys that divide the beginning of a range into parts of about `bytes`.
     ///
-    /// The sizes are estimates from the memtables and the indexes of the tables, so the call never
+    /// The sizes are estimates from the memtables and the outlines of the tables, so the call never
     /// reads from the disk (Rule S9). Tables without a version above `version` do not count.
     package func borders(in range: StoreRange, after version: Timestamp, every bytes: Int)
         -> [Bytes]
@@ -12,7 +12,7 @@ extension Store {
         let readable = configuration.scanStepsMax * BorderSearch.entryBytes
         var search = BorderSearch(from: first, upTo: end, partBytes: min(bytes, readable))
         for table in levels.tables.joined() where table.properties.newestVersion > version {
-            search.add(table.index)
+            search.add(table.index.outline)
         }
         for memtable in memtables { search.add(memtable, after: version) }
         return search.borders.map { StoreKey(prefixed: $0).bytes }
@@ -57,7 +57,7 @@ private struct BorderSearch {
     mutating func add(_ index: BlockIndex) {
         let (start, before) = (index.firstBlock(atOrAfter: first, .newest), samples.count)
         var sampled = index.offset(of: start)
-        for block in start..<index.count {
+        for block in start..<index.blocks.upperBound {
             let bytes = index.offset(of: block + 1) - sampled
             guard bytes >= partBytes / 4 else { continue }
             guard take(index.lastKey(of: block), bytes: bytes, since: before) else { return }

@@ -60,22 +60,52 @@ extension Store {
             let value = memtable.isTombstone(node) ? nil : memtable.value(of: node)
             return .ready((memtable.version(of: node), value))
         }
-        let hash = BloomFilter.hash(of: key)
-        var result = StoreRead<FoundEntry?>.ready(nil)
-        levels.forEachTable(covering: key) { table in
-            guard table.filter.mayContain(hash) else { return true }
-            result = Store.newestEntry(of: key, at: time, in: table, &supply)
-            if case .ready(nil) = result { return true }
-            return false
-        }
-        return result
+        var search = TableSearch()
+        return newestEntry(inTablesOf: key, at: time, &search, &supply)
     }
 
-    static func newestEntry(
+    /// Returns the newest entry of `key` at or below `time` in the tables that `search` has not
+    /// passed yet.
+    func newestEntry(
+        inTablesOf key: [UInt8], at time: Timestamp, _ search: inout TableSearch,
+        _ supply: inout MemorySupply
+    ) -> StoreRead<FoundEntry?> {
+        let hash = BloomFilter.hash(of: key)
+        var found: FoundEntry?
+        var blocked: Table?
+        levels.forEachTable(covering: key) { table in
+            guard !search.passed.contains(table.number) else { return true }
+            guard let isClaimed = supply.mayContain(key, hash, at: time, in: table) else {
+                // Most filters deny the key, so the same load gets the filters of older tables.
+                blocked = blocked ?? table
+                return true
+            }
+            guard isClaimed else { return true }
+            switch Store.newestEntry(of: key, at: time, in: table, &supply) {
+            case .ready(let entry): found = entry
+            case .needs:
+                blocked = blocked ?? table
+                return false
+            }
+            return found == nil
+        }
+        guard let blocked else { return .ready(found) }
+        levels.forEachTable(covering: key) { table in
+            if table !== blocked, !search.passed.contains(table.number) {
+                search.passed.append(table.number)
+            }
+            return table !== blocked
+        }
+        return .needs(supply.missing)
+    }
+
+    private static func newestEntry(
         of key: [UInt8], at time: Timestamp, in table: Table, _ supply: inout MemorySupply
     ) -> StoreRead<FoundEntry?> {
-        let index = table.index.firstBlock(atOrAfter: key, time)
-        guard index < table.index.count else { return .ready(nil) }
+        guard let index = supply.firstBlock(atOrAfter: key, time, of: table) else {
+            return .needs(supply.missing)
+        }
+        guard index < table.index.blockCount else { return .ready(nil) }
         guard let block = supply.block(index, of: table) else { return .needs(supply.missing) }
         guard let entry = block.newestEntry(of: key, at: time) else { return .ready(nil) }
         let value = entry.isTombstone ? nil : Bytes(sharing: block.bytes, in: entry.value)

@@ -87,7 +87,7 @@ extension Store {
         rekeying.jobBegan(kind, under: folder.currentKey)
         return JobContext(
             folder: folder, configuration: configuration, manifest: manifest, levels: levels,
-            firstTable: firstTable, floor: historyFloor, userRange: userRange)
+            firstTable: firstTable, floor: historyFloor, userRange: userRange, logic: logic)
     }
 
     /// Takes over the result of a job, which is already durable.

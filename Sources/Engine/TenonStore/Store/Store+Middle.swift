@@ -10,12 +10,12 @@ package struct MiddleKey: Hashable, Sendable {
     package var bytesFrom: Int
 }
 
-/// Estimates of the size of a key range. They use only the indexes of the tables, which are in
+/// Estimates of the size of a key range. They use only the outlines of the tables, which are in
 /// memory, so they never read from the disk (Rule S9).
 ///
 /// The estimates count compressed data blocks, including old versions and data that a compaction
 /// will drop. They do not count the memtables. A block that crosses the end of a range counts for
-/// the range that contains its last key.
+/// the range that contains its last key. In a paged table, a whole section stands for a block.
 extension Store {
     /// Returns the bytes on disk of the user keys from `lower` up to `upper`. If `upper` is nil,
     /// the range has no end.
@@ -123,7 +123,7 @@ extension Table {
     /// Size of the blocks that end before the first entry of `key`. The blocks begin at the start
     /// of the file and have no gaps, so this size is an offset.
     private func bytes(before key: [UInt8]) -> Int {
-        index.offset(of: index.firstBlock(atOrAfter: key, .newest))
+        index.outline.offset(of: index.outline.firstBlock(atOrAfter: key, .newest))
     }
 
     /// Returns the last key of the middle block in a range, and the size of all blocks in the
@@ -132,6 +132,7 @@ extension Table {
     fileprivate func middle(
         between low: [UInt8], and high: [UInt8]
     ) -> (key: [UInt8], bytes: Int)? {
+        let index = index.outline
         // The version `.zero` comes after all other versions of the key.
         let first = index.firstBlock(atOrAfter: low, .zero)
         let end = index.firstBlock(atOrAfter: high, .newest)
@@ -139,6 +140,6 @@ extension Table {
         while lowest < end, compareKeys(index.lastKey(of: lowest), low) <= 0 { lowest += 1 }
         guard lowest < end else { return nil }
         let middle = lowest + (end - lowest) / 2
-        return (index.lastKey(of: middle), bytes(of: lowest..<end))
+        return (index.lastKey(of: middle), index.bytes(of: lowest..<end))
     }
 }

@@ -8,7 +8,7 @@ extension Store {
     ///
     /// - The manifest, if the store has one, is durable again (Rule L3).
     /// - Files that no manifest names are removed.
-    /// - The indexes and filters of all tables are in memory.
+    /// - The ``TableIndex`` of each table is in memory.
     ///
     /// A store that was never flushed has no manifest, and opening such a store needs no sync. The
     /// first job writes the first manifest before the first table, and makes the folder's name

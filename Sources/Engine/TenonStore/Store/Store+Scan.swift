@@ -61,14 +61,16 @@ extension Store {
         below bound: [UInt8], in run: [Table], _ supply: inout MemorySupply
     ) -> [UInt8]? {
         for table in run.reversed() {
-            let index = table.index.firstBlock(atOrAfter: bound, .newest)
-            if index < table.index.count {
+            guard let index = supply.firstBlock(atOrAfter: bound, .newest, of: table) else {
+                return nil
+            }
+            if index < table.index.blockCount {
                 guard let block = supply.block(index, of: table) else { return nil }
                 if let key = block.lastKey(below: bound) { return key }
             }
             // Block `index` has no key below the bound, but all keys of the previous block are
             // below.
-            if index > 0 { return table.index.lastKey(of: index - 1) }
+            if index > 0 { return supply.lastKey(of: index - 1, of: table) }
         }
         return nil
     }

@@ -7,7 +7,7 @@ package struct StoreStatus: Hashable, Sendable {
     package var memtableBytes: Int
     /// Bytes of tables that compactions must move until no level exceeds its limit.
     package var compactionBytes: Int
-    /// Memory for the indexes, filters and range tombstones of open tables, in bytes.
+    /// Memory for the outlines, samples and range tombstones of open tables, in bytes.
     package var pinnedBytes: Int
     /// Bytes in the block cache, which all tablets of the node share.
     package var cacheBytes: Int
@@ -62,6 +62,9 @@ package struct StoreCounters: Hashable, Sendable {
 extension Store {
     /// Memory for the open tables and their samples, in bytes. - Complexity: O(1).
     package var pinnedBytes: Int { levels.pinnedBytes + garbage.sampleBytes }
+
+    /// Size of all table files, in bytes. - Complexity: O(1).
+    package var diskBytes: Int { levels.bytes }
 
     /// The entries that scans and walks have visited since the store was opened.
     package var scanSteps: Int { counters.scanSteps }

@@ -37,6 +37,8 @@ package final class Store {
     /// The range of user keys that belong to the tablet; nil if all keys do. Tables may still
     /// contain other keys after a split. No read asks for these keys, and merges drop them.
     var userRange: UserKeyRange?
+    /// The logic version in force, which limits the formats of new tables (Rule U1).
+    package var logic = LogicVersion.first
 
     /// Increases whenever a job changes the tables. Until then, a read whose blocks are pinned
     /// needs no other blocks, whatever is written meanwhile.

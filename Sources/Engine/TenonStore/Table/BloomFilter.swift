@@ -1,7 +1,7 @@
 internal import TenonCore
 
-/// A bloom filter over the keys of a table. The filter tells whether the table certainly lacks a
-/// key.
+/// A bloom filter over the keys of a table or section. The filter tells whether the table
+/// certainly lacks a key.
 ///
 /// Layout of a filter block: a byte with the number of probes, then the bits, lowest bit of each
 /// byte first. With 0 probes there is no filter, and the table may contain every key.
@@ -16,7 +16,7 @@ struct BloomFilter: Sendable {
     var bytes: Int { bits.count }
 
     /// Creates a filter for the keys with these hashes.
-    init(hashes: [UInt64], bitsPerKey: Int) {
+    init(hashes: ArraySlice<UInt64>, bitsPerKey: Int) {
         guard bitsPerKey > 0, !hashes.isEmpty else {
             probes = 0
             bits = []

@@ -36,13 +36,12 @@ struct TableDescription: Sendable, Hashable {
     var keyStamp: KeyStamp?
 }
 
-/// An open table file. The index, the filter and the range tombstones are in memory. Data blocks
-/// are read from the file.
+/// An open table file. Its ``TableIndex`` and its range tombstones are in memory. Pages and data
+/// blocks are read from the file.
 final class Table: Sendable {
     let entry: TableDescription
     let properties: TableProperties
-    let index: BlockIndex
-    let filter: BloomFilter
+    let index: TableIndex
     let tombstones: RangeTombstones
     private let file: any File
     private let fileKey: FileKey?
@@ -59,7 +58,7 @@ final class Table: Sendable {
         !tombstones.isEmpty || properties.tombstoneCount * 2 > properties.entryCount
     }
     /// Memory that the open table takes, in bytes.
-    var pinnedBytes: Int { index.bytes + filter.bytes + tombstones.bytes }
+    var pinnedBytes: Int { index.bytes + tombstones.bytes }
 
     /// Opens the table file `entry` of `folder`. Blocks the thread.
     ///
@@ -76,12 +75,19 @@ final class Table: Sendable {
         }
         fileKey = key
         let footer = try Table.readFooter(of: file, entry, key)
-        index = try Table.decode(.index, footer.index, file, key) { content throws(DecodingError) in
-            try BlockIndex(content, fileBytes: entry.bytes)
+        var filter: BloomFilter?
+        if footer.format != .paged {
+            filter = try Table.decode(.filter, footer.filter, file, key, BloomFilter.init)
         }
-        filter = try Table.decode(.filter, footer.filter, file, key) {
-            content throws(DecodingError) in
-            try BloomFilter(content)
+        index = try Table.decode(.index, footer.index, file, key) { content throws(DecodingError) in
+            var reader = ByteReader(content)
+            let index =
+                if let filter {
+                    TableIndex(
+                        try BlockIndex(from: &reader, fileBytes: entry.bytes), filter: filter)
+                } else { try TableIndex(from: &reader, fileBytes: entry.bytes) }
+            try reader.finish()
+            return index
         }
         tombstones = try Table.decode(.tombstones, footer.tombstones, file, key) {
             content throws(DecodingError) in RangeTombstones(try footer.format.decode(content))
@@ -161,7 +167,7 @@ final class Table: Sendable {
         return bytes
     }
 
-    /// Decompressed bytes after which ``readBlocks(_:backward:)`` ends. The size on disk is no
+    /// Decompressed bytes after which ``readBlocks(_:of:backward:)`` ends. The size on disk is no
     /// bound, because a block can expand 255 times.
     private static let decodedBytesMax = 1 << 20
 
@@ -170,7 +176,9 @@ final class Table: Sendable {
     ///
     /// - Parameter backward: whether the result begins with the last block.
     /// - Throws: `damaged` if a block is wrong, `file` if a file call fails.
-    func readBlocks(_ blocks: Range<Int>, backward: Bool = false) throws(StoreError) -> [Block] {
+    func readBlocks(
+        _ blocks: Range<Int>, of index: BlockIndex, backward: Bool = false
+    ) throws(StoreError) -> [Block] {
         guard !blocks.isEmpty else { return [] }
         let start = index.offset(of: blocks.lowerBound)
         let bytes = Bytes(try Table.read(start..<index.offset(of: blocks.upperBound), of: file))
@@ -199,15 +207,60 @@ final class Table: Sendable {
 
     /// Returns a verified and decompressed data block if its bytes are in memory. Never waits for
     /// the disk. Also returns nil if the block is damaged: a read by a job throws the reason.
-    func blockAtHand(_ block: Int) -> Block? {
-        let place = index.place(of: block)
+    func blockAtHand(_ block: Int, of index: BlockIndex) -> Block? {
+        contentAtHand(.data, index.place(of: block)).flatMap { try? Block($0) }
+    }
+
+    private func contentAtHand(_ kind: BlockKind, _ place: BlockPlace) -> [UInt8]? {
         guard place.bytes <= Table.atHandBytesMax,
             let framed = file.readWithoutWaiting(at: place.offset, count: place.bytes),
-            BlockFrame.plainBytes(of: framed) <= Table.atHandBytesMax,
-            let content = try? BlockFrame.decode(
-                Bytes(framed), as: .data, at: place, file: file.path, key: fileKey)
+            BlockFrame.plainBytes(of: framed) <= Table.atHandBytesMax
         else { return nil }
-        return try? Block(content)
+        return try? BlockFrame.decode(
+            Bytes(framed), as: kind, at: place, file: file.path, key: fileKey)
+    }
+
+    /// Returns the index of a section. Blocks the thread.
+    func readIndex(of section: Int) throws(StoreError) -> BlockIndex {
+        guard !index.isResident else { return index.outline }
+        return try Table.decode(.index, index.sections[section].index, file, fileKey) {
+            content throws(DecodingError) in try page(content, of: section)
+        }
+    }
+
+    /// Returns the filter of a section. Blocks the thread.
+    func readFilter(of section: Int) throws(StoreError) -> BloomFilter {
+        if let whole = index.filter { return whole }
+        let place = index.sections[section].filter
+        return try Table.decode(.filter, place, file, fileKey, BloomFilter.init)
+    }
+
+    /// Returns the index page of a section, like ``blockAtHand(_:of:)``.
+    func indexAtHand(of section: Int) -> BlockIndex? {
+        contentAtHand(.index, index.sections[section].index).flatMap { try? page($0, of: section) }
+    }
+
+    /// Returns the filter page of a section, like ``blockAtHand(_:of:)``.
+    func filterAtHand(of section: Int) -> BloomFilter? {
+        contentAtHand(.filter, index.sections[section].filter).flatMap { try? BloomFilter($0) }
+    }
+
+    private func page(_ content: [UInt8], of section: Int) throws(DecodingError) -> BlockIndex {
+        var reader = ByteReader(content)
+        let (blocks, data) = (index.blocks(of: section), index.outline.place(of: section))
+        let page = try BlockIndex(
+            from: &reader, first: blocks.lowerBound, at: data.offset, fileBytes: entry.bytes)
+        try reader.finish()
+        func isInside(_ block: Int) -> Bool {
+            index.section(atOrAfter: page.lastKey(of: block), page.lastVersion(of: block))
+                == section
+        }
+        guard page.blocks == blocks, page.end == data.offset + data.bytes,
+            isInside(blocks.lowerBound), isInside(blocks.upperBound - 1)
+        else {
+            throw .malformed("the index of section \(section) has other blocks than the outline")
+        }
+        return page
     }
 
     var path: String { file.path }
@@ -220,11 +273,6 @@ final class Table: Sendable {
         } catch {
             throw .file(error)
         }
-    }
-
-    /// Size of consecutive data blocks on disk, in bytes.
-    func bytes(of blocks: Range<Int>) -> Int {
-        index.offset(of: blocks.upperBound) - index.offset(of: blocks.lowerBound)
     }
 
     /// Whether the table may contain or hide a key of the half-open range.

@@ -60,18 +60,18 @@ struct TableProperties: Sendable, Equatable {
 ///      8  2  format version (``TableFormat``)
 ///     10  2  cell number
 ///     12 16  place of the index block
-///     28 16  place of the filter block
+///     28 16  place of the filter block; a paged table repeats the place of the index block
 ///     44 16  place of the range tombstone block
 ///     60 16  place of the properties block
 ///     76  4  CRC-32C of bytes 0 ..< 76
 ///
 /// A table file has these parts, in this order:
 ///
-///     data blocks │ filter │ range tombstones │ index │ properties │ footer
+///     data blocks │ filter or pages │ range tombstones │ index │ properties │ footer
 ///
 /// Each part is verified by a checksum in its parent. The manifest has the checksum of the footer.
-/// The footer has the checksums of its four blocks, and the index has the checksums of the data
-/// blocks.
+/// The footer has the checksums of its four blocks. The index has the checksums of the data
+/// blocks, or of the pages that have them.
 ///
 /// In an encrypted table, all blocks and the footer are encrypted, each with its offset as nonce.
 /// The manifest has the key ID and the salt.

@@ -10,11 +10,10 @@ struct TableWriter {
     private let number: TableNumber
     private let cell: UInt16
     private let blockBytes: Int
-    private let bloomBitsPerKey: Int
+    private let logic: LogicVersion
 
     private var block = BlockBuilder()
-    private var index = BlockIndex()
-    private var keyHashes: [UInt64] = []
+    private var index: IndexBuilder
     private var properties = TableProperties()
     private var lastKey: [UInt8] = []
     private var lastVersion = Timestamp.newest
@@ -29,11 +28,12 @@ struct TableWriter {
     private var writeback = Writeback()
     private var compression = CompressionTrials()
 
-    /// Creates the file of table `number`.
+    /// Creates the file of table `number`, in a format that `logic` allows (Rule U1).
     ///
     /// - Throws: `noSpace`, `file`, `key`.
     init(
-        _ number: TableNumber, in folder: StoreFolder, configuration: StoreConfiguration
+        _ number: TableNumber, in folder: StoreFolder, configuration: StoreConfiguration,
+        logic: LogicVersion
     ) throws(StoreError) {
         fileKey = try folder.withKeys(for: number.fileName) { keyring throws(KeyError) in
             try FileKey.fresh(from: keyring)
@@ -42,7 +42,8 @@ struct TableWriter {
         self.number = number
         cell = configuration.cellNumber
         blockBytes = configuration.blockBytes
-        bloomBitsPerKey = configuration.bloomBitsPerKey
+        self.logic = logic
+        index = IndexBuilder(configuration)
     }
 
     /// Whether the table has no entries yet.
@@ -67,7 +68,8 @@ struct TableWriter {
         }
         let fullBytes = bytesOfBlock(endingWith: key)
         if !block.isEmpty, key.count + value.count >= fullBytes { try endBlock() }
-        if isNewKey { keyHashes.append(BloomFilter.hash(of: key)) }
+        if block.isEmpty, !isEmpty { index.beginBlock(with: key, after: lastKey) }
+        if isNewKey { index.add(newKey: key) }
         block.add(key, version, isTombstone: isTombstone, value)
         if isEmpty { properties.lower = key }
         lastKey.copy(from: key)
@@ -79,7 +81,7 @@ struct TableWriter {
         return writtenBytes + pending.count + block.bytes
     }
 
-    /// The size at which a block ends. The index keeps the last key of each block in memory, so
+    /// The size at which a block ends. The index has the last key of each block, so
     /// keys of more than 32 bytes get larger blocks, up to four times the usual size.
     private func bytesOfBlock(endingWith key: [UInt8]) -> Int {
         blockBytes * min(max(key.count, 32), 128) / 32
@@ -90,7 +92,7 @@ struct TableWriter {
         let place = append(.data, block.content, compress: compression.isWorthTrying)
         compression.note(bytes: block.content.count, stored: place.bytes)
         block.beginNext()
-        index.append(place, lastKey: lastKey, lastVersion: lastVersion)
+        index.endBlock(at: place, lastKey: lastKey, lastVersion: lastVersion)
         if pending.count >= TableWriter.writeBytes { try writePending() }
     }
 
@@ -123,15 +125,16 @@ struct TableWriter {
         precondition(!isEmpty || !tombstones.isEmpty, "table \(number) has nothing in it")
         if !block.isEmpty { try endBlock() }
         complete(with: tombstones)
-        let filter = BloomFilter(hashes: keyHashes, bitsPerKey: bloomBitsPerKey)
-        let filterPlace = append(.filter, filter.content, compress: false)
-        let format = TableFormat(for: tombstones)
+        let isPaged = index.needsPages && (logic >= .judging || isPlanted(.pagesBeforeUpgrade))
+        let head = isPaged ? try appendPages() : TableIndex(index.index, filter: index.wholeFilter)
+        let filterPlace = head.filter.map { append(.filter, $0.content, compress: false) }
+        let format = isPaged ? .paged : TableFormat(for: tombstones)
         let tombstonePlace = append(.tombstones, format.encode(tombstones))
-        let indexPlace = append(.index, index.content)
+        let indexPlace = append(.index, head.content)
         let propertiesPlace = append(.properties, properties.content)
         var places = TableFooter(
-            cell: cell, index: indexPlace, filter: filterPlace, tombstones: tombstonePlace,
-            properties: propertiesPlace)
+            cell: cell, index: indexPlace, filter: filterPlace ?? indexPlace,
+            tombstones: tombstonePlace, properties: propertiesPlace)
         places.format = format
         var footer = places.encoded
         if let fileKey {
@@ -148,6 +151,20 @@ struct TableWriter {
         return TableDescription(
             number: number, bytes: writtenBytes, checksum: checksum,
             footerChecksum: CRC32C(footer), keyStamp: fileKey?.stamp)
+    }
+
+    /// Adds the pages of all sections. They are not compressed, because the event loop reads them.
+    private mutating func appendPages() throws(StoreError) -> TableIndex {
+        var (outline, sections, next) = (BlockIndex(), [TableIndex.Section](), 0)
+        while let section = index.section(from: next) {
+            next = section.blocks.upperBound
+            let filter = append(.filter, section.filter, compress: false)
+            let page = append(.index, section.index, compress: false)
+            sections.append(TableIndex.Section(endBlock: next, filter: filter, index: page))
+            index.addRow(for: section.blocks, to: &outline)
+            if pending.count >= TableWriter.writeBytes { try writePending() }
+        }
+        return TableIndex(outline: outline, sections: sections)
     }
 
     private mutating func complete(with tombstones: [RangeDeletion]) {

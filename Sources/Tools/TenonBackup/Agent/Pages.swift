@@ -17,8 +17,8 @@ struct Pages {
 
     /// The largest number of requests in flight.
     private static let widthMax = 16
-    /// The largest number of pages that wait in a walk.
-    private static let waitingMax = 4
+    /// The largest number of pages that wait in a walk. A section of a table fits into them.
+    private static let waitingMax = 8
     /// If a flight takes this much longer than the fastest, fewer requests follow. Their answers
     /// would otherwise fill the buffers of a narrow line, and delay the heartbeats of nodes.
     private static let queueingMax = Duration.milliseconds(150)
