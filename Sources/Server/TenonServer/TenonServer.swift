@@ -158,7 +158,7 @@ package struct TenonServer: Sendable {
     /// not serve yet.
     private func start(on loop: any EventLoop) async throws -> NodeDriver {
         let descriptors = ProcessResources.raiseDescriptorLimit()
-        let machine = Machine(settings)
+        let machine = Machine(settings, descriptors: descriptors)
         let (fileSystem, clock) = (machine.fileSystem, machine.clock)
         var generator = SystemRandomNumberGenerator()
         var configuration = settings.nodeConfiguration
@@ -247,18 +247,19 @@ package struct TenonServer: Sendable {
 
         /// Takes the real file system and clocks. With `--enable-fault-injection`, wraps them so
         /// that they can fail on request.
-        init(_ settings: ServeSettings) {
+        init(_ settings: ServeSettings, descriptors: Int) {
             let logFolder = NodeFolder.logDirectory(in: settings.data)
             ballast = Ballast(in: settings.data, logFolder: logFolder)
+            let files = PosixFileSystem(ballast: ballast, tableDescriptors: descriptors / 8)
             guard settings.takesFaults else {
-                fileSystem = PosixFileSystem(ballast: ballast)
+                fileSystem = files
                 clock = SystemClock()
                 faults = nil
                 return
             }
             let disk = DiskSwitches(logDirectory: logFolder)
             let clock = FaultyClock(SystemClock())
-            fileSystem = FaultyFileSystem(PosixFileSystem(ballast: ballast), switches: disk)
+            fileSystem = FaultyFileSystem(files, switches: disk)
             self.clock = clock
             faults = NodeFaults(disk: disk, clock: clock, distances: settings.distances)
         }

@@ -17,6 +17,11 @@ enum FileCloser {
     /// Closes `descriptor` soon. Errors are ignored, because they concern only bytes that were
     /// never synced.
     static func close(_ descriptor: Int32) {
+        // Closing a reader of a file with a name is quick, and must free its descriptor at once.
+        if fcntl(descriptor, F_GETFL) & O_ACCMODE == O_RDONLY, removedBytes(descriptor) == 0 {
+            _ = Glibc.close(descriptor)
+            return
+        }
         queue.async {
             close(descriptor) { usleep(UInt32(clamping: $0 / bytesPerMicrosecond)) }
         }

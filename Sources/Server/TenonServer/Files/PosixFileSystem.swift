@@ -9,14 +9,32 @@ package import TenonCore
 /// A call that a signal interrupts is repeated, except `close` and `fdatasync`. After a short
 /// write, the rest is written. A short read means the end of the file.
 package struct PosixFileSystem: FileSystem {
-    private var ballast: Ballast?
+    private let ballast: Ballast?
+    private let tables: TableDescriptors
 
-    package init() {}
+    /// Creates a file system for a tool, which fits into the usual limit of descriptors.
+    package init() { self.init(ballast: nil) }
 
-    /// Creates a file system whose calls use the space of `ballast` if the disk is full.
-    init(ballast: Ballast) { self.ballast = ballast }
+    /// - Parameters:
+    ///   - ballast: the space that calls use if the disk is full.
+    ///   - tableDescriptors: the number of tables that have a descriptor at a time.
+    init(ballast: Ballast?, tableDescriptors: Int = 256) {
+        self.ballast = ballast
+        tables = TableDescriptors(countMax: tableDescriptors) { path throws(FileError) in
+            try PosixFileSystem.open(path, .read, ballast)
+        }
+    }
 
     package func open(_ path: String, _ mode: OpenMode) throws(FileError) -> any File {
+        guard mode == .read, path.hasSuffix(".table") else {
+            return try PosixFileSystem.open(path, mode, ballast)
+        }
+        return try tables.open(path)
+    }
+
+    private static func open(
+        _ path: String, _ mode: OpenMode, _ ballast: Ballast?
+    ) throws(FileError) -> any File {
         let flags =
             switch mode {
             case .read: O_RDONLY | O_CLOEXEC
@@ -67,6 +85,7 @@ package struct PosixFileSystem: FileSystem {
     }
 
     package func remove(_ path: String) throws(FileError) {
+        try tables.keepOpen(path)
         _ = try retrying("unlink", path) { unsafe unlink(path) }
     }
 
@@ -88,6 +107,7 @@ package struct PosixFileSystem: FileSystem {
     }
 
     package func rename(_ from: String, to: String) throws(FileError) {
+        try tables.keepOpen(from)
         _ = try retrying("rename", from, ballast) { unsafe Glibc.rename(from, to) }
     }
 

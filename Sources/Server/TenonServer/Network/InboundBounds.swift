@@ -5,7 +5,7 @@ import TenonWire
 ///
 /// The node must always be able to open its files and to reach its peers. So clients use at most
 /// half of the file descriptors, and connections before their hello use at most an eighth. TLS
-/// handshakes use another eighth, and the HTTP address a sixteenth.
+/// handshakes use another eighth, tables a third eighth, and the HTTP address a sixteenth.
 struct InboundBounds {
     /// The two ends of a tunnel.
     struct TunnelEnds: Hashable {
