@@ -4,7 +4,8 @@
 
 # shellcheck disable=SC2034 # deploy/test reads it.
 readonly long_parts=(thread address fuzz s3 vault kubernetes patroni clients packages platforms
-    benchmarks cost hosts network drills verdicts responsiveness aging growth soak layouts sweep)
+    benchmarks cost hosts network drills verdicts responsiveness aging growth large soak layouts
+    sweep)
 
 # Runs the command $@ with the release program as its last argument.
 with_release() {
@@ -68,6 +69,7 @@ long_responsiveness() {
 
 long_aging() { step "check that costs follow the live data" Benchmarks/aging; }
 long_growth() { step "check how costs grow with tablets and nodes" Benchmarks/growth; }
+long_large() { step "fill a small node, and let a node miss writes" Benchmarks/large; }
 
 long_soak() {
     step "try as a new user would" deploy/try
