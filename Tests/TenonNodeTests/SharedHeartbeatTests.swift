@@ -78,6 +78,15 @@ import Testing
         #expect(state == (true, true))
     }
 
+    @Test func `a change of leases gives a busy group a turn`() throws {
+        let cluster = calm()
+        let tablet = try replica(cluster, try roles(cluster).0)
+        _ = try followerStaysIdle(in: cluster)
+        tablet.raft.usesLeases = true
+        let node = try #require(cluster.host(try roles(cluster).0).node)
+        #expect(tablet.follow(node.cluster, on: node.id))
+    }
+
     @Test func `a read visits no follower`() throws {
         let cluster = calm()
         let (_, one, other) = try roles(cluster)
@@ -121,19 +130,23 @@ import Testing
         return cluster.run(within: .milliseconds(1_500)) { cluster.leader() != nil }
     }
 
-    /// Writes while a follower is cut off. Returns whether it has the write soon after its return.
+    /// Writes while a follower hears its leader, but cannot answer, and loses the append. Returns
+    /// whether it has the write soon after its return.
     private func absentFollowerCatchesUp() throws -> Bool {
         let cluster = calm()
-        let (leader, follower, _) = try roles(cluster)
-        cluster.isolate(follower, isBreaking: true)
-        // The follower's own timers would otherwise wake the group.
-        cluster.pause(follower)
-        cluster.run(for: .seconds(3))
-        _ = cluster.put(key, "1")
-        cluster.run(for: .seconds(2))
-        cluster.heal()
-        cluster.resume(follower)
+        let (leader, follower, other) = try roles(cluster)
         let (ahead, behind) = (try replica(cluster, leader), try replica(cluster, follower))
+        for node in [leader, other] { cluster.cut(from: follower, to: node) }
+        cluster.run(for: .seconds(2))
+        // Meanwhile, the node drops the messages of the group, but takes the heartbeats.
+        let node = try #require(cluster.host(follower).node)
+        node.tablets.remove(first)
+        node.space.forget(behind)
+        behind.logShare.memoryBytes = 0
+        _ = cluster.put(key, "1")
+        cluster.run(for: .seconds(1))
+        node.tablets.insert(behind)
+        cluster.heal()
         return cluster.run(within: .seconds(3)) { behind.appliedIndex == ahead.appliedIndex }
     }
 

@@ -1,10 +1,12 @@
 import TenonCore
+import TenonLog
 import TenonStore
 import TenonWire
 import Testing
 
 @testable import TenonNode
 @testable import TenonNodeBase
+@testable import TenonReplica
 @testable import TenonSimulator
 
 /// A snapshot continues after a cut (Rule C11).
@@ -111,9 +113,35 @@ struct SnapshotCutTests {
         #expect(stage.cluster.hosts.allSatisfy { $0.node?.snapshots.isEmpty == true })
     }
 
+    @Test func `two snapshots arrive on a slow line`() throws {
+        var options = ClusterOptions(seed: 1)
+        (options.retainedLogBytes, options.log) = (0, LogConfiguration())
+        let cluster = SimulatedCluster(options)
+        try #require(cluster.form() && cluster.direct(.splitTablet(TabletID(2), at: "b")) == nil)
+        cluster.run(for: .seconds(3))
+        cluster.crash(3)
+        var generator = SeededGenerator(seed: 1)
+        for key in ["a1", "a2", "b1", "b2"] as [Bytes] {
+            let noise = (0..<300_000).map { _ in UInt8(truncatingIfNeeded: generator.next()) }
+            try #require(cluster.put(key, Bytes(noise)) != nil)
+        }
+        for tablet in cluster.hosts.flatMap({ $0.node?.tablets.all ?? [] }) { tablet.wantFlush() }
+        for host in cluster.hosts { host.node?.tablets.touchAll() }
+        cluster.run(for: .seconds(3))
+        SimulatedLine(from: [1, 2], in: cluster, kilobits: 160, buffer: .milliseconds(200))
+        cluster.start(3)
+        let hasArrived = cluster.run(within: .seconds(100), every: .seconds(1)) {
+            cluster.host(3).node?.loop.counters.snapshotsInstalled ?? 0 >= 2
+        }
+        guard hasArrived else { throw BrokenPromise(promise: "the snapshots arrive") }
+    }
+
     #if PLANTED_FAULTS
         @Test func `the scenario finds its planted faults`() async {
             await #expect(processExitsWith: .success) {
+                BrokenPromise.find(.slowLineEndsSnapshots, breaking: "the snapshots arrive") {
+                    try SnapshotCutTests().`two snapshots arrive on a slow line`()
+                }
                 for fault in [PlantedFault.snapshotStartsAgain, .snapshotSkipsLostChunks] {
                     BrokenPromise.find(fault, breaking: "the snapshot continues") {
                         try SnapshotCutTests().`the transfer outlasts a cut`(

@@ -49,6 +49,19 @@ import Testing
         }
     }
 
+    @Test func `a removed source leaves nothing behind, also in the middle of a message`() throws {
+        var backlog = LinkBacklog(firstNumber: 0)
+        for (transfer, bytes) in [(1, "abcdefgh"), (1, "ijkl"), (2, "mnopqr")] as [(UInt64, Bytes)]
+        {
+            backlog.append(bytes, plainBytes: 0, from: .snapshot(transfer))
+        }
+        var sent = [backlog.takePiece(of: 2)].compactMap { $0?.piece }
+        backlog.remove(.snapshot(1))
+        #expect(backlog.bytes == 6 && backlog.weight == 6)
+        while let next = backlog.takePiece(of: 2) { sent.append(next.piece) }
+        #expect(try join(sent) == ["mnopqr"])
+    }
+
     @Test func `short messages pass a long one, but not that of their own tablet`() throws {
         let sent = pieces(of: [(1, "abcdefgh"), (1, "i"), (2, "jklmno"), (3, "p")])
         #expect(try join(sent) == ["p", "abcdefgh", "i", "jklmno"])

@@ -100,6 +100,9 @@ package struct NodeConfiguration: Sendable {
     /// away needs no snapshot. All tablets share this amount equally. A higher value needs more
     /// memory, and a lower value causes more snapshots.
     package var retainedLogBytes = 32 << 20
+    /// The trimmed entries that a replica keeps on the disk for an absent voter, in percent of its
+    /// tables (Rule C17). More would take longer than a snapshot. Only simulations change it.
+    package var archivePercent = 50
     /// The longest expected wait with which a request may queue for its turn (Rule Q1).
     package var queueWait = TimeSpan.milliseconds(200)
     /// Whether entries are compressed on full lines. Their lengths then depend on their content.

@@ -95,7 +95,9 @@ extension Peers {
             links.flow(of: node, stream)?.confirm(position, sentAt: sentAt, now: now)
         case .piece(let piece):
             do throws(DecodingError) {
-                guard let bytes = try links.flow(of: node, stream)?.join(piece) else { return }
+                guard let bytes = try links.flow(of: node, stream)?.join(piece, now: now) else {
+                    return
+                }
                 guard stream == .consensus else {
                     return try listener?.receivedBulk(bytes, from: node, now: now) ?? ()
                 }

@@ -176,6 +176,13 @@ package final class Peers {
         links.freeBytes(for: tablet, to: node)
     }
 
+    /// Whether the way to `node` takes archived entries of a tablet.
+    ///
+    /// - Parameter yields: whether they must leave space for the new entries of other tablets.
+    package func takesOldEntries(of tablet: TabletID, to node: NodeID, _ yields: Bool) -> Bool {
+        links.takesOldEntries(of: tablet, to: entryRelay(to: node) ?? node, yields)
+    }
+
     /// Lets a tablet wait until the way to `node` takes entries again.
     package func wait(_ tablet: TabletID, for node: NodeID) {
         reached(.entriesAwaitedLink)
@@ -243,12 +250,29 @@ package final class Peers {
         var writer = ByteWriter(capacity: bytes + 256)
         if let flow = links.flow(of: key.peer, .bulk), flow.isPaced {
             message.encode(tablet: key.tablet, transfer: key.transfer, to: &writer)
-            return flow.enqueue(Bytes(writer.take()), from: .snapshots)
+            return flow.enqueue(Bytes(writer.take()), from: .snapshot(key.transfer))
         }
         writer.frame(.peerBulk) {
             message.encode(tablet: key.tablet, transfer: key.transfer, to: &$0)
         }
         loop.effects.peerOutput.append((key.peer, .bulk, writer.take()))
+    }
+
+    /// Drops the parts of a snapshot that still wait for the line.
+    package func dropBulk(_ key: SnapshotKey) {
+        links.flow(of: key.peer, .bulk)?.drop(.snapshot(key.transfer))
+    }
+
+    /// Returns the time at which the line last moved; nil unless a part of the snapshot waits.
+    package func lineProgress(before key: SnapshotKey) -> Instant? {
+        links.flow(of: key.peer, .bulk).flatMap {
+            $0.holds(.snapshot(key.transfer)) ? $0.progressedAt : nil
+        }
+    }
+
+    /// Returns the time at which a piece of any snapshot last arrived from `node`.
+    package func lastBulkPiece(from node: NodeID) -> Instant {
+        links.flow(of: node, .bulk)?.joinedAt ?? .zero
     }
 
     /// Passes the messages of this turn to the server, as frames.

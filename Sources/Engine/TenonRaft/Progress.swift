@@ -43,6 +43,8 @@ struct Progress: Sendable {
     private(set) var probeEnd: LogIndex?
     /// The leader sends entries again when the follower has this index. Used in state `snapshot`.
     private var snapshotFloor = LogIndex.zero
+    /// The last index through which the logs could agree, by the follower's newest rejection.
+    var lastHint: LogIndex?
     /// Whether this leader has ever requested a snapshot for the follower.
     private(set) var wasOfferedSnapshot = false
     /// Appends in flight, oldest first.

@@ -101,7 +101,8 @@ final class NodeKeys: NodeComponent {
         guard vault?.review(use, listed: listed, maySurvey: isQuiet, now: now) == true else {
             return
         }
-        let known = Set(tablets.all.map(\.storeDirectory))
+        let archive = owner.snapshots.archive.currentFolder.map { [$0] } ?? []
+        let known = Set(tablets.all.map(\.storeDirectory) + archive)
         let keyring = loop.folderKeys?.logKeyring
         loop.start(.keys(.survey), lane: .urgent) {
             [fileSystem = loop.fileSystem, dataFolder = loop.dataFolder] in

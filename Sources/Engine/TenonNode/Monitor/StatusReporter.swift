@@ -16,6 +16,8 @@ final class StatusReporter: NodeComponent {
         var metrics = owner.monitor.metrics
         metrics.keyspaces = gate.meter.keyspaces.filter { !$0.name.isEmpty }
         metrics.peerMessagesSent = peers.sentMessageCount
+        metrics.archiveBytes = UInt64(owner.snapshots.archive.bytes)
+        metrics.archiveBytesSent = owner.snapshots.catchUps.sentBytes
         metrics.applies = gate.meter.applies
         metrics.requestsWaiting = gate.memory.requestCount
         metrics.requestBytes = gate.memory.requestBytes

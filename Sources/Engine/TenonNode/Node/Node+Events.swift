@@ -161,6 +161,8 @@ extension Node {
             }
         case .snapshotSend(let key): snapshots.outgoing.jobFinished(key, outcome, now: now)
         case .snapshotReceive(let key): snapshots.incoming.jobFinished(key, outcome, now: now)
+        case .archiveChange: snapshots.archive.changed(outcome)
+        case .archiveRead(let node): snapshots.catchUps.jobFinished(for: node, outcome, now: now)
         case .slicesEnded(let folder, let id): replicas.removeFolderInBulkLane(folder, of: id)
         case .cleanUp, .deleteFolder:
             if case .fileFailure(let error) = outcome {

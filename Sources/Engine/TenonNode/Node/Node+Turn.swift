@@ -71,6 +71,7 @@ extension Node {
             requests.runUpkeep(now: now)
             orders.runUpkeep(now: now)
             snapshots.notePressure(now: now)
+            snapshots.archive.runUpkeep(now: now)
             space.runUpkeep(slack: peers.heartbeats.slack, now: now)
             keys.runRound(now: now)
             monitor.runRound(now: now)

@@ -159,6 +159,7 @@ final class TabletVisits: NodeComponent {
         }
         if !output.touched.isEmpty { gate.noteOutput(of: output.touched) }
         if !output.notices.isEmpty { loop.effects.notices += output.notices }
+        for stretch in output.trimmed { snapshots.archive.take(stretch, of: tablet) }
         snapshots.take(output, of: tablet.id)
         if output.isSnapshotInstallFailed { snapshots.incoming.installFailed(tablet) }
         if output.isReportDue { owner.members.reportDue(of: tablet) }

@@ -116,16 +116,20 @@ final class IncomingSnapshots: NodeComponent {
         case .receiving:
             // Another leader may have sent the entries instead. The files then only take space.
             var patience = OutgoingSnapshot.patience
+            var lastSign = transfer.lastProgress
             let leader = tablets.peek(key.tablet)?.leaderNode
-            if transfer.wasCut, leader == key.peer || leader == NodeID(0) {
-                patience = OutgoingSnapshot.patienceAfterCut
+            if leader == key.peer || leader == NodeID(0) {
+                if transfer.wasCut { patience = OutgoingSnapshot.patienceAfterCut }
+                // A chunk may be on its way, or wait behind the chunks of another transfer.
+                let piece = peers.lastBulkPiece(from: key.peer)
+                lastSign = max(lastSign, min(piece, lastSign + IncomingSnapshot.chunkWaitMax))
             }
             if let tablet = tablets.peek(key.tablet), !tablet.isRebuilding,
                 tablet.appliedIndex >= transfer.manifest.flush.index
             {
-                patience = OutgoingSnapshot.patience / 4
+                (patience, lastSign) = (OutgoingSnapshot.patience / 4, transfer.lastProgress)
             }
-            let isLate = now.since(transfer.lastProgress) > patience
+            let isLate = now.since(lastSign) > patience
             if isLate && !transfer.isWriting { abandon(key, "its sender went silent") }
             writeNext(key)
         case .installing where transfer.manifest.files.isEmpty: installMetadata(key, now: now)

@@ -81,6 +81,11 @@ struct OutgoingSnapshot {
         now.since(lastProgress) > (wasCutSinceProgress ? Self.patienceAfterCut : Self.patience)
     }
 
+    /// Notes that the line has carried bytes on which this transfer waits.
+    mutating func lineMoved(at moment: Instant) {
+        if !isPlanted(.slowLineEndsSnapshots) { lastProgress = max(lastProgress, moment) }
+    }
+
     /// Notes that the link broke, and may have lost any unacknowledged message.
     mutating func linkDown() { (line, isLoadVoid, wasCutSinceProgress) = (.cut, isLoading, true) }
 
@@ -180,6 +185,8 @@ struct IncomingSnapshot {
 
     /// Maximum number of chunks that wait for a write. The sender's window allows no more.
     static let chunksMax = Int(OutgoingSnapshot.window) + 1
+    /// The longest wait for a chunk on a line that moves. A sender gives up without a message.
+    static let chunkWaitMax = TimeSpan.seconds(900)
 
     let key: SnapshotKey
     let manifest: SnapshotManifest

@@ -123,12 +123,10 @@ final class OutgoingSnapshots: NodeComponent {
 
     private func continueSending(_ key: SnapshotKey, now: Instant) {
         guard let place = index(of: key) else { return }
+        if let moved = peers.lineProgress(before: key) { transfers[place].lineMoved(at: moved) }
         let transfer = transfers[place]
-        guard let tablet = tablets.peek(key.tablet) else {
-            if !transfer.isBusy { remove(transfer) }
-            return
-        }
-        if case .over = transfer.phase {
+        guard let tablet = tablets.peek(key.tablet), transfer.phase != .over else {
+            peers.dropBulk(key)
             if !transfer.isBusy { remove(transfer) }
             return
         }
@@ -211,10 +209,7 @@ final class OutgoingSnapshots: NodeComponent {
             guard case .sending = transfers[place].phase else { return }
             guard let number else { return loadNext(key) }
             peers.sendBulk(.chunk(number: number, chunk), key)
-            // If the quorum needs the receiver, a pause would only prolong the wait of all writes.
-            if tablet.hasQuorum(on: { $0 != key.peer && peers.isAnswering($0) }) {
-                owner.snapshots.pace.sent(chunk.bytes.count, now: now)
-            }
+            owner.snapshots.paceSending(chunk.bytes.count, of: tablet, to: key.peer, now: now)
             loadNext(key)
         default:
             notice(

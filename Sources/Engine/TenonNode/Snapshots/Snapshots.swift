@@ -3,7 +3,8 @@ import TenonLog
 import TenonStore
 import TenonWire
 
-/// The snapshots that a node sends and receives, and their common pace.
+/// The snapshots that a node sends and receives, the archived entries that spare them, and their
+/// common pace.
 final class Snapshots: NodeComponent {
     /// Requests of the tablets in this turn. The node acts on them after the turns of all tablets.
     private struct Requests {
@@ -16,6 +17,8 @@ final class Snapshots: NodeComponent {
 
     let outgoing: OutgoingSnapshots
     let incoming: IncomingSnapshots
+    let archive: LogArchive
+    let catchUps: CatchUps
     var pace = SnapshotPace()
     private var requests = Requests()
     /// False if no request and no transfer is known, so that most turns look no further.
@@ -23,11 +26,15 @@ final class Snapshots: NodeComponent {
 
     override init(_ parts: SharedParts) {
         (outgoing, incoming) = (OutgoingSnapshots(parts), IncomingSnapshots(parts))
+        archive = LogArchive(parts)
+        catchUps = CatchUps(parts, archive)
         super.init(parts)
     }
 
     /// Whether no transfer is under way.
-    var isEmpty: Bool { !mayHaveWork || outgoing.transfers.isEmpty && incoming.transfers.isEmpty }
+    var isEmpty: Bool {
+        !mayHaveWork || outgoing.transfers.isEmpty && incoming.transfers.isEmpty && catchUps.isEmpty
+    }
 
     /// Notes that a transfer has begun.
     func transferBegan() { mayHaveWork = true }
@@ -57,16 +64,27 @@ final class Snapshots: NodeComponent {
             outgoing.checkpointMade(manifest, for: key, now: now)
         }
         for (id, follower) in requests.wanted {
-            if let tablet = tablets.prepare(id) { outgoing.wanted(tablet, by: follower, now: now) }
+            guard let tablet = tablets.prepare(id), !catchUps.take(follower, of: tablet) else {
+                continue
+            }
+            outgoing.wanted(tablet, by: follower, now: now)
         }
-        guard outgoing.hasWork || incoming.hasWork else { return }
+        guard outgoing.hasWork || incoming.hasWork || !catchUps.isEmpty else { return }
         mayHaveWork = true
         incoming.releaseStores()
         pace.endPauses(now: now)
+        catchUps.continueAll(now: now)
         outgoing.continueAll(now: now)
         incoming.continueAll(now: now)
         outgoing.holdLogs()
         noteHeldBytes()
+    }
+
+    /// Counts bytes that leave for a replica on `node`. If the quorum needs this replica, a pause
+    /// would only prolong the wait of all writes.
+    func paceSending(_ bytes: Int, of tablet: Tablet, to node: NodeID, now: Instant) {
+        guard tablet.hasQuorum(on: { $0 != node && peers.isAnswering($0) }) else { return }
+        pace.sent(bytes, now: now)
     }
 
     private func noteHeldBytes() {
@@ -90,5 +108,6 @@ final class Snapshots: NodeComponent {
     func forget(_ tablet: TabletID) {
         incoming.abandon(tablet)
         outgoing.abandon(tablet)
+        archive.forget(tablet)
     }
 }

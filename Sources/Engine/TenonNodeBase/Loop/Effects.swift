@@ -114,6 +114,8 @@ package enum JobOutcome: Sendable {
     /// A chunk of an outgoing snapshot. `next` is nil after the last chunk.
     case snapshotChunk(SnapshotChunk, next: SnapshotPosition?)
     case snapshotWritten(SnapshotReceiver)
+    /// Entries from the archive; nil if they cannot be read.
+    case archivedEntries([Entry]?)
     case replicaOpened(OpenedReplica)
     /// The number of bytes that the scrubber has verified; 0 at the end of the table.
     case scrubbed(bytes: Int)

@@ -66,6 +66,10 @@ package enum JobPurpose {
     case saveIdentity(FolderIdentity)
     case snapshotSend(SnapshotKey)
     case snapshotReceive(SnapshotKey)
+    /// Writes or removes files of the archive.
+    case archiveChange
+    /// Reads entries of the archive for a node.
+    case archiveRead(for: NodeID)
     /// Waits for earlier urgent jobs that may still write to a folder. The node then deletes the
     /// folder.
     case slicesEnded(folder: String, of: TabletID)
@@ -85,6 +89,7 @@ package enum JobPurpose {
         case .openReplica(let record, _): .tablet(record.tablet)
         case .snapshotSend(let key), .snapshotReceive(let key): .tablet(key.tablet)
         case .saveDirectory, .saveRules, .saveIdentity, .measureDisk, .keys: .node
+        case .archiveChange, .archiveRead: .node
         }
     }
 }

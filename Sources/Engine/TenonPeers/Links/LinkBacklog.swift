@@ -11,7 +11,8 @@ struct LinkBacklog {
         case tablet(TabletID)
         /// Relayed appends, and the heartbeats that check their arrival (Rule C8).
         case relay
-        case snapshots
+        /// The parts of the transfer with this number.
+        case snapshot(UInt64)
         /// Other long messages, such as pieces of the directory.
         case other
     }
@@ -44,6 +45,17 @@ struct LinkBacklog {
     func contains(_ source: Source) -> Bool { !isEmpty && queues[source] != nil }
 
     mutating func removeAll() { self = LinkBacklog(firstNumber: lastNumber) }
+
+    /// Removes the messages of a source, even if the first one has partly left.
+    mutating func remove(_ source: Source) {
+        guard var queue = queues.removeValue(forKey: source) else { return }
+        for message in queue.removeAll() {
+            bytes -= message.bytes.count
+            weight -= min(message.bytes.count, Self.weightMax)
+        }
+        if begun?.source == source { bytes += begun.take()?.offset ?? 0 }
+        _ = turns.remove { $0 == source }
+    }
 
     /// Adds a message. `plainBytes` is its length before the compression, or 0.
     mutating func append(_ message: Bytes, plainBytes: Int, from source: Source) {

@@ -191,6 +191,14 @@ struct PeerLinks {
         return flow.holds(.tablet(tablet)) ? 0 : min(flow.space, all[place].freeBytes)
     }
 
+    /// Whether a link takes an append of `tablet`. If it `yields`, waiting tablets must still be
+    /// able to continue after it.
+    func takesOldEntries(of tablet: TabletID, to node: NodeID, _ yields: Bool) -> Bool {
+        guard let place = index(of: node), all[place].isUp else { return false }
+        return !all[place].consensus.holds(.tablet(tablet))
+            && all[place].freeBytes > (yields ? PeerLinks.linkBytesMax / 4 * 3 : 0)
+    }
+
     /// Notes the number of bytes for a node that the server has not yet written to the socket.
     /// - Returns: whether tablets that wait for the link can continue.
     mutating func holds(_ bytes: Int, for node: NodeID) -> Bool {

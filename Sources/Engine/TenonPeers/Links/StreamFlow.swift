@@ -26,6 +26,8 @@ final class StreamFlow {
     private(set) var isBusy = false
     /// The time of the last confirmation of data.
     private(set) var progressedAt = Instant.zero
+    /// The time at which the last piece arrived from the peer.
+    private(set) var joinedAt = Instant.zero
     private let compresses: Bool
     private var window = LinkWindow()
     private var backlog: LinkBacklog
@@ -92,6 +94,9 @@ final class StreamFlow {
         }
     }
 
+    /// Drops the waiting messages of `source`.
+    func drop(_ source: LinkBacklog.Source) { backlog.remove(source) }
+
     /// Whether ``takeNext(now:resuming:)`` has a message.
     var hasNext: Bool { needsMark || !backlog.isEmpty && window.freeBytes > 0 }
     private var needsMark: Bool { isMarkDue || window.sent - marked >= window.pieceBytes }
@@ -134,7 +139,10 @@ final class StreamFlow {
     }
 
     /// Takes a piece from the peer. Returns the message that it completes.
-    func join(_ piece: MessagePiece) throws(DecodingError) -> Bytes? { try joiner.add(piece) }
+    func join(_ piece: MessagePiece, now: Instant) throws(DecodingError) -> Bytes? {
+        joinedAt = now
+        return try joiner.add(piece)
+    }
 }
 
 /// Joins the pieces that arrive on a stream. It holds at most one incomplete message.

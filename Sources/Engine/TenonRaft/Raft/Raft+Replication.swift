@@ -237,6 +237,7 @@ extension Raft {
         guard role == .leader, let position = leadership.position(of: follower) else { return }
         // Leader and follower both skip whole terms. So the search takes one round trip for each
         // term in which the logs differ, not for each entry (section 3.5).
+        leadership.progress[position].lastHint = hint.index
         let guess = log.lastPosition(atMost: hint.index, term: hint.term)
         if leadership.progress[position].rejected(previous, guess: guess.index) {
             output.isReplicationDue = true

@@ -92,7 +92,7 @@ extension Tablet {
     package func splitRequest() -> (request: SplitRequest?, isFlushDue: Bool) {
         guard problem == nil, !storeWork.isFailing, split.proposed == nil, split.trimBound == nil
         else { return (nil, false) }
-        let onDisk = UInt64(store.status.diskBytes)
+        let onDisk = UInt64(store.diskBytes)
         let inMemory = UInt64(store.memtableBytes)
         guard onDisk + inMemory > settings.splitAboveBytes else { return (nil, false) }
         let isFlushDue = inMemory > settings.splitAboveBytes / 2

@@ -218,7 +218,6 @@ package final class TabletTable {
             tablet.agenda.hasChores = tablet.isFlushDue
         }
         largeEntries.note(tablet)
-
     }
 
     /// Lets the next tablet apply its large entry, if no other does. Returns whether there is one.

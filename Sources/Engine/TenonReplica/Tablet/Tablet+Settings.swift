@@ -4,6 +4,7 @@ import TenonKV
 package import TenonNodeBase
 package import TenonRaft
 import TenonRequestGate
+import TenonStore
 import TenonWire
 
 /// Settings from the directory that this replica follows.
@@ -32,6 +33,7 @@ extension Tablet {
         // A new logic version can start the review of the tablet's expiries.
         let hasReview =
             exchange(&settings.logicVersion, with: logic) != logic && machine.expiries.needsReview
+        store.logic = logic
         raft.dataSites = cluster.sites.sites(of: keyspace)
         guard keyspace != .directory else {
             history.retention = configuration.retention
@@ -42,11 +44,12 @@ extension Tablet {
             $0.retention > .zero ? $0.retention : configuration.retention
         }
         history.backups = keyspace.isSystem ? [] : cluster.directory.backups
-        raft.usesLeases = listed?.policy.reads == .lease
+        // Leases need the group's own heartbeats (Rule C15).
+        let usedLeases = exchange(&raft.usesLeases, with: listed?.policy.reads == .lease)
         settings.splitAboveBytes = listed?.splitAboveBytes ?? 0
         settings.splitsByLoad = listed?.allowsLoadSplits == true || isPlanted(.loadSplitsUnasked)
         settings.gate = keyspace.isSystem ? .open : KeyspaceGate(listed?.state)
-        return hasReview
+        return hasReview || usedLeases != raft.usesLeases
     }
 
     /// Takes the election priority of the node. It is lower if the tablet has another voter in a

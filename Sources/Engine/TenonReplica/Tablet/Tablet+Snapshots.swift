@@ -1,7 +1,7 @@
 package import TenonCore
 import TenonKV
 package import TenonNodeBase
-import TenonRaft
+package import TenonRaft
 package import TenonStore
 
 /// The steps of a snapshot at its source.
@@ -48,6 +48,26 @@ extension Tablet {
 
     /// Whether the store still uses a table of a checkpoint.
     package func hasTable(named file: String) -> Bool { store.hasTable(named: file) }
+}
+
+/// The entries that can replace a snapshot (Rule C17).
+extension Tablet {
+    /// The last entry that the log has trimmed.
+    package var trimmedIndex: LogIndex { raft.basePosition.index }
+
+    /// The size of the store's tables, in bytes.
+    package var diskBytes: Int { store.diskBytes }
+
+    /// The last entry that all voters with data have; nil unless this replica leads.
+    package var slowestCopy: LogIndex? { raft.slowestCopy }
+
+    /// Returns nil unless this replica leads, and `follower` waits for a snapshot.
+    package func lag(of follower: ReplicaID) -> Raft.Lag? { raft.lag(of: follower) }
+
+    /// Returns the append of trimmed entries; nil if this replica must send none.
+    package func append(of stretch: Raft.Stretch, to follower: ReplicaID) -> RaftMessage? {
+        raft.append(of: stretch, to: follower)
+    }
 }
 
 /// The steps of a snapshot at its receiver.

@@ -212,6 +212,9 @@ extension Tablet {
         guard let through = point else { return }
         output.records.append(
             .trim(tablet: id, replica: replica, through: through.index, term: through.term))
+        if configuration.archivePercent > 0, !isWitness {
+            output.trimmed.append(raft.stretch(through: through.index))
+        }
         raft.trim(through: through.index)
     }
 }

@@ -23,6 +23,8 @@ package struct TabletOutput {
     package internal(set) var nodeMessages: [(to: NodeID, message: NodeMessage)] = []
     package internal(set) var transactionMessages: [TransactionMessage] = []
     package internal(set) var snapshotsWanted: [(tablet: TabletID, follower: ReplicaID)] = []
+    /// The entries that have left the log, for the node's archive (Rule C17).
+    package internal(set) var trimmed: [Raft.Stretch] = []
     /// The checkpoint that a job has made, and the snapshot transfer that needs the checkpoint. Nil
     /// if no checkpoint has ended, or if the job has failed.
     package internal(set) var checkpoint: (key: SnapshotKey, manifest: SnapshotManifest?)?

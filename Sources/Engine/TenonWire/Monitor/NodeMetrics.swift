@@ -92,6 +92,8 @@ package struct NodeMetrics: Sendable {
     package var connectionsOpened: UInt64 = 0
     /// Messages for other nodes, without the parts of snapshots.
     package var peerMessagesSent: UInt64 = 0
+    /// The size of the trimmed entries that the node keeps for absent nodes, and has sent them.
+    package var (archiveBytes, archiveBytesSent): (UInt64, UInt64) = (0, 0)
     /// Requests without an answer at the moment, and their size in bytes.
     package var requestsWaiting = 0
     package var requestBytes = 0

@@ -118,6 +118,12 @@ struct MetricsPage {
         page.counter(
             "peer_messages_sent_total", "Messages for other nodes, without snapshots.",
             reading.metrics.peerMessagesSent)
+        page.gauge(
+            "archive_bytes", "Old entries on the disk for nodes that lack them.",
+            reading.metrics.archiveBytes)
+        page.counter(
+            "archive_sent_bytes_total", "Such entries that were sent instead of snapshots.",
+            reading.metrics.archiveBytesSent)
     }
 
     private mutating func addErrors() {

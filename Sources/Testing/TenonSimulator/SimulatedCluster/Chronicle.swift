@@ -21,6 +21,7 @@ struct Chronicle {
         (.tabletsRanSideBySide, .threads), (.tabletMerged, .merges), (.splitByLoad, .load),
         (.quotaRefused, .quotas), (.valueExpired, .lifetimes), (.staleReadServed, .staleReads),
         (.deadVoterReplaced, .repairs), (.heartbeatsShared, .sharedHeartbeats),
+        (.pageLoaded, .pages), (.archivedEntriesSent, .archive),
     ]
 
     /// Takes a node's directory after each turn, so that no border is missed.

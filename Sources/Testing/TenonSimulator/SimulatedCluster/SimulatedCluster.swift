@@ -152,6 +152,7 @@ package final class SimulatedCluster {
         configuration.retention = options.retention
         configuration.store = options.store
         configuration.retainedLogBytes = options.retainedLogBytes
+        configuration.archivePercent = options.archivePercent
         configuration.writeMemoryBytesMax = options.writeMemoryBytesMax
         configuration.blockCacheBytes = options.blockCacheBytes
         if let window = options.admissionWindowMin { configuration.admissionWindowMin = window }
@@ -244,6 +245,8 @@ package struct ClusterOptions: Sendable {
     package var tabletCount = 1
     package var retention = TimeSpan.seconds(60)
     package var retainedLogBytes = 32 << 20
+    /// Without an archive, small stores reach the paths of snapshots.
+    package var archivePercent = 0
     /// The bound of each node for its memtables and entries, in bytes.
     package var writeMemoryBytesMax = 1 << 30
     package var blockCacheBytes = 1 << 20

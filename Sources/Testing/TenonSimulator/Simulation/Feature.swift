@@ -42,6 +42,10 @@ package enum Feature: String, Sendable, CaseIterable {
     case batches
     /// The heartbeats of the nodes have spoken for a group with work.
     case sharedHeartbeats = "shared-heartbeats"
+    /// A read has waited for a page of an index or a filter.
+    case pages
+    /// A follower was sent entries from the archive.
+    case archive
 
     /// Returns the names of all pairs among `features`, such as `threads+merges`.
     package static func pairs(among features: [Feature]) -> [String] {

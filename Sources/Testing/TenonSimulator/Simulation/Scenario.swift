@@ -102,6 +102,9 @@ package struct Scenario: Sendable {
                 configuration.balancePatience = .zero
             }
             if let count = setting[.sharedFrom] { configuration.sharedHeartbeatsFrom = count }
+            if let percent = setting[.archivePercent] {
+                configuration.archivePercent = min(max(0, percent), 100_000)
+            }
             if let seconds = setting[.compareSeconds] {
                 configuration.comparisonInterval = .seconds(min(max(1, seconds), 86_400))
             }
@@ -155,6 +158,7 @@ package struct Scenario: Sendable {
         options.store.tableBytesMax = options.store.memtableBytesMax
         options.store.levelBytesBase = options.store.memtableBytesMax * 4
         options.store.blockBytes = 256 << Int(draws.below(3))
+        options.store.indexPageBytes = options.store.blockBytes / 4
         options.retainedLogBytes = 1 << Int(10 + draws.below(6))
         options.retention = .seconds(1 + Int(draws.below(10)))
         options.blockCacheBytes = 4 << Int(10 + draws.below(4))

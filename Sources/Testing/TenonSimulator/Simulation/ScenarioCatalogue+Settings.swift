@@ -78,6 +78,17 @@ extension ScenarioCatalogue {
         span: .seconds(15)
     ).with(Setting([.tablets: 10, .mergeMilliseconds: 3_000]))
 
+    /// Returning nodes catch up from the archives, which crashes and damage take away (Rule C17).
+    static let archives = Scenario(
+        name: "archives", summary: "Long absences, after which entries come from the disk.",
+        mix: FaultMix(
+            weights: FaultMix.disks + [
+                (.crash, 8), (.powerCut, 3), (.isolate, 8), (.handOver, 3), (.split, 2),
+            ],
+            gapMax: .seconds(3), lasts: .seconds(1)...(.seconds(5))),
+        tabletCount: 2, span: .seconds(15)
+    ).with(Setting([.archivePercent: 10_000, .mergeMilliseconds: 3_000]))
+
     /// The nodes measure different round trips, and forget them when they restart (Rules C1, C3).
     static let far = Scenario(
         name: "far", summary: "Leases between cities whose distances change.",

@@ -71,6 +71,8 @@ package enum Dimension: String, Hashable, Sendable, CaseIterable {
     case compareSeconds = "compare-s"
     /// The number of replicas from which a node's heartbeats speak for groups with work.
     case sharedFrom = "shared-from"
+    /// The trimmed entries that a replica archives, in percent of its tables.
+    case archivePercent = "archive-percent"
     /// The length of the load and of the faults, in seconds.
     case spanSeconds = "span-s"
     /// The threads of each lane. With more than one, the nodes also have workers.

@@ -38,6 +38,7 @@ struct SettingDrawing {
             setting[.mergeMilliseconds] = mergeDraws.pick([300, 2_000])
         }
         if mergeDraws.below(2) == 0 { setting[.sharedFrom] = 1 }
+        if mergeDraws.below(2) == 0 { setting[.archivePercent] = mergeDraws.pick([50, 10_000]) }
         setting.apply(to: &scenario)
         return setting
     }
