@@ -57,6 +57,24 @@ import Testing
         #expect(staysIdle && applied.count == 1 && resting == [true, true, true])
     }
 
+    @Test func `an idle follower applies small entries together, and a large entry at once`() throws
+    {
+        let cluster = calm()
+        let (leader, follower, _) = try roles(cluster)
+        let (ahead, behind) = (try replica(cluster, leader), try replica(cluster, follower))
+        let lags = (0..<40).map { _ in
+            _ = cluster.put(key, "1")
+            cluster.run(for: .milliseconds(10))
+            return behind.appliedIndex.distance(to: ahead.appliedIndex)
+        }
+        #expect(lags.max() == 16)
+        _ = cluster.put(key, Bytes([UInt8](repeating: 1, count: 5_000)))
+        let large = ahead.appliedIndex
+        _ = cluster.put(key, "1")
+        cluster.run(for: .milliseconds(10))
+        #expect(behind.appliedIndex >= large)
+    }
+
     @Test func `few tablets and an unfinished upgrade keep the heartbeats of the groups`() throws {
         let few = try followerStaysIdle(in: calm(tablets: 2))
         let old = try followerStaysIdle(in: calm { $0.logicVersions = .first ... .combining })

@@ -14,13 +14,17 @@ struct RaftLog: Sendable {
     private(set) var payloadBytes = 0
     private var storage: [Entry] = []
     private var head = 0
+    /// The position of the last entry; the base if there is none.
+    private(set) var last: LogPosition
+    /// The entries from this index on have the term of ``last``. So the usual questions about a
+    /// log read no entry, which would miss the processor's cache on a node with many groups.
+    private var lastTermFrom: LogIndex
 
-    init(base: LogPosition) { self.base = base }
+    init(base: LogPosition) { (self.base, last, lastTermFrom) = (base, base, base.index) }
 
-    var count: Int { storage.count - head }
+    var count: Int { base.index.distance(to: last.index) }
     var firstIndex: LogIndex { base.index.next }
-    var lastIndex: LogIndex { base.index.advanced(by: count) }
-    var last: LogPosition { count == 0 ? base : storage[storage.count - 1].position }
+    var lastIndex: LogIndex { last.index }
 
     /// The entry at `index`, which must be in memory.
     subscript(index: LogIndex) -> Entry { storage[offset(of: index)] }
@@ -30,7 +34,7 @@ struct RaftLog: Sendable {
     func term(at index: LogIndex) -> Term? {
         if index == base.index { return base.term }
         guard index > base.index, index <= lastIndex else { return nil }
-        return storage[offset(of: index)].term
+        return index >= lastTermFrom ? last.term : storage[offset(of: index)].term
     }
 
     mutating func append(_ entry: Entry) {
@@ -38,6 +42,8 @@ struct RaftLog: Sendable {
             entry.index == lastIndex.next && entry.term >= last.term,
             "appending \(entry.index) of term \(entry.term) after \(lastIndex) of \(last.term)")
         payloadBytes += entry.payload.count
+        if entry.term != last.term { lastTermFrom = entry.index }
+        last = entry.position
         storage.append(entry)
     }
 
@@ -46,6 +52,8 @@ struct RaftLog: Sendable {
         let start = offset(of: index)
         for entry in storage[start...] { payloadBytes -= entry.payload.count }
         storage.removeSubrange(start...)
+        last = start == head ? base : storage[start - 1].position
+        lastTermFrom = last.index
     }
 
     /// Removes the entries through `index`, which becomes the base.

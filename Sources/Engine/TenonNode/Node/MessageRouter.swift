@@ -11,10 +11,10 @@ final class MessageRouter: NodeComponent {
         guard let tablet = tablets.peek(message.tablet) else {
             return owner.splits.keepEarlyPreVote(message, from: node)
         }
-        var isCopy = false
+        var (isCopy, isAppend) = (false, false)
         switch message.body {
         case .appendAccepted where !tablet.isResting: isCopy = true
-        case .append: tablets.prepareForTraffic(tablet)
+        case .append: isAppend = true
         default: tablets.prepare(tablet)
         }
         let removal = tablet.step(message, from: node, in: loop, now: now) {
@@ -25,6 +25,7 @@ final class MessageRouter: NodeComponent {
             owner.removals.tellRemoved(tablet.id, stranger, provedBy: removal)
         }
         if isCopy { tablets.noteCopy(of: tablet, now: now) }
+        if isAppend { owner.visits.appended(to: tablet, now: now) }
     }
 
     /// Handles the messages that this node has sent to itself in this turn.

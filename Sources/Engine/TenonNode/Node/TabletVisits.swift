@@ -55,6 +55,17 @@ final class TabletVisits: NodeComponent {
         tablets.recycle(consume visited)
     }
 
+    /// Continues after a follower has taken an append. If the entries only need to be written, the
+    /// tablet gets no visit.
+    func appended(to tablet: Tablet, now: Instant) {
+        guard tablet.onlyHasNewEntries else { return tablets.prepareForTraffic(tablet) }
+        var output = TabletOutput()
+        tablet.takeReadies(now: now, into: &output)
+        take(output, of: tablet)
+        peers.heartbeats.hurry()
+        if tablet.hasChores { tablets.prepare(tablet) }
+    }
+
     /// Visits a tablet without workers.
     private func visit(_ tablet: Tablet, now: Instant, wallTime: WallTime, time: WallTime?) {
         var output = tablet.takeRequestOutput()

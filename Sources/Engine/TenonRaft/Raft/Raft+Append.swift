@@ -23,7 +23,7 @@ extension Raft {
             following.matched = max(following.matched, end)
         }
         following.owesAnswer = true
-        advanceCommit(to: max(commit, min(append.commit, following.matched)))
+        followCommit(of: append)
     }
 
     mutating func receive(_ heartbeat: RaftMessage.Heartbeat, from sender: ReplicaID) {

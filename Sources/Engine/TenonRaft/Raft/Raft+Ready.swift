@@ -64,10 +64,14 @@ extension Raft {
         ready.logReset = output.logReset
         output.logReset = nil
         swap(&ready.repaired, &output.repaired)
-        if hardState != writtenHardState {
+        let isNewVote = term != writtenHardState.term || vote != writtenHardState.vote
+        if isNewVote || hardState.commit < writtenHardState.commit
+            || isWorthRecording(commit: hardState.commit, after: writtenHardState.commit)
+        {
             ready.hardState = hardState
             if isPlanted(.voteNotPersisted) { ready.hardState?.vote = .none }
             writtenHardState = hardState
+            leadership.sharing.recordedAt = clock
         }
         ready.entries = log.entries(
             from: writes.nextUnwritten, through: log.lastIndex, bytesMax: .max)

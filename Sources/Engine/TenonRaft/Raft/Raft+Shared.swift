@@ -3,7 +3,7 @@ package import TenonCore
 /// Shared heartbeats (Rule C15): the heartbeats between the nodes also speak for a group with work.
 ///
 /// The followers stay idle while they take entries, so they have no election timer. The leader
-/// sends a heartbeat of its own only once in each election timeout, to find lost appends. Its read
+/// sends a heartbeat of its own only about once a second, to find lost appends. Its read
 /// rounds become part of its node's rounds. If anything is unusual, the leader returns to its own
 /// heartbeats.
 extension Raft {
@@ -31,6 +31,8 @@ extension Raft {
         var pausedUntil = Instant.zero
         /// The time at which the followers must learn the commit index, unless an append follows.
         var settleAt: Instant?
+        /// The time at which the leader last wrote its commit index.
+        var recordedAt = Instant.zero
     }
 
     /// The time for which a group keeps its own heartbeats after it has needed their answers.
@@ -99,7 +101,8 @@ extension Raft {
             return isDue ? leadership.heartbeatDeadline : .distantFuture
         }
         guard !isResting else { return leadership.reads.retryAt }
-        let regular = leadership.heartbeatDeadline + configuration.electionTimeoutMin + slack
+        let regular =
+            leadership.heartbeatDeadline + configuration.electionTimeoutMin * 3 / 2 + slack
         return min(regular, leadership.reads.retryAt, leadership.sharing.settleAt ?? regular)
     }
 
@@ -116,6 +119,39 @@ extension Raft {
             leadership.progress.allSatisfy({ !$0.isShared || $0.match == last })
         else { return }
         leadership.sharing.settleAt = nil
+    }
+
+    // MARK: Commits
+
+    /// The committed entries that a follower may collect, and the largest size of their appends.
+    private static let (collectedMax, collectedBytesMax) = (16, 4 << 10)
+
+    /// Follows the commit index of an append.
+    ///
+    /// An idle follower collects small entries, because it applies many of them at little more than
+    /// the cost of one. The leader's next heartbeat or announcement ends the wait.
+    mutating func followCommit(of append: RaftMessage.Append) {
+        let known = min(append.commit, following.matched)
+        let isSmall =
+            append.entries.allSatisfy { $0.kind == .commands }
+            && append.entries.reduce(0) { $0 + $1.payload.count } <= Raft.collectedBytesMax
+        if !isSmall { following.urgentThrough = following.matched }
+        let mayWait =
+            isResting && mayCollectCommits && commit >= following.urgentThrough
+            && commit.distance(to: known) < Raft.collectedMax
+        if known > commit, !mayWait { advanceCommit(to: known) }
+    }
+
+    /// Whether a higher commit index is worth a record beside new entries.
+    func isWorthRecording(commit new: LogIndex, after written: LogIndex) -> Bool {
+        let isRecent = sharesHeartbeats && clock < leadership.sharing.recordedAt + .seconds(1)
+        return written.distance(to: new) >= (isRecent ? Raft.collectedMax : 1)
+    }
+
+    /// Whether this is an idle follower whose only work is to write small new entries.
+    package var onlyHasNewEntries: Bool {
+        isResting && role == .follower && commit == handedOut && commit >= following.urgentThrough
+            && writes.nextUnwritten <= log.lastIndex
     }
 
     // MARK: Reads

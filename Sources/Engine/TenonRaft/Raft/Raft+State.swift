@@ -29,6 +29,8 @@ extension Raft {
         var acknowledged = LogIndex.zero
         /// Whether an append has arrived that no answer has covered yet.
         var owesAnswer = false
+        /// The commit of the entries through this index is not collected (Rule C15).
+        var urgentThrough = LogIndex.zero
         var leaderClock: PeerClock?
         /// Reads that arrived since the last request to the leader.
         var gathering: [ReadToken] = []

@@ -54,6 +54,9 @@ package struct Raft: ~Copyable, Sendable {
     package var priority = LeaderPriority.first
     /// Whether the leader of this group serves reads by lease (Rule C3). The node sets this value.
     package var usesLeases = false
+    /// Whether nothing on this node waits for the next commit, so that an idle follower may collect
+    /// commits (Rule C15). The caller sets it before an append.
+    package var mayCollectCommits = false
     /// Until this time, the replica votes for no other leader (Rule C3). The replica has promised
     /// this to its leader, or may have done so before its start.
     var promisedUntil: Instant

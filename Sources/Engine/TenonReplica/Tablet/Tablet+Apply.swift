@@ -62,7 +62,7 @@ extension Tablet {
             try skip(entry)
             return ([], 1)
         }
-        let element = applying.fetched.element(entry.index, entry.term) ?? .init(entry)
+        let element = applying.fetched.elementForApply(of: entry)
         if element.isLoading { reached(.applyNeedsBlocks) }
         guard !element.isLoading, applying.permit.allowsStep else { return nil }
         machine.collectsChanges = reads.watches.recent != nil || applying.directoryWrites != nil

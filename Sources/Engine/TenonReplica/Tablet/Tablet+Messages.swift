@@ -26,6 +26,7 @@ extension Tablet {
         }
         if raft.isResting, raft.endsRest(message) { wake() }
         raft.diskWaitsSince = loop.log.busySince
+        raft.mayCollectCommits = raft.isResting && id != .directory && !servesClients
         guard case .append(let append) = message.body, !append.entries.isEmpty else {
             raft.step(message, now: now)
             return nil

@@ -100,8 +100,16 @@ extension Tablet {
     /// Whether the present visit has moved no deadline forward: an idle follower has only taken
     /// entries.
     var keepsDeadlines: Bool {
-        !agenda.hasChores && raft.role == .follower && raft.isResting && !tally.hasRequests
-            && !reads.hasWaiting && reads.watches.recent == nil
+        !agenda.hasChores && raft.role == .follower && raft.isResting && !servesClients
+            && !timestamps.isAhead
+    }
+
+    /// Whether clients have lately used this replica, or wait for it.
+    var servesClients: Bool { tally.hasRequests || reads.hasWaiting || reads.watches.recent != nil }
+
+    /// Whether this is an idle follower whose new entries only need their way to the log.
+    package var onlyHasNewEntries: Bool {
+        raft.onlyHasNewEntries && !agenda.isTouched && keepsDeadlines
     }
 
     /// Whether the present visit must do more than move requests and entries on.

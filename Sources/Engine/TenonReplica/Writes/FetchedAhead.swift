@@ -35,6 +35,35 @@ struct FetchedAhead {
     /// element.
     private var elements: [LogIndex: Element] = [:]
     private var bytes = 0
+    /// Consecutive entries of one term that read nothing. They need no elements.
+    private var plain = (term: Term.zero, first: LogIndex.zero, last: LogIndex.zero)
+
+    /// Whether the reads of an entry are known.
+    func knows(_ entry: Entry) -> Bool {
+        isPlain(entry.index, entry.term) || element(entry.index, entry.term) != nil
+    }
+
+    private func isPlain(_ index: LogIndex, _ term: Term) -> Bool {
+        term == plain.term && plain.first <= index && index <= plain.last
+    }
+
+    /// Notes that an entry reads nothing. Returns false if it needs an element anyway, because
+    /// earlier entries that read nothing are not applied yet.
+    mutating func notePlain(_ index: LogIndex, _ term: Term) -> Bool {
+        if term == plain.term, index == plain.last.next {
+            plain.last = index
+        } else if plain.first > plain.last || term != plain.term {
+            plain = (term, index, index)
+        }
+        return isPlain(index, term)
+    }
+
+    /// Returns the element for the apply of an entry.
+    func elementForApply(of entry: Entry) -> Element {
+        element(entry.index, entry.term)
+            ?? (isPlain(entry.index, entry.term)
+                ? Element(term: entry.term, reads: ReadSet()) : Element(entry))
+    }
 
     /// Returns the element of an entry; nil if there is none for this index and term.
     func element(_ index: LogIndex, _ term: Term) -> Element? {
@@ -48,15 +77,17 @@ struct FetchedAhead {
     }
 
     mutating func set(_ element: Element, at index: LogIndex) {
-        remove(index)
+        bytes -= elements[index]?.bytes ?? 0
         var element = element
         element.bytes = element.reads.bytes
         bytes += element.bytes
         elements[index] = element
     }
 
-    /// Removes the element at `index`, for example when its entry is applied.
+    /// Removes the element of an entry that was applied.
     mutating func remove(_ index: LogIndex) {
+        if index >= plain.first { plain.first = index.next }
+        guard !elements.isEmpty else { return }
         bytes -= elements.removeValue(forKey: index)?.bytes ?? 0
         precondition(
             bytes == 0 || bytes > 0 && !elements.isEmpty,

@@ -63,9 +63,10 @@ extension Tablet {
     /// Requests the missing blocks that new or recovered entries will read.
     func fetchAhead(_ entries: [Entry], into output: inout TabletOutput) {
         guard problem == nil, !applying.isPaused, !isWitness else { return }
-        for entry in entries
-        where applying.fetched.hasRoom && applying.fetched.element(entry.index, entry.term) == nil {
-            let element = FetchedAhead.Element(entry)
+        for entry in entries where applying.fetched.hasRoom && !applying.fetched.knows(entry) {
+            let reads = KeyRead.all(of: entry)
+            if reads.isEmpty, applying.fetched.notePlain(entry.index, entry.term) { continue }
+            let element = FetchedAhead.Element(term: entry.term, reads: ReadSet(reads))
             load(element.reads.lookUp(in: machine), for: element, at: entry.index, into: &output)
         }
     }

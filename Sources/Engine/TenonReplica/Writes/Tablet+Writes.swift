@@ -84,7 +84,8 @@ extension Tablet {
     ) -> Bool {
         do {
             let index = try raft.propose(.commands, payload)
-            if applying.fetched.hasRoom { applying.fetched.set(reads, at: index) }
+            let isPlain = reads.reads.count == 0 && applying.fetched.notePlain(index, reads.term)
+            if !isPlain, applying.fetched.hasRoom { applying.fetched.set(reads, at: index) }
             history.noteWrite(clock.last)
             transactions.splitPause.proposed(at: LogPosition(index: index, term: raft.term))
             transactions.proposed.proposed(at: index)
