@@ -117,6 +117,21 @@ import Testing
         #expect(text == "1" && later == visits && span < .milliseconds(10))
     }
 
+    @Test(arguments: [1, 2])
+    func `a read soon asks the spare follower if the other one is silent`(step: Int) throws {
+        let cluster = calm()
+        let leader = try roles(cluster).0
+        _ = cluster.put(key, "1")
+        cluster.run(for: .milliseconds(300))
+        cluster.pause((leader + step - 1) % 3 + 1)
+        let spans = (0..<2).map { _ in
+            let start = cluster.now
+            _ = cluster.ask(leader, .get(key: key, at: nil))
+            return cluster.now.since(start)
+        }
+        #expect(spans[0] < .milliseconds(15) && spans[1] < .milliseconds(5))
+    }
+
     /// Elects a successor behind the back of a leader. Returns whether that leader still reads.
     private func deposedLeaderReads() throws -> Bool {
         let cluster = calm()

@@ -12,6 +12,7 @@ extension Log {
     /// disk, the next recovery would report damage, far from the cause.
     func checkFit(_ records: [LogRecord]) {
         var standings: [TabletID: Standing] = [:]
+        if records.count > 1 { standings.reserveCapacity(records.count) }
         for record in records {
             switch record {
             case .entries(let tablet, let replica, let entries):

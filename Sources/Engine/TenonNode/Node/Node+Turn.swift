@@ -109,6 +109,7 @@ extension Node {
         if isFormed {
             if let due = tablets.nextDeadline { next = min(next, due) }
             next = min(min(next, idle.nextDeadline), gate.admission.nextDeadline)
+            next = min(next, readRounds.nextDeadline)
         }
         if hasSnapshots { next = min(next, snapshots.pace.nextDeadline) }
         return min(next, loop.log.nextDeadline)

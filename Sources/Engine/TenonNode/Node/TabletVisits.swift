@@ -69,8 +69,16 @@ final class TabletVisits: NodeComponent {
     /// Visits a tablet without workers.
     private func visit(_ tablet: Tablet, now: Instant, wallTime: WallTime, time: WallTime?) {
         var output = tablet.takeRequestOutput()
-        beginVisit(of: tablet, now: now, wallTime: wallTime, time: time, into: &output)
-        endVisit(of: tablet, now: now, time: time, into: &output)
+        guard tablet.hasOnlyGets else {
+            beginVisit(of: tablet, now: now, wallTime: wallTime, time: time, into: &output)
+            return endVisit(of: tablet, now: now, time: time, into: &output)
+        }
+        tablet.observe(access, clock, peers.roundTrips, slack: peers.heartbeats.slack, now: now)
+        tablet.serveGets(time: time, now: now, into: &output)
+        pass(output, of: tablet, now: now)
+        peers.heartbeats.hurry()
+        if census.noteVisit(of: tablet) { owner.monitor.countHandOver(of: tablet) }
+        tablets.endVisit(of: tablet)
     }
 
     /// Runs a tablet's timers and its Raft group.

@@ -9,6 +9,9 @@ import TenonRaft
 ///
 /// A leader repeats a round that finds no quorum, with heartbeats of its own. So a round may be
 /// lost.
+///
+/// Among near nodes, a tablet asks only the followers that its quorum needs. The *spare* followers
+/// are asked as soon as any answer is late or a refusal.
 final class ReadRounds: NodeComponent {
     /// A tablet's part of a round.
     private struct Question {
@@ -22,8 +25,24 @@ final class ReadRounds: NodeComponent {
         let node: NodeID
         var gathered: [Question] = []
         /// The rounds without an answer, oldest first.
-        var sent = FIFO<(number: UInt64, questions: [Question])>()
+        var sent = FIFO<(number: UInt64, questions: [Question], since: Instant)>()
         var sentAt = Instant.zero
+        /// The time of the first ``gathered`` question.
+        var gatheredAt = Instant.zero
+        /// The questions for spare followers, oldest first.
+        var spare = FIFO<(question: Question, since: Instant)>()
+        /// The last time at which an answer was late. Tablets prefer the other lines.
+        var lateAt = Instant.zero
+
+        /// The time of the oldest question without an answer.
+        var openSince: Instant {
+            sent.isEmpty ? gathered.isEmpty ? .distantFuture : gatheredAt : sent[0].since
+        }
+
+        func gather(_ question: Question, now: Instant) {
+            if gathered.isEmpty { gatheredAt = now }
+            gathered.append(question)
+        }
 
         init(to node: NodeID) { self.node = node }
     }
@@ -36,13 +55,55 @@ final class ReadRounds: NodeComponent {
     private var lines: [Line] = []
     private var lastNumber: UInt64 = 0
 
+    /// The time at which the spare followers are asked.
+    private(set) var nextDeadline = Instant.distantFuture
+    /// Memory for the followers of one tablet.
+    private var followers: [(line: Line, question: Question)] = []
+
     /// Adds the round of a leader to the next rounds with the nodes of its followers.
     func add(_ round: Raft.SharedRound, of tablet: Tablet) {
-        let id = tablet.id
-        tablet.forEachFollower(in: round) { follower in
-            line(to: follower.node).gathered.append(
-                Question(tablet: id, follower: follower.replica, round: round))
+        let (id, now) = (tablet.id, gate.meter.now)
+        tablet.forEachSharedFollower {
+            followers.append(
+                (line(to: $0.node), Question(tablet: id, follower: $0.replica, round: round)))
         }
+        for (line, question) in followers {
+            let before = followers.count { rank(of: $0.line) < rank(of: line) }
+            if before < round.followersNeeded {
+                line.gather(question, now: now)
+            } else {
+                line.spare.append((question, now))
+            }
+        }
+        followers.removeAll(keepingCapacity: true)
+    }
+
+    /// Each node prefers the next higher node, so that all nodes get their share of questions.
+    private func rank(of line: Line) -> (Instant, UInt32) {
+        (line.lateAt, line.node.rawValue &- id.rawValue)
+    }
+
+    private func askSpareFollowers(now: Instant) {
+        for line in lines {
+            while !line.spare.isEmpty { line.gather(line.spare.removeFirst().question, now: now) }
+        }
+    }
+
+    /// Drops the spare questions that the quorums have made needless, or asks them if an answer is
+    /// late.
+    private func reviewSpareQuestions(now: Instant) {
+        nextDeadline = .distantFuture
+        guard lines.contains(where: { !$0.spare.isEmpty }) else { return }
+        let oldest = lines.reduce(Instant.distantFuture) { min($0, $1.openSince) }
+        for line in lines {
+            while !line.spare.isEmpty, line.spare[0].since < oldest { _ = line.spare.removeFirst() }
+        }
+        guard oldest < .distantFuture else { return }
+        guard now >= oldest + Self.gatherSpan else {
+            return nextDeadline = oldest + Self.gatherSpan
+        }
+        for line in lines where line.openSince == oldest { line.lateAt = now }
+        askSpareFollowers(now: now)
     }
 
     private func line(to node: NodeID) -> Line {
@@ -54,9 +115,13 @@ final class ReadRounds: NodeComponent {
 
     /// Sends the gathered questions, at the end of a turn.
     func send(now: Instant) {
+        reviewSpareQuestions(now: now)
         for line in lines where !line.gathered.isEmpty {
-            guard owner.idle.isHeard(line.node, now: now) else {
-                (line.gathered, line.sent) = ([], FIFO())
+            guard owner.idle.isHeard(line.node, now: now), peers.acceptsPromises(of: line.node)
+            else {
+                askSpareFollowers(now: now)
+                wantTurn()
+                (line.gathered, line.sent, line.lateAt) = ([], FIFO(), now)
                 continue
             }
             let mayWait = !line.sent.isEmpty && now < line.sentAt + Self.gatherSpan
@@ -71,7 +136,6 @@ final class ReadRounds: NodeComponent {
     }
 
     private func send(_ questions: [Question], on line: Line) {
-        guard peers.acceptsPromises(of: line.node) else { return }
         lastNumber += 1
         let groups = questions.map {
             ReadRound.Group(tablet: $0.tablet, receiver: $0.follower, term: $0.round.term)
@@ -81,7 +145,7 @@ final class ReadRounds: NodeComponent {
             groups: groups)
         peers.send(.readRound(round), to: line.node)
         if line.sent.count == Self.sentMax { _ = line.sent.removeFirst() }
-        line.sent.append((lastNumber, questions))
+        line.sent.append((lastNumber, questions, line.gatheredAt))
     }
 
     /// Answers the round of a peer. No replica changes, so none needs a visit.
@@ -105,6 +169,7 @@ final class ReadRounds: NodeComponent {
         while let number = line.sent.first?.number, number <= answer.number {
             let questions = line.sent.removeFirst().questions
             // The answer says nothing about the tablets of an earlier round, which was lost.
+            if number < answer.number || refused != nil { askSpareFollowers(now: gate.meter.now) }
             guard number == answer.number else { continue }
             for question in questions where refused?.contains(question.tablet) != true {
                 tablets.confirmed(question.round, of: question.tablet, by: question.follower)

@@ -11,6 +11,7 @@ protocol Arrival {
     var logicVersion: LogicVersion { get }
     var isWrite: Bool { get }
     var isForData: Bool { get }
+    var isGet: Bool { get }
 
     /// The access rules, the safeguards and the audit log (Rule P1).
     mutating func checkRights(_ requests: ClientRequests) throws(Stop)
@@ -55,7 +56,13 @@ extension ClientRequests {
         try checkEpoch(of: arrival)
         let id = arrival.header.tablet
         guard let tablet = tablets.peek(id) else { throw .answer(.refusal(missing(id))) }
-        if arrival.isForData { tablets.prepareForTraffic(tablet) } else { tablets.prepare(tablet) }
+        if arrival.isGet {
+            tablets.prepareForGet(tablet)
+        } else if arrival.isForData {
+            tablets.prepareForTraffic(tablet)
+        } else {
+            tablets.prepare(tablet)
+        }
         return tablet
     }
 

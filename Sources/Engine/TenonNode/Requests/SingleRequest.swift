@@ -30,6 +30,7 @@ struct SingleRequest: Arrival {
     var isWrite: Bool { if case .write = request.body { true } else { false } }
 
     var isForData: Bool { request.body.isForData }
+    var isGet: Bool { if case .get = request.body { true } else { false } }
 
     mutating func checkRights(_ requests: ClientRequests) throws(Stop) {
         guard let signature else { return }

@@ -13,6 +13,7 @@ struct WholeBatch: Arrival {
     var logicVersion: LogicVersion { .first }
     var isWrite: Bool { batch.kind == .puts }
     var isForData: Bool { true }
+    var isGet: Bool { !isWrite }
 
     private func require(_ condition: Bool) throws(Stop) { if !condition { throw .divided } }
 

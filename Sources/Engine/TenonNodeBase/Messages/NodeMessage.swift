@@ -143,9 +143,7 @@ extension NodeMessage {
             writer.uint8(32)
             writer.identifier(tablet)
             range.encode(to: &writer)
-        case .repairAnswer(let answer):
-            writer.uint8(33)
-            answer.encode(to: &writer)
+        case .repairAnswer(let answer): encode(33, answer.encode, to: &writer)
         case .snapshotRequest(let tablet): encode(34, tablet, to: &writer)
         case .nodeHeartbeat(let heartbeat):
             writer.uint8(20)
@@ -169,14 +167,17 @@ extension NodeMessage {
         case .transaction(let message):
             writer.uint8(message.header == nil ? 36 : 35)
             message.encode(to: &writer)
-        case .readRound(let round):
-            writer.uint8(50)
-            round.encode(to: &writer)
-        case .readRoundAnswer(let answer):
-            writer.uint8(51)
-            answer.encode(to: &writer)
+        case .readRound(let round): encode(50, round.encode, to: &writer)
+        case .readRoundAnswer(let answer): encode(51, answer.encode, to: &writer)
         case .flow(let message): message.encode(to: &writer)
         }
+    }
+
+    private func encode(
+        _ kind: UInt8, _ body: (inout ByteWriter) -> Void, to writer: inout ByteWriter
+    ) {
+        writer.uint8(kind)
+        body(&writer)
     }
 
     private func encode(_ kind: UInt8, _ cluster: ClusterID, to writer: inout ByteWriter) {

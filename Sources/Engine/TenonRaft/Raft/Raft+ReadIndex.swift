@@ -61,7 +61,7 @@ extension Raft {
             return leadership.progress[position].confirmedRound
         }
         let confirmed = leadership.reads.takeConfirmed(through: round)
-        if !confirmed.isEmpty { noteSpareFollowers(ofRound: round) }
+        if !confirmed.isEmpty, !sharesHeartbeats { noteSpareFollowers(ofRound: round) }
         for (read, index) in confirmed {
             switch read {
             case .local(let token):

@@ -21,7 +21,8 @@ extension Raft {
     package struct SharedRound: Hashable, Sendable {
         package var term: Term
         package var number: UInt64
-        var omitsSpare: Bool
+        /// The number of followers that must be asked at once. The others are spare.
+        package var followersNeeded: Int
     }
 
     /// A leader's use of shared heartbeats.
@@ -160,20 +161,19 @@ extension Raft {
     var roundPatience: TimeSpan { ownInterval * 4 + lag }
 
     /// Starts a round for the gathered reads, which the node sends.
-    mutating func startSharedRound(omittingSpare: Bool) {
+    mutating func startSharedRound(hasSpare: Bool) {
         leadership.lastRound += 1
-        let patience = omittingSpare ? configuration.spareDelay : roundPatience
-        leadership.reads.startRound(leadership.lastRound, index: commit, retryAt: clock + patience)
+        leadership.reads.startRound(
+            leadership.lastRound, index: commit, retryAt: clock + roundPatience)
+        let count = leadership.progress.count
         output.sharedRound = SharedRound(
-            term: term, number: leadership.lastRound, omitsSpare: omittingSpare)
+            term: term, number: leadership.lastRound,
+            followersNeeded: hasSpare ? (count + 1) / 2 : count)
     }
 
-    /// Calls `body` with each follower that the node asks to confirm `round`.
-    package func forEachFollower(in round: SharedRound, _ body: (Member) -> Void) {
-        for position in leadership.progress.indices
-        where leadership.progress[position].isShared
-            && !(round.omitsSpare && leadership.progress[position].isSpareForReads)
-        {
+    /// Calls `body` with each follower that can confirm a shared round.
+    package func forEachSharedFollower(_ body: (Member) -> Void) {
+        for position in leadership.progress.indices where leadership.progress[position].isShared {
             body(leadership.progress[position].member)
         }
     }

@@ -57,10 +57,10 @@ extension Raft {
     /// Starts the heartbeat round that confirms the gathered reads.
     mutating func startReadRound() {
         let delay = configuration.spareDelay
+        if sharesHeartbeats { return startSharedRound(hasSpare: delay > .zero && allowsThrift) }
         leadership.readThrift.count(now: clock, delay: delay)
         let isThrifty =
             leadership.readThrift.pause(now: clock, delay: delay) && allowsThrift && !usesLeases
-        if sharesHeartbeats { return startSharedRound(omittingSpare: isThrifty) }
         broadcastHeartbeat(omittingSpare: isThrifty)
         // If this round finds no quorum, a round with all followers comes soon.
         if isThrifty { leadership.heartbeatDeadline = clock + delay }

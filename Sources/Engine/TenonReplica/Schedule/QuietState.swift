@@ -120,8 +120,8 @@ extension Tablet {
     }
 
     /// Calls `body` with each follower that must be asked to confirm `round`.
-    package func forEachFollower(in round: Raft.SharedRound, _ body: (Member) -> Void) {
-        raft.forEachFollower(in: round, body)
+    package func forEachSharedFollower(_ body: (Member) -> Void) {
+        raft.forEachSharedFollower(body)
     }
 
     /// Whether this replica confirms the reads of its leader, as it would by a heartbeat answer.

@@ -10,6 +10,8 @@ struct TabletAgenda {
     /// visit that only moves requests and entries on skips these *chores*, which would cost as much
     /// again.
     var hasChores = false
+    /// Whether only gets and their confirmations have touched the tablet.
+    var hasOnlyGets = false
     /// False after the replica was removed from its node.
     var isInTable = false
     /// The slot of the tablet in ``TabletTimers``; -1 if the tablet has none.
@@ -119,6 +121,13 @@ package final class TabletTable {
         tablet.times.newestAcceptable = clock.newestAcceptable
     }
 
+    /// Does the same for a get, or for its confirmation.
+    package func prepareForGet(_ tablet: Tablet) {
+        let hasOnlyGets = !tablet.agenda.isTouched || tablet.agenda.hasOnlyGets
+        prepareForTraffic(tablet)
+        tablet.agenda.hasOnlyGets = hasOnlyGets
+    }
+
     /// Notes that the node's log has the records of a tablet's `ticket` on disk (Rule L4).
     ///
     /// - Parameter send: sends the acknowledgement of an idle follower, which then needs no visit.
@@ -150,7 +159,7 @@ package final class TabletTable {
     package func confirmed(_ round: Raft.SharedRound, of id: TabletID, by follower: ReplicaID) {
         guard let tablet = byID[id] else { return }
         tablet.raft.confirmed(round, by: follower)
-        if tablet.raft.hasReady { prepareForTraffic(tablet) }
+        if tablet.raft.hasReady { prepareForGet(tablet) }
     }
 
     /// Schedules a check of all idle groups that are led here.
@@ -168,6 +177,7 @@ package final class TabletTable {
     }
 
     private func enlist(_ tablet: Tablet) {
+        tablet.agenda.hasOnlyGets = false
         guard !tablet.agenda.isTouched else { return }
         tablet.agenda.isTouched = true
         touched.append(tablet)

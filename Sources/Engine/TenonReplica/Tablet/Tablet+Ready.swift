@@ -1,4 +1,5 @@
 package import TenonCore
+import TenonKV
 import TenonLog
 package import TenonNodeBase
 package import TenonRaft
@@ -44,6 +45,23 @@ extension Tablet {
         if !pending.held.isEmpty { releaseHeldWrites(into: &output) }
         if !pending.draft.isEmpty { closeEntry(at: time, into: &output) }
         startReads(now: now)
+    }
+
+    /// Whether ``serveGets(time:now:into:)`` can replace the steps of this turn.
+    package var hasOnlyGets: Bool { agenda.hasOnlyGets && !hasChores && raft.sharesHeartbeats }
+
+    /// Starts a round for new gets, and answers the confirmed ones.
+    package func serveGets(time: WallTime?, now: Instant, into output: inout TabletOutput) {
+        (times.lastTurn, times.agreed) = (now, time)
+        skipUpkeep(now: now)
+        startReads(now: now)
+        while raft.hasReady { take(raft.takeReady(), into: &output) }
+        serveReads(into: &output)
+        // A get may have met a lock, and asked for the votes of its transaction.
+        if output.lookUps > 0, machine.hasOpenTransactions {
+            continueTransactions(now: now, into: &output)
+            if hasWork { output.wantsTurn = true }
+        }
     }
 
     /// Does the work that Raft returns.

@@ -1,6 +1,6 @@
 internal import Glibc
-internal import Synchronization
 import TenonCore
+import TenonText
 
 /// Bounds the descriptors of open tables. A table that was not read lately loses its descriptor,
 /// and the next read that may wait opens the file again.
@@ -54,7 +54,7 @@ final class TableDescriptors: Sendable {
     /// The pause between two attempts to get a descriptor, and the number of attempts.
     private static let (pauseMicroseconds, attemptsMax): (UInt32, Int) = (10_000, 6_000)
 
-    private let state = Mutex(State())
+    private let state = Locked(State())
     private let countMax: Int
     private let openFile: @Sendable (String) throws(FileError) -> any File
 
