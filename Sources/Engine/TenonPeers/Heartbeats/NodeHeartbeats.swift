@@ -27,6 +27,8 @@ package struct NodeHeartbeats {
     /// The round trips of the routes to the peers, as of the last heartbeat (Rule C1).
     package private(set) var roundTrips = RoundTrips()
     private var delays = SlackMeter()
+    /// The time of the next heartbeat, as the last turn knew it. A ``hurry()`` since is no delay.
+    private var plannedBeat = Instant.zero
 
     /// The silence after which a peer's distance lengthens no timer.
     private static let distanceLife = TimeSpan.seconds(5)
@@ -89,7 +91,7 @@ package struct NodeHeartbeats {
 
     /// Updates the ``slack`` of a node with this number of replicas.
     package mutating func beginTurn(replicas: Int, now: Instant) {
-        delays.beginTurn(due: pace.next, replicas: replicas, now: now)
+        delays.beginTurn(due: plannedBeat, replicas: replicas, now: now)
     }
 
     /// Returns the age of a round trip at which the node looks for a relay (Rule C8).
@@ -102,6 +104,7 @@ package struct NodeHeartbeats {
 
     /// Whether the node must send ``round(now:)``. A result of true begins the next pause.
     package mutating func beginRoundIfDue(now: Instant, wallTime: WallTime) -> Bool {
+        defer { plannedBeat = pace.next }
         let isMissingAnswer = pace.areAnswersDue(now: now) && !isAnswered
         guard isMissingAnswer || now >= pace.next else { return false }
         pace.sent(now: now, wallTime: wallTime)
