@@ -142,7 +142,9 @@ final class DirectoryFollower: NodeComponent {
             case .ignored: break
             case .more(let version, let offset):
                 peers.tell(.wantDirectory(version, from: offset), to: node)
-            case .whole(let directory): adopt(directory)
+            case .whole(let directory):
+                // A new node begins with the form for clients, which differs from the records.
+                if directory.cluster == .none || logicInForce < .judging { adopt(directory) }
             }
         } catch {
             notice(

@@ -32,8 +32,9 @@ struct DirectoryCopyCheck {
         if scanned[moment] == nil { scanned[moment] = Self.scan(of: node, at: version) }
         guard let truth = scanned[moment], case let copy = node.cluster.directory, copy != truth
         else { return nil }
-        let tablets = Set(copy.tablets).symmetricDifference(truth.tablets).map(\.id).sorted()
-        return "the directory of version \(version) differs from tablet 1, in tablets \(tablets)"
+        let own = copy.tablets.first { !truth.tablets.contains($0) }.map { "\($0)" } ?? "none"
+        let right = truth.tablets.first { !copy.tablets.contains($0) }.map { "\($0)" } ?? "none"
+        return "the directory of version \(version) differs from tablet 1: \(own), not \(right)"
     }
 
     /// Returns nil unless the node has tablet 1 at this version in memory.
