@@ -18,15 +18,15 @@ struct DirectoryCopyCheck {
     }
 
     private var scanned: [Moment: Directory] = [:]
-    /// The last copy of each host.
+    /// The last copy of each node. A host that joins again is a new node, and counts its boots anew.
     private var seen: [NodeID: (boot: BootNumber, version: Timestamp)] = [:]
 
-    /// Returns the difference between a host's new copy and tablet 1; nil if there is none.
-    mutating func problem(of node: Node, on host: NodeID) -> String? {
+    /// Returns the difference between a node's new copy and tablet 1; nil if there is none.
+    mutating func problem(of node: Node) -> String? {
         let (boot, version) = (node.identity.boot, node.cluster.directory.version)
         // The first copy comes from the disk, where a recovery may have left another history.
-        guard let last = seen.updateValue((boot, version), forKey: host), last.boot == boot,
-            last.version != version
+        guard let last = seen.updateValue((boot, version), forKey: node.identity.node),
+            last.boot == boot, last.version != version
         else { return nil }
         let moment = Moment(epoch: node.identity.epoch, version: version)
         if scanned[moment] == nil { scanned[moment] = Self.scan(of: node, at: version) }

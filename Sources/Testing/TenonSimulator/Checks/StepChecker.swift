@@ -245,7 +245,7 @@ package final class StepChecker: ClusterObserver {
         checkRemovals(node, host)
         for place in 0..<node.probeCount { checkTablet(node, place, host) }
         checkQuietSets(node, host)
-        if let problem = directoryCopies.problem(of: node, on: host.id) {
+        if let problem = directoryCopies.problem(of: node) {
             fail(.directoryCopies, "\(host.name): \(problem)")
         }
         for output in effects.peerOutput where output.stream == .consensus {
