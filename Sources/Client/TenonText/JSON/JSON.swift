@@ -109,20 +109,26 @@ extension JSON {
     /// escaped. Source: RFC 8259, section 7.
     private static func write(_ text: String, to output: inout [UInt8]) {
         output.append(UInt8(ascii: "\""))
-        for byte in text.utf8 {
-            switch byte {
-            case UInt8(ascii: "\""), UInt8(ascii: "\\"): output += [UInt8(ascii: "\\"), byte]
-            case UInt8(ascii: "\n"): output += "\\n".utf8
-            case UInt8(ascii: "\t"): output += "\\t".utf8
-            case UInt8(ascii: "\r"): output += "\\r".utf8
-            case 0..<0x20:
-                output += "\\u00".utf8
-                output.append(hexadecimalDigits[Int(byte >> 4)])
-                output.append(hexadecimalDigits[Int(byte & 15)])
-            default: output.append(byte)
-            }
+        var text = text
+        text.withUTF8 {
+            unsafe ByteSearch.jsonEscapes.copy(
+                UnsafeRawBufferPointer($0), to: &output, escape: escape)
         }
         output.append(UInt8(ascii: "\""))
+    }
+
+    private static func escape(_ byte: UInt8, to output: inout [UInt8]) {
+        output.append(UInt8(ascii: "\\"))
+        switch byte {
+        case UInt8(ascii: "\n"): output.append(UInt8(ascii: "n"))
+        case UInt8(ascii: "\t"): output.append(UInt8(ascii: "t"))
+        case UInt8(ascii: "\r"): output.append(UInt8(ascii: "r"))
+        case 0..<0x20:
+            output += "u00".utf8
+            output.append(hexadecimalDigits[Int(byte >> 4)])
+            output.append(hexadecimalDigits[Int(byte & 15)])
+        default: output.append(byte)
+        }
     }
 
     /// The largest number of bytes that one byte takes in a string, as in `\u0000`.

@@ -147,10 +147,7 @@ package struct JSONParser {
     private mutating func string() throws(JSONError) -> String {
         offset += 1
         let start = offset
-        while let byte = peek, byte != UInt8(ascii: "\""), byte != UInt8(ascii: "\\"), byte >= 0x20
-        {
-            offset += 1
-        }
+        offset = ByteSearch.jsonEscapes.index(in: bytes, from: start)
         if peek == UInt8(ascii: "\"") {
             // The usual case: a string without escapes needs no copy.
             defer { offset += 1 }

@@ -28,7 +28,8 @@ struct LineSplitter: PassageSplitter {
 
     mutating func split(_ piece: [UInt8], isLast: Bool) throws(InputError) -> [Passage] {
         var (lines, rest) = ([Passage](), piece[...])
-        while let end = rest.firstIndex(where: { $0 == .lineFeed || $0 == otherEnd }) {
+        let search = ByteSearch(for: .lineFeed, otherEnd)
+        while case let end = search.index(in: rest, from: rest.startIndex), end < rest.endIndex {
             var text = rest[..<end]
             if !unfinished.isEmpty { text = ArraySlice(exchange(&unfinished, with: []) + text) }
             let endsPair = text.isEmpty && lastEnd == .carriageReturn && rest[end] == .lineFeed

@@ -33,12 +33,15 @@ package enum TabSeparated {
     }
 
     private static func escape(_ bytes: Bytes, to output: inout [UInt8]) {
-        for byte in bytes.array {
-            switch byte {
-            case .tab: output += "\\t".utf8
-            case .lineFeed: output += "\\n".utf8
-            case .backslash: output += "\\\\".utf8
-            default: output.append(byte)
+        let search = ByteSearch(for: .backslash, .lineFeed, orBelow: .tab + 1)
+        unsafe bytes.withUnsafeBytes {
+            unsafe search.copy($0, to: &output) { byte, output in
+                switch byte {
+                case .tab: output += "\\t".utf8
+                case .lineFeed: output += "\\n".utf8
+                case .backslash: output += "\\\\".utf8
+                default: output.append(byte)
+                }
             }
         }
     }
