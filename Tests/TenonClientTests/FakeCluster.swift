@@ -39,6 +39,8 @@ final class FakeCluster: Sendable {
         var tabletsAsked: Set<TabletID> = []
         /// The versions of idle tablets. Other tablets answer at ``version``.
         var idleTablets: [TabletID: Timestamp] = [:]
+        /// The answers of tablets that refuse all scans.
+        var scanRefusals: [TabletID: Refusal] = [:]
         /// A keyspace that another client has created, with tablet 4.
         var newKeyspace: String?
         /// The number of requests for the directory that get a copy without ``newKeyspace``.
@@ -175,7 +177,7 @@ extension FakeCluster.State {
             return .values(keys.prefix(valuesOfAnswerMax).map { values[$0] }, at: point)
         case .scan(let scan):
             versionsAsked.append(scan.at)
-            return page(scan, point)
+            return scanRefusals[tablet].map(Answer.refusal) ?? page(scan, point)
         case .describe: return .done
         case .status:
             return .status(

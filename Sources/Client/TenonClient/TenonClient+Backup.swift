@@ -75,12 +75,10 @@ extension Keyspace {
 
     /// Makes all tablets refuse the writes that were first issued before `version` (Rule S3).
     package func expireSessions(before version: Timestamp) async throws(TenonError) {
-        try await following { () async throws(TenonError) in
-            for tablet in try await tablets(client.deadline(after: nil)) {
-                _ = try await commit(
-                    .raiseSessionFloor(to: version), .part(tablet.id, tablet.generation),
-                    client.deadline(after: nil))
-            }
+        _ = try await withEachTablet(of: ScanRange(), client.deadline(after: nil)) { tablet in
+            _ = try await commit(
+                .raiseSessionFloor(to: version), .part(tablet.id, tablet.generation),
+                client.deadline(after: nil))
         }
     }
 }

@@ -53,6 +53,27 @@ extension Keyspace {
         try await askAllTablets(range.hold(at: version), client.deadline(after: timeout))
     }
 
+    /// The keys of a tablet that has not confirmed a hold, and the reason.
+    package typealias HoldFailure = (keys: KeyInterval, error: TenonError)
+
+    /// Renews the holds of a range. Each tablet has its own timeout, so that a failure costs no
+    /// other tablet its hold.
+    ///
+    /// - Returns: the failures, in the order of keys.
+    package func renewHistory(of range: ScanRange, at version: Version) async throws(TenonError)
+        -> [HoldFailure]
+    {
+        try await withEachTablet(of: range, client.deadline(after: nil)) { tablet in
+            do throws(TenonError) {
+                _ = try await ask(tablet, range.hold(at: version), client.deadline(after: nil))
+                return HoldFailure?.none
+            } catch {
+                guard error.kind != .moved, error.kind != .cancelled else { throw error }
+                return (tablet.keys, error)
+            }
+        }.compactMap(\.self)
+    }
+
     /// Ends this client's holds of `version`. On older nodes, they end only with their time.
     package func releaseHistory(
         of range: ScanRange, at version: Version, timeout: Duration? = nil
@@ -73,18 +94,44 @@ extension Keyspace {
     private func askAllTablets(_ scan: ScanRequest, _ deadline: Instant) async throws(TenonError)
         -> [Version]
     {
-        try await following { () async throws(TenonError) in
-            var versions: [Version] = []
-            for tablet in try await tablets(deadline)
-            where tablet.overlaps(from: scan.from, to: scan.to) {
-                var request = scan
-                (request.from, request.to) = tablet.part(from: scan.from, to: scan.to)
-                let answer = try await perform(
-                    .ask(.scan(request)), .part(tablet.id, tablet.generation), deadline: deadline)
-                guard case .page(_, _, let point) = answer else { throw answer.unexpectedAnswer }
-                versions.append(point.version)
+        try await withEachTablet(of: ScanRange(from: scan.from, to: scan.to), deadline) {
+            try await ask($0, scan, deadline)
+        }
+    }
+
+    private func ask(_ tablet: TabletDescriptor, _ scan: ScanRequest, _ deadline: Instant)
+        async throws(TenonError) -> Version
+    {
+        var request = scan
+        (request.from, request.to) = tablet.part(from: scan.from, to: scan.to)
+        let answer = try await perform(
+            .ask(.scan(request)), .part(tablet.id, tablet.generation), deadline: deadline)
+        guard case .page(_, _, let point) = answer else { throw answer.unexpectedAnswer }
+        return point.version
+    }
+
+    /// The number of tablets for which ``withEachTablet(of:_:_:)`` waits at the same time.
+    private static let tabletsAskedAtOnce = 16
+
+    /// Runs `body` for several tablets at a time, and returns the results in the order of keys.
+    /// After a split or a merge, all tablets are asked again.
+    ///
+    /// - Parameter deadline: the end of the first wait for the list of tablets.
+    func withEachTablet<Value: Sendable>(
+        of range: ScanRange, _ deadline: Instant,
+        _ body: @escaping @Sendable (TabletDescriptor) async throws -> Value
+    ) async throws(TenonError) -> [Value] {
+        var deadline = deadline
+        return try await following { () async throws(TenonError) in
+            let all = try await tablets(deadline).filter {
+                $0.overlaps(from: range.from, to: range.to)
             }
-            return versions
+            do {
+                return try await all.map(width: Keyspace.tabletsAskedAtOnce, body)
+            } catch {
+                deadline = max(deadline, client.deadline(after: nil))
+                throw error as? TenonError ?? TenonError(.cancelled, .unknown, "\(error)")
+            }
         }
     }
 }

@@ -1,8 +1,12 @@
+import TenonClient
 import TenonCore
 import TenonText
 
 /// Spreads the reads of a round over time, so that they leave the replicas free for their clients.
+/// All lanes share it.
 final class Pace: Sendable {
+    /// The window for the pages with values.
+    let window = ReadWindow()
     private let bytesPerSecond: UInt64
     private let start = ContinuousClock.now
     /// The bucket counts its time from ``start``.

@@ -1,3 +1,4 @@
+import TenonClient
 import TenonCore
 import TenonWire
 
@@ -94,8 +95,8 @@ struct Pages {
             return walk.request.map { (place, $0) }
         }
         let start = ContinuousClock.now
-        let pages = try await due.map(width: width) { [source = round.source, keyspace] in
-            try await source.backupPage($0.1, of: keyspace)
+        let pages = try await due.map(width: width) { [round, keyspace] in
+            try await round.page($0.1, of: keyspace)
         }
         let flight = start.duration(to: .now)
         let fastest = min(fastestFlight ?? flight, flight)
@@ -115,5 +116,20 @@ struct Pages {
             (page.next, page.position) = (asked.keys.upper, nil)
         }
         walks[place].pages.append(page)
+    }
+}
+
+extension Round {
+    /// Requests a page. A page with values waits for a place in the window of all lanes.
+    fileprivate func page(_ request: BackupRequest, of keyspace: KeyspaceID) async throws
+        -> BackupPage
+    {
+        guard request.subject == .values else {
+            return try await source.backupPage(request, of: keyspace)
+        }
+        return try await pace.window.read(
+            from: directory.tablet(of: keyspace, holding: request.keys.lower),
+            bytes: { (page: BackupPage) in page.items.reduce(0) { $0 + $1.byteCount } },
+            { try await source.backupPage(request, of: keyspace) })
     }
 }

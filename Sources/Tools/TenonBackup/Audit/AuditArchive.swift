@@ -1,4 +1,5 @@
 package import TenonAudit
+import TenonClient
 package import TenonCore
 
 /// Consecutive records of the audit log, as the file `audit/EPOCH-FIRST`.

@@ -1,3 +1,4 @@
+import TenonClient
 import TenonCore
 
 /// The reading of a catalog from its target.

@@ -1,3 +1,4 @@
+import TenonClient
 import TenonCore
 import TenonKeys
 import TenonWire

@@ -1,3 +1,4 @@
+import TenonClient
 package import TenonCore
 package import TenonKeys
 package import TenonWire

@@ -48,16 +48,23 @@ struct Export: AsyncParsableCommand {
             }
             // The export reads the last tablets late, so all tablets must keep their history until
             // then.
+            let hold = ExportHold(of: range)
             let keeper = Task { [isHeld = at == nil] in
                 if isHeld { try? await Task.sleep(for: Keyspace.historyRenewalInterval) }
-                await Export.keepHistory(of: range, at: version, keyspace)
+                await hold.keep(version, in: keyspace)
             }
+            var pages = PacedPages(of: range, at: version, in: keyspace)
             var failure: (any Error)?
             do {
-                try await write(range, at: version, of: keyspace, since: watch)
+                try await write(&pages, under: hold, at: version, of: keyspace, since: watch)
+            } catch let error as TenonError
+                where error.kind == .historyGone && (at == nil || hold.rest != range)
+            {
+                failure = Export.incomplete(after: error)
             } catch {
                 failure = error
             }
+            await pages.close()
             keeper.cancel()
             await keeper.value
             // A hold can prevent merges. If the release fails, the hold ends with its time.
@@ -66,10 +73,19 @@ struct Export: AsyncParsableCommand {
         }
     }
 
+    /// Returns the error of an export that has lost its history on the way.
+    private static func incomplete(after error: TenonError) -> TenonError {
+        TenonError(
+            error.kind, error.outcome,
+            "the export is incomplete, because \(error.message): raise the nodes' "
+                + "--scan-retention or the keyspace's --retention, or export parts with --prefix")
+    }
+
     private func write(
-        _ range: ScanRange, at version: Version, of keyspace: Keyspace, since watch: Stopwatch
+        _ pages: inout PacedPages, under hold: ExportHold, at version: Version,
+        of keyspace: Keyspace, since watch: Stopwatch
     ) async throws {
-        let output = OutputStream()
+        let (output, range) = (OutputStream(), hold.rest)
         let disguise = try await pseudonyms.prepare(for: range, at: version, in: keyspace)
         var read = 0
         defer {
@@ -81,9 +97,9 @@ struct Export: AsyncParsableCommand {
         var lifetimes =
             noLifetimes ? nil : ExportLifetimes(of: range, at: version, in: keyspace)
         try await output.write(writer.opening)
-        var pages = PacedPages(of: range, at: version, in: keyspace)
+        var lines: [UInt8] = []
         while let page = try await pages.next() {
-            var lines: [UInt8] = []
+            lines.removeAll(keepingCapacity: true)
             for item in page.items {
                 var record = TransferRecord(key: item.key, value: item.value.bytes)
                 record.expiresAt = try await lifetimes?.expiry(of: item)
@@ -98,28 +114,10 @@ struct Export: AsyncParsableCommand {
             try await output.write(lines)
             read += page.items.count
             Console.progress("\(read) records")
+            if let last = page.items.last { try hold.advance(to: last.key) }
         }
         try await output.write(writer.closing)
         try await output.flush()
         if let warning = writer.warning { Console.note("warning: \(warning)") }
-    }
-
-    /// Orders the tablets of a range to keep their history at `version` (Rule S4). Repeats the
-    /// order until the task is cancelled.
-    private static func keepHistory(
-        of range: ScanRange, at version: Version, _ keyspace: Keyspace
-    ) async {
-        while !Task.isCancelled {
-            do {
-                try await keyspace.holdHistory(of: range, at: version)
-                try await Task.sleep(for: Keyspace.historyRenewalInterval)
-            } catch {
-                guard !Task.isCancelled else { return }
-                // The next attempt may succeed. If the history is gone, the export itself reports
-                // the error.
-                Console.note("the history is not held: \(error)")
-                try? await Task.sleep(for: .seconds(5))
-            }
-        }
     }
 }

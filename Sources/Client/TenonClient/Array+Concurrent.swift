@@ -1,6 +1,6 @@
 extension Array where Element: Sendable {
     /// Transforms up to `width` elements at the same time. Returns the results in their order.
-    func map<Result: Sendable>(
+    package func map<Result: Sendable>(
         width: Int, _ transform: @escaping @Sendable (Element) async throws -> Result
     ) async throws -> [Result] {
         try await withThrowingTaskGroup(of: (Int, Result).self) { group in
