@@ -28,8 +28,25 @@ import Testing
         return try await BackupAgent(from: cluster, to: target, settings)
     }
 
-    private func records(_ plan: RestorePlan) async throws -> [StateReader.Record] {
-        let reader = StateReader(plan, in: target)
+    /// Returns a cluster with eight tablets.
+    private func wideCluster() async throws -> ModelCluster {
+        let cluster = try await cluster()
+        await cluster.split(at: ["k11", "k2", "k3", "k4", "k5", "k7", "k8"])
+        return cluster
+    }
+
+    /// Returns the batches of a restore.
+    private func batches(_ plan: RestorePlan) async throws -> [[StateReader.Record]] {
+        var reader = RestoreBatches(plan, in: target, recordsMax: 3)
+        var batches: [[StateReader.Record]] = []
+        while let batch = try await reader.next() { batches.append(batch.records) }
+        return batches
+    }
+
+    private func records(_ plan: RestorePlan, keys: KeyInterval = .everything) async throws
+        -> [StateReader.Record]
+    {
+        let reader = StateReader(plan, in: target, keys: keys)
         var records: [StateReader.Record] = []
         while let record = try await reader.next() { records.append(record) }
         return records
@@ -59,6 +76,11 @@ import Testing
                     let plan = try #require(RestorePlan(keyspace.id, at: version, in: rounds))
                     let expected = await cluster.content(of: keyspace.id, at: version)
                     try #require(try await records(plan) == expected, "\(keyspace) at \(version)")
+                    let middle = KeyInterval(lower: "k35", upper: "k7")
+                    let inside = expected.filter { middle.contains($0.key) }
+                    try #require(try await records(plan, keys: middle) == inside)
+                    let batched = try await batches(plan).joined().sorted { $0.key < $1.key }
+                    try #require(batched == expected)
                 }
             }
         }
@@ -140,10 +162,71 @@ import Testing
         #expect(try await compare(with: cluster) == [start...end])
     }
 
+    @Test(.timeLimit(.minutes(1)))
+    func `a full backup reads several tablets at once, and its lanes continue`() async throws {
+        let cluster = try await wideCluster()
+        var agent = try await agent(of: cluster, isHasty: true)
+        await cluster.holdValues(untilAskedAtOnce: 2)
+        #expect(try await agent.runRound().isCut)
+        let end = try await complete(&agent)
+        let rounds = try await Catalog(of: target).manifests.map { $0.parts.filter(\.isBase) }
+        #expect(rounds[0].map(\.keys.lower) == ["", "k2", "k4", "k7"])
+        #expect(rounds[1].map(\.keys.lower) == rounds[0].map(\.keys.upper))
+        #expect(try await compare(with: cluster).last?.upperBound == end)
+    }
+
+    @Test func `if all values are always due, the oldest ones get their turn`() async throws {
+        let cluster = try await wideCluster()
+        var agent = try await agent(of: cluster, isHasty: true)
+        let first = try await complete(&agent)
+        for _ in 0..<24 {
+            await cluster.wait(.seconds(100))
+            try await cluster.write(1)
+            _ = try await agent.runRound()
+        }
+        let spans = try #require(try await Catalog(of: target).coverages[.default]).spans
+        #expect(spans.allSatisfy { $0.chain?.baseVersion ?? .zero > first })
+        try await compare(with: cluster)
+    }
+
+    @Test(arguments: [(1, 4), (8 << 20, 1)])
+    func `only changes that fill files get several lanes`(fileBytes: Int, lanes: Int) async throws {
+        let cluster = try await wideCluster()
+        var settings = BackupAgent.Settings()
+        (settings.fileBytes, settings.bytesPerSecond) = (fileBytes, 0)
+        var agent = try await BackupAgent(from: cluster, to: target, settings)
+        for _ in 0..<3 {
+            try await cluster.write(20)
+            _ = try await agent.runRound()
+        }
+        #expect(try await Catalog(of: target).manifests.last?.parts.count == lanes)
+        try await compare(with: cluster)
+    }
+
+    @Test func `a restore writes several ranges in turn, unless they share large parts`()
+        async throws
+    {
+        let cluster = try await wideCluster()
+        var settings = BackupAgent.Settings()
+        settings.bytesPerSecond = 0
+        var agent = try await BackupAgent(from: cluster, to: target, settings)
+        func plan() async throws -> RestorePlan {
+            let version = try await complete(&agent)
+            let catalog = try await Catalog(of: target)
+            return try #require(RestorePlan(.default, at: version, in: catalog))
+        }
+        let full = try await plan()
+        let ranges = full.ranges(atMost: 8)
+        let firstKeys = try await batches(full).map { $0[0].key }
+        #expect(ranges.count > 1 && zip(ranges, firstKeys).allSatisfy { $0.contains($1) })
+        try await cluster.write(400)
+        #expect(try await plan().ranges(atMost: 8) == [.everything])
+    }
+
     @Test func `the agent may die at each step`() async throws {
         let cluster = try await cluster()
         var start: Timestamp?
-        for step in 0..<16 {
+        for step in 0..<28 {
             var agent = try await agent(of: cluster)
             try await cluster.write(20)
             await target.fail(after: step / 2, losingAnswer: step % 2 == 1)

@@ -37,6 +37,8 @@ actor ModelCluster: BackupSource {
     /// The keys that were named as borders, and the requests for values that began at one of them.
     private var namedBorders: Set<Bytes> = []
     private(set) var walksFromBorders = 0
+    /// The tablets that were asked for values, and the number from which they answer.
+    private var meeting: (tablets: Set<TabletID>, count: Int) = ([], 0)
     private var skipsItem = false
     private var encryption: EncryptionPlan?
     private var keys: [KeyRecord] = []
@@ -133,6 +135,8 @@ actor ModelCluster: BackupSource {
     }
 
     func stop(at key: Bytes?, after pages: Int = 0) { outage = key.map { ($0, pages) } }
+    func holdValues(untilAskedAtOnce tablets: Int) { meeting = ([], tablets) }
+    func split(at borders: [Bytes]) { spaces[.default]?.borders = [""] + borders }
     func skipAnItem(_ skips: Bool) { skipsItem = skips }
     func wait(_ span: TimeSpan) { now = Timestamp(now.wallTime.later(by: span)) }
 
@@ -269,7 +273,15 @@ actor ModelCluster: BackupSource {
         return now
     }
 
-    func backupPage(_ request: BackupRequest, of id: KeyspaceID) throws(TenonError) -> BackupPage {
+    func backupPage(_ request: BackupRequest, of id: KeyspaceID) async throws(TenonError)
+        -> BackupPage
+    {
+        if request.subject == .values,
+            let tablet = tablets(of: id).last(where: { $0.lower <= request.keys.lower })
+        {
+            meeting.tablets.insert(tablet.id)
+            while meeting.tablets.count < meeting.count, !Task.isCancelled { await Task.yield() }
+        }
         do {
             // Clients write and tablets split between any two pages.
             if request.subject != .present, random.below(8) == 0 { try write(1) }

@@ -40,5 +40,5 @@
 //
 // - `Format/Manifest.swift`: the content of a round.
 // - `Catalog/Coverage.swift`: the versions that the parts cover, for each range of keys.
-// - `Agent/Round.swift`: the choice of the next parts.
+// - `Agent/Round.swift`: the choice of the next parts, which several `Lanes` copy at one `Pace`.
 // - `Restore/StateReader.swift`: the merge of parts into the values at a version.

@@ -72,6 +72,8 @@ package struct BackupAgent {
     private var record: BackupRecord
     /// The version of the directory after the agent's last order.
     private var directoryVersion = Timestamp.zero
+    /// The keyspaces whose changes need several lanes.
+    private var busy: Set<KeyspaceID> = []
     /// Whether the agent may read the access rules, so that the backup contains them.
     package let copiesRules: Bool
 
@@ -234,6 +236,7 @@ package struct BackupAgent {
         try await target.write(name, bytes)
         isCatalogInDoubt = false
         catalog.append(manifest, named: name)
+        busy = round.busy(after: manifest.parts)
         var upkeepProblems = await publish(name) + escrow.problems
         noteProgress(at: manifest)
         directoryVersion = try await source.send(.progress(record))
@@ -338,7 +341,7 @@ package struct BackupAgent {
             silent: Set(zip(tablets, versions).filter { $1 == nil }.map(\.0.id)), through: through,
             files: RoundFiles(
                 of: through, run: record.run, fileBytes: settings.fileBytes, in: target),
-            pace: Pace(bytesPerSecond: settings.bytesPerSecond), deadline: deadline)
+            pace: Pace(bytesPerSecond: settings.bytesPerSecond), deadline: deadline, busy: busy)
     }
 
     /// Whether the backup needs no more of a dropped keyspace. The directory lists such a keyspace

@@ -33,7 +33,7 @@ struct PartWriter {
         while let start = done.upper, start != keys.upper {
             guard done.isEmpty || !part.isBase || .now < deadline else { break }
             let (chunk, digest) = try await copyChunk(
-                of: KeyInterval(lower: start, upper: keys.upper))
+                of: KeyInterval(lower: start, upper: keys.upper), until: deadline)
             try await confirm(digest, of: chunk)
             total.add(digest)
             done.upper = chunk.upper
@@ -52,15 +52,17 @@ struct PartWriter {
         return part
     }
 
-    private mutating func copyChunk(of keys: KeyInterval) async throws
-        -> (KeyInterval, BackupDigest)
+    private mutating func copyChunk(of keys: KeyInterval, until deadline: ContinuousClock.Instant)
+        async throws -> (KeyInterval, BackupDigest)
     {
         var (pages, digest) = (pages(.values, of: keys), BackupDigest())
         while let page = try await pages.next() {
             if isPlanted(.backupSkipsPage), !part.isBase, page.next == nil { continue }
             for item in page.items { digest.add(item) }
             try await values.append(page.items)
-            guard digest.bytes >= round.settings.chunkBytes else { continue }
+            // The lanes share the rate, so together they copy only one chunk beyond the deadline.
+            let shares = part.isBase && .now >= deadline ? UInt64(Lanes.width) : 1
+            guard digest.bytes >= round.settings.chunkBytes / shares else { continue }
             pages.windDown()
             if let next = page.next, page.position == nil, !pages.hasReadAhead {
                 return (KeyInterval(lower: keys.lower, upper: next), digest)

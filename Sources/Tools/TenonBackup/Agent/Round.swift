@@ -9,7 +9,7 @@ struct Round: Sendable {
     struct Outcome: Sendable {
         var parts: [Part] = []
         /// The ranges whose changes are below the history floor. They need new values.
-        var lost: [(keyspace: KeyspaceID, keys: KeyInterval)] = []
+        var lost: [Lanes.Range] = []
         var problems: [String] = []
         /// Whether the time ended before all values were copied.
         var isCut = false
@@ -22,7 +22,7 @@ struct Round: Sendable {
         }
     }
 
-    /// The smallest number of tablets for each task that copies changes.
+    /// The number of tablets for each task that copies few changes.
     private static let tabletsPerTask = 256
     private static let tasksMax = 16
 
@@ -37,6 +37,22 @@ struct Round: Sendable {
     let pace: Pace
     /// The time at which the next round is due.
     let deadline: ContinuousClock.Instant
+    /// The keyspaces with so many changes that several lanes copy them.
+    let busy: Set<KeyspaceID>
+
+    /// Returns ``busy`` for the round after this one.
+    ///
+    /// Each lane writes its own files, so few changes get one lane. The two bounds lie apart,
+    /// because the index joins only rounds with the same parts (``Stretch``).
+    func busy(after parts: [Part]) -> Set<KeyspaceID> {
+        let sizes = parts.filter { !$0.isBase }.map { part in
+            (part.keyspace, part.files.reduce(0) { $0 + $1.bytes })
+        }
+        let large = Dictionary(sizes, uniquingKeysWith: +).filter { keyspace, bytes in
+            bytes >= settings.fileBytes * (busy.contains(keyspace) ? 1 : Lanes.width)
+        }
+        return Set(large.keys)
+    }
 
     /// Copies the parts that continue a catalog.
     func copy(after catalog: Catalog) async throws -> Outcome {
@@ -55,31 +71,35 @@ struct Round: Sendable {
         for keyspace in keyspaces {
             // A new keyspace begins at the previous round, so its first seconds can be restored.
             if let start = previous?.through, !known.contains(keyspace) {
-                take(try await copy(.everything, of: keyspace, at: start, until: deadline))
+                take(
+                    try await copyValues(of: [(keyspace, .everything)], at: start, until: deadline))
             }
-            for (keys, after) in coverages[keyspace]?.ranges(by: { $0?.through }) ?? [] {
-                take(try await copyChanges(keys, of: keyspace, after: after))
-            }
+            let chains = coverages[keyspace]?.ranges(by: { $0?.through }) ?? []
+            take(try await copyChanges(of: keyspace, chains))
         }
         let end = max(deadline, .now + settings.every.duration / 2)
-        for (keyspace, keys) in needingValues(keyspaces, coverages, lost: outcome.lost) {
-            take(try await copy(keys, of: keyspace, at: through, until: end))
+        let missing = outcome.lost + ranges(of: keyspaces, coverages) { $0 == nil }
+        for ranges in [missing, dueRanges(of: keyspaces, coverages)] where !ranges.isEmpty {
+            take(try await copyValues(of: ranges, at: through, until: end))
             if outcome.isCut { break }
         }
         return outcome
     }
 
-    /// Returns the ranges without a chain, and then the ranges whose values are too old.
-    private func needingValues(
-        _ keyspaces: [KeyspaceID], _ coverages: [KeyspaceID: Coverage],
-        lost: [(keyspace: KeyspaceID, keys: KeyInterval)]
-    ) -> [(KeyspaceID, KeyInterval)] {
-        func ranges(where isWanted: (Coverage.Chain?) -> Bool) -> [(KeyspaceID, KeyInterval)] {
-            keyspaces.flatMap { keyspace in
-                (coverages[keyspace] ?? Coverage()).ranges { isWanted($0) ? true : nil }
-                    .map { (keyspace, $0.keys) }
-            }
+    private func ranges(
+        of keyspaces: [KeyspaceID], _ coverages: [KeyspaceID: Coverage],
+        where isWanted: (Coverage.Chain?) -> Bool
+    ) -> [Lanes.Range] {
+        keyspaces.flatMap { keyspace in
+            (coverages[keyspace] ?? Coverage()).ranges { isWanted($0) ? true : nil }
+                .map { (keyspace, $0.keys) }
         }
+    }
+
+    /// Returns the ranges whose values are too old.
+    private func dueRanges(of keyspaces: [KeyspaceID], _ coverages: [KeyspaceID: Coverage])
+        -> [Lanes.Range]
+    {
         let oldest = through.earlier(by: settings.fullEvery)
         func isDue(_ chain: Coverage.Chain?) -> Bool {
             chain.map { $0.through == through && $0.baseVersion < oldest } ?? false
@@ -88,42 +108,46 @@ struct Round: Sendable {
             (coverages[keyspace]?.ranges { isDue($0) ? $0?.baseVersion : nil } ?? [])
                 .map { (version: $1, keyspace: keyspace, key: $0.lower) }
         }
-        var due = ranges(where: isDue)
-        // The copy begins at the oldest values. Otherwise, if a full backup takes longer than
+        // The lanes begin at the oldest values. Otherwise, if a full backup takes longer than
         // `fullEvery`, the last keys would never get their turn, and all rounds would stay.
-        if let start = starts.min(by: { $0.version < $1.version }),
-            let place = due.firstIndex(where: { $0 == start.keyspace && $1.contains(start.key) })
-        {
-            let skipped = KeyInterval(lower: due[place].1.lower, upper: start.key)
-            due[place].1.lower = start.key
-            due = Array(due[place...] + due[..<place])
-            if !skipped.isEmpty { due.append((start.keyspace, skipped)) }
-        }
-        return lost + ranges { $0 == nil } + due
+        let first = starts.sorted { $0.version < $1.version }.prefix(Lanes.width)
+        return Lanes.cut(
+            ranges(of: keyspaces, coverages, where: isDue), at: first.map { ($0.keyspace, $0.key) })
     }
 
-    private func copyChanges(_ keys: KeyInterval, of keyspace: KeyspaceID, after: Timestamp)
+    /// Copies the changes of ranges, each from the version at which its chain ends.
+    private func copyChanges(of keyspace: KeyspaceID, _ chains: [(keys: KeyInterval, Timestamp)])
         async throws -> Outcome
     {
-        let all = tablets(of: keyspace, in: keys)
-        let size = max(Round.tabletsPerTask, all.count / Round.tasksMax + 1)
-        let groups = stride(from: 0, to: all.count, by: size).map {
-            Array(all[$0...].prefix(size))
+        let width = busy.contains(keyspace) ? Lanes.width : 1
+        let lanes = chains.flatMap { keys, after in
+            let all = tablets(of: keyspace, in: keys)
+            let needed = (all.count + Round.tabletsPerTask - 1) / Round.tabletsPerTask
+            let count = max(min(needed, Round.tasksMax), width / chains.count)
+            return Lanes.divide([all], into: count).map { (tablets: $0, after: after) }
         }
-        var template = Part(of: keyspace, through: through)
-        template.after = Stored(wrappedValue: after)
-        return try await groups.map(width: Round.tasksMax) { [template] in
-            try await copy($0, as: template, until: deadline)
+        return try await lanes.map(width: Round.tasksMax) { lane in
+            var template = Part(of: keyspace, through: through)
+            template.after = Stored(wrappedValue: lane.after)
+            return try await copy(lane.tablets, as: template, until: deadline)
         }.reduce(into: Outcome()) { $0.add($1) }
     }
 
-    private func copy(
-        _ keys: KeyInterval, of keyspace: KeyspaceID, at version: Timestamp,
-        until end: ContinuousClock.Instant
+    /// Copies the values of ranges in several lanes. After `end` has cut a lane, no other begins.
+    private func copyValues(
+        of ranges: [Lanes.Range], at version: Timestamp, until end: ContinuousClock.Instant
     ) async throws -> Outcome {
-        var outcome = try await copy(
-            tablets(of: keyspace, in: keys), as: Part(of: keyspace, through: version), until: end)
-        // `lost` lists only broken chains. `needingValues` finds the ranges without a chain.
+        let lists = ranges.map { tablets(of: $0.keyspace, in: $0.keys) }
+        let lanes = Array(Lanes.divide(lists, into: Lanes.width).enumerated())
+        let isCut = Locked(false)
+        var outcome = try await lanes.map(width: Lanes.width) { place, lane in
+            guard place < Lanes.width || !isCut.withLock({ $0 }) else { return Outcome() }
+            let copied = try await copy(
+                lane, as: Part(of: lane[0].keyspace, through: version), until: end)
+            if copied.isCut { isCut.withLock { $0 = true } }
+            return copied
+        }.reduce(into: Outcome()) { $0.add($1) }
+        // `lost` lists only broken chains. The next round finds the ranges without a chain.
         outcome.lost = []
         return outcome
     }

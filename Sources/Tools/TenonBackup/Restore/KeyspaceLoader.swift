@@ -11,15 +11,14 @@ struct KeyspaceLoader {
         var bytes = 0
         /// The records of the backup whose lifetime has ended since.
         var expired = 0
-        /// The digests of the keys and values in the backup, and in the keyspace.
-        var (expected, found) = (Digest(), Digest())
+        /// The records of the backup that the keyspace lacks.
+        var missing = 0
+        /// The digest of the keys and values that the backup and the keyspace share.
+        var digest = Digest()
         /// Whether the keyspace has a key or a value that the backup lacks.
         var hasForeignData = false
     }
 
-    /// The bounds of a batch: its size in bytes, and its number of records.
-    private static let batchBytes = 512 << 10
-    private static let batchRecords = 512
     /// The largest difference between the clock of this machine and the cluster's time.
     private static let clockErrorMax = TimeSpan.seconds(5)
 
@@ -29,15 +28,16 @@ struct KeyspaceLoader {
     /// Whether the keyspace is under a legal hold, so that it keeps overdue values (Rule H1).
     var isHeld = false
 
-    /// Writes all records whose lifetime has not ended.
+    /// Writes all records whose lifetime has not ended. Several ranges take turns, so that the
+    /// requests under way go to different tablets.
     ///
     /// - Parameter progress: receives the number of bytes so far.
     func load(progress: (Int) -> Void) async throws {
-        let reader = StateReader(plan, in: target)
+        var batches = RestoreBatches(plan, in: target)
         try await withThrowingTaskGroup(of: Void.self) { group in
             let pace = BulkPace()
             var (underWay, total) = (0, 0)
-            while let (batch, bytes) = try await nextBatch(of: reader) {
+            while let (batch, bytes) = try await batches.next() {
                 while underWay >= pace.width, try await group.next() != nil { underWay -= 1 }
                 underWay += 1
                 group.addTask { [keyspace, isHeld] in
@@ -48,17 +48,6 @@ struct KeyspaceLoader {
             }
             try await group.waitForAll()
         }
-    }
-
-    private func nextBatch(of reader: StateReader) async throws -> ([StateReader.Record], Int)? {
-        var (batch, bytes) = ([StateReader.Record](), 0)
-        while bytes < Self.batchBytes, batch.count < Self.batchRecords,
-            let record = try await reader.next()
-        {
-            batch.append(record)
-            bytes += record.key.count + record.value.count
-        }
-        return batch.isEmpty ? nil : (batch, bytes)
     }
 
     private static func write(
@@ -83,27 +72,39 @@ struct KeyspaceLoader {
 
     /// Reads the backup and the keyspace side by side. Ends early at foreign data.
     func compare() async throws -> Comparison {
+        var pages = PacedPages(of: ScanRange(), at: nil, in: keyspace)
+        do {
+            let result = try await compare(with: &pages)
+            await pages.close()
+            return result
+        } catch {
+            await pages.close()
+            throw error
+        }
+    }
+
+    private func compare(with pages: inout PacedPages) async throws -> Comparison {
         let reader = StateReader(plan, in: target)
-        var items = keyspace.scan().makeAsyncIterator()
-        var (result, item) = (Comparison(), try await items.next())
-        while let record = try await reader.next() {
-            if let found = item, found.key <= record.key {
-                result.found.combine(found.key)
-                result.found.combine(found.value.bytes)
+        var (result, items) = (Comparison(), ArraySlice<Item>())
+        while true {
+            while items.isEmpty, let page = try await pages.next() { items = page.items[...] }
+            guard let record = try await reader.next() else { break }
+            if let found = items.first, found.key <= record.key {
                 guard found.key == record.key, found.value.bytes == record.value else { break }
-                item = try await items.next()
+                items.removeFirst()
+                result.digest.combine(record.key)
+                result.digest.combine(record.value)
+                result.records += 1
+                result.bytes += record.key.count + record.value.count
             } else if !isHeld, let due = record.due,
                 due.wallTime <= WallTime.now.later(by: Self.clockErrorMax)
             {
                 result.expired += 1
-                continue
+            } else {
+                result.missing += 1
             }
-            result.expected.combine(record.key)
-            result.expected.combine(record.value)
-            result.records += 1
-            result.bytes += record.key.count + record.value.count
         }
-        result.hasForeignData = item != nil
+        result.hasForeignData = !items.isEmpty
         return result
     }
 }

@@ -294,12 +294,12 @@ package struct Restore {
             before: Timestamp(version.wallTime.later(by: Restore.issueLeadMax)))
         progress("\(name): reading back")
         let result = try await loader.compare()
-        guard result.expected == result.found, !result.hasForeignData else {
+        guard result.missing == 0, !result.hasForeignData else {
             throw BackupError(
                 .damaged, "\(name) differs from the backup: stop its clients, and restore again")
         }
         return Restored(
             name: name, records: result.records, bytes: result.bytes, expired: result.expired,
-            digest: result.found)
+            digest: result.digest)
     }
 }

@@ -36,4 +36,35 @@ struct RestorePlan: Sendable {
     }
 
     var files: [StoredFile] { parts.flatMap(\.part.files) }
+
+    /// Divides all keys into up to `count` ranges of about equal size, for separate readers.
+    ///
+    /// A part can be read only from its start, so each of its ranges reads it again. There are
+    /// fewer ranges if this would add more than a quarter to the reads.
+    func ranges(atMost count: Int) -> [KeyInterval] {
+        let sizes = parts.map { _, part in
+            (part: part, bytes: part.files.reduce(0) { $0 + $1.bytes })
+        }
+        let values = sizes.filter(\.part.isBase).sorted { $0.part.keys.lower < $1.part.keys.lower }
+        let total = sizes.reduce(0) { $0 + $1.bytes }
+        let valueBytes = values.reduce(0) { $0 + $1.bytes }
+        for count in stride(from: count, to: 1, by: -1) {
+            var (borders, passed) = ([Bytes()], 0)
+            for (part, bytes) in values where bytes > 0 {
+                let isDue = (passed + bytes / 2) * count >= valueBytes * borders.count
+                if isDue, passed > 0, borders.count < count, part.keys.lower != borders.last {
+                    borders.append(part.keys.lower)
+                }
+                passed += bytes
+            }
+            let ranges = borders.indices.map {
+                KeyInterval(lower: borders[$0], upper: borders.dropFirst($0 + 1).first)
+            }
+            let read = sizes.reduce(0) { sum, size in
+                sum + size.bytes * ranges.count { !$0.clipped(to: size.part.keys).isEmpty }
+            }
+            if read <= total + total / 4 { return ranges }
+        }
+        return [.everything]
+    }
 }

@@ -36,6 +36,7 @@ final class StateReader {
     private static let bufferBytes = 256 << 20
 
     private let version: Timestamp
+    private let keys: KeyInterval
     /// The ranges from the current key on.
     private var bases: ArraySlice<(keys: KeyInterval, chain: Coverage.Chain)>
     /// The runs that begin after the current key. The last one begins first.
@@ -45,13 +46,20 @@ final class StateReader {
     /// The deletions of ranges that begin at or before the current key, the newest first.
     private var deletions = Heap<Deletion>()
 
-    init(_ plan: RestorePlan, in target: any BackupTarget) {
-        version = plan.version
+    /// - Parameters:
+    ///   - keys: the keys of the records.
+    ///   - readers: the number of readers that share the memory for buffers.
+    init(
+        _ plan: RestorePlan, in target: any BackupTarget, keys: KeyInterval = .everything,
+        oneOf readers: Int = 1
+    ) {
+        (version, self.keys) = (plan.version, keys)
         bases = plan.bases[...]
-        let count = plan.parts.reduce(1) { $0 + 1 + $1.part.notes.count }
+        let parts = plan.parts.filter { !$0.part.keys.clipped(to: keys).isEmpty }
+        let count = readers * parts.reduce(1) { $0 + 1 + $1.part.notes.count }
         let readBytes = min(
             max(StateReader.bufferBytes / count, 2 * RunWriter.frameBytes), 16 << 20)
-        for (id, part) in plan.parts {
+        for (id, part) in parts {
             for files in [part.values] + part.notes where !files.isEmpty {
                 let reader = RunReader(files, keys: part.keys, readBytes: readBytes, in: target)
                 waiting.append(
@@ -63,8 +71,9 @@ final class StateReader {
 
     /// Returns the next record; nil after the last one.
     func next() async throws -> Record? {
-        while let key = try await nextKey() {
-            if let record = try await record(of: key) { return record }
+        while let key = try await nextKey(), keys.upper.map({ key < $0 }) ?? true {
+            // Earlier keys are read, too, because a deletion of a range can begin there.
+            if let record = try await record(of: key), key >= keys.lower { return record }
         }
         return nil
     }

@@ -53,17 +53,16 @@ struct FolderTarget: BackupTarget {
         return try with(path, O_RDONLY) { file in
             let size = lseek(file, 0, SEEK_END)
             try require(size >= 0, "read", path)
-            var bytes = [UInt8](repeating: 0, count: max(0, min(count, size - offset)))
-            var done = 0
-            while done < bytes.count {
-                let read = unsafe bytes[done...].withUnsafeMutableBytes {
-                    unsafe pread(file, $0.baseAddress, $0.count, offset + done)
+            let wanted = max(0, min(count, size - offset))
+            let bytes = try unsafe [UInt8](unsafeUninitializedCapacity: wanted) { room, done in
+                while done < wanted, let start = room.baseAddress {
+                    let read = unsafe pread(file, start + done, wanted - done, offset + done)
+                    try require(read >= 0 || errno == EINTR, "read", path)
+                    if read == 0 { break }
+                    done += max(0, read)
                 }
-                try require(read >= 0 || errno == EINTR, "read", path)
-                if read == 0 { break }
-                done += max(0, read)
             }
-            return Bytes(bytes)[0..<done]
+            return Bytes(bytes)
         }
     }
 
