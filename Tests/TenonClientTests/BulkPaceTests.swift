@@ -52,4 +52,24 @@ import Testing
         _ = settle(pace, rate: 800, roundTrip: 30, record: 4_000_000)
         #expect(pace.width == 2)
     }
+
+    @Test func `small requests to several tablets share the size of one request`() {
+        /// Returns the number of tablets that a call writes at the same time.
+        func width(records: Int, valueBytes: Int, _ pace: BulkPace?) -> Int {
+            let all = [(key: Bytes(), value: Bytes(Array(repeating: 1, count: valueBytes)))]
+            let load = Keyspace.Load(of: Array(repeating: 0, count: records), in: all)
+            var (underWay, count) = (Keyspace.Load(), 0)
+            while underWay.hasRoom(for: load, pace) {
+                underWay.add(load, times: 1)
+                count += 1
+            }
+            return count
+        }
+        let pace = BulkPace()
+        #expect(width(records: 4, valueBytes: pace.requestBytes / 32, pace) == 8)
+        #expect(width(records: 4, valueBytes: pace.requestBytes, pace) == 1)
+        #expect(width(records: 200, valueBytes: 1, pace) == 2)
+        #expect(width(records: 1, valueBytes: 1, pace) == 32)
+        #expect(width(records: 4, valueBytes: pace.requestBytes, nil) == 32)
+    }
 }

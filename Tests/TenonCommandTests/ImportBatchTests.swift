@@ -28,6 +28,24 @@ import Testing
         #expect(counts(of: [1] + Array(0..<55), valueBytes: 100_000) == [41, 10, 5])
     }
 
+    @Test func `a repeated key waits for its batch, also after ascending keys`() {
+        let first = [ImportBatch.Record(key: "a", value: "", line: 1)]
+        let second = [ImportBatch.Record(key: "b", value: "", line: 2)]
+        var keys = KeysInFlight()
+        for batch in [first, second] {
+            keys.note(batch[0].key)
+            #expect(!keys.mayContain(batch[0].key))
+            keys.add(batch)
+        }
+        keys.note("b")
+        keys.remove(first)
+        #expect(keys.mayContain("b"))
+        keys.remove(second)
+        #expect(!keys.mayContain("b"))
+        keys.add(second)
+        #expect(keys.mayContain("b") && !keys.mayContain("a"))
+    }
+
     @Test func `the bound of the user holds, and a large record stands alone`() {
         #expect(counts(of: Array(0..<5), valueBytes: 10, recordsMax: 2) == [2, 2, 1])
         #expect(counts(of: [1, 0], valueBytes: 4 << 20) == [1, 1])

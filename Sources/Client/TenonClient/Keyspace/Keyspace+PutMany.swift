@@ -90,6 +90,36 @@ extension Keyspace {
     /// The number of tablets that a call writes at the same time, each with one request.
     private static let tabletsWrittenAtOnce = 32
 
+    /// The records of some tablets.
+    package struct Load: Sendable {
+        private var (tablets, records, bytes) = (0, 0, 0)
+
+        /// Creates the load of no tablet.
+        package init() {}
+
+        /// Creates the load of one tablet. `places` are the indices of its records.
+        package init(of places: [Int], in all: [(key: Bytes, value: Bytes)]) {
+            (tablets, records) = (1, places.count)
+            bytes = places.reduce(0) { $0 + all[$1].key.count + all[$1].value.count }
+        }
+
+        /// Whether a call with this load under way may begin `other`. A pace counts each call as
+        /// one request, so small requests share the size of one.
+        package func hasRoom(for other: Load, _ pace: BulkPace?) -> Bool {
+            guard tablets < Keyspace.tabletsWrittenAtOnce else { return false }
+            guard let pace, tablets > 0 else { return true }
+            return bytes + other.bytes <= pace.requestBytes
+                && records + other.records <= Keyspace.putsOfRequestMax
+        }
+
+        /// Adds a load, or removes it with a factor of -1.
+        package mutating func add(_ other: Load, times factor: Int) {
+            tablets += factor * other.tablets
+            records += factor * other.records
+            bytes += factor * other.bytes
+        }
+    }
+
     /// Writes to several tablets at a time. After an error, it begins no further tablet, and awaits
     /// the others, so that their outcomes are known.
     private func put(
@@ -98,18 +128,19 @@ extension Keyspace {
         if groups.count == 1 {
             return [await put(job, groups[0].places, groups[0].tablet, deadline)]
         }
-        // A pace counts each call as one request in flight.
-        let width = job.pace == nil ? Keyspace.tabletsWrittenAtOnce : 1
-        return await withTaskGroup(of: PutEnd.self) { tasks in
-            var ends: [PutEnd] = []
-            for (number, group) in groups.enumerated() {
-                if number >= width, let end = await tasks.next() {
-                    ends.append(end)
-                    if end.error != nil { break }
+        return await withTaskGroup(of: (end: PutEnd, load: Load).self) { tasks in
+            var (ends, underWay) = ([PutEnd](), Load())
+            starting: for group in groups {
+                let load = Load(of: group.places, in: job.records)
+                while !underWay.hasRoom(for: load, job.pace), let done = await tasks.next() {
+                    ends.append(done.end)
+                    underWay.add(done.load, times: -1)
+                    if done.end.error != nil { break starting }
                 }
-                tasks.addTask { await put(job, group.places, group.tablet, deadline) }
+                underWay.add(load, times: 1)
+                tasks.addTask { (await put(job, group.places, group.tablet, deadline), load) }
             }
-            for await end in tasks { ends.append(end) }
+            for await done in tasks { ends.append(done.end) }
             return ends
         }
     }

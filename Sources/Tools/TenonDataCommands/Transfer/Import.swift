@@ -117,9 +117,7 @@ struct ImportJob {
     private(set) var mayHaveWritten = false
     /// The records of the next batch.
     private var batch: ImportBatch
-    /// The keys of all batches in flight. A second write of such a key waits, so that the last line
-    /// wins.
-    private var keysInFlight: Set<Bytes> = []
+    private var keysInFlight = KeysInFlight()
     private var running = 0
     private let pace = BulkPace()
 
@@ -158,7 +156,10 @@ struct ImportJob {
     /// Adds a record to the next batch. A full batch starts first.
     private mutating func add(_ record: Record, _ group: inout TaskGroup<Ended>) async throws {
         if !batch.hasRoom(for: record) { try await startBatch(&group) }
-        while keysInFlight.contains(record.key), let ended = await group.next() { try take(ended) }
+        keysInFlight.note(record.key)
+        while keysInFlight.mayContain(record.key), let ended = await group.next() {
+            try take(ended)
+        }
         batch.append(record)
     }
 
@@ -168,7 +169,7 @@ struct ImportJob {
             try take(ended)
         }
         let (keyspace, records) = (self.keyspace, batch.take())
-        keysInFlight.formUnion(records.lazy.map(\.key))
+        keysInFlight.add(records)
         running += 1
         group.addTask { [pace] in await ImportJob.put(records, keyspace, pace) }
     }
@@ -215,7 +216,7 @@ struct ImportJob {
     /// - Throws: the first error that the import must not skip.
     private mutating func take(_ ended: Ended) throws {
         running -= 1
-        keysInFlight.subtract(ended.records.lazy.map(\.key))
+        keysInFlight.remove(ended.records)
         written += ended.written
         refused += ended.failures.count
         if ended.written > 0 || ended.failures.contains(where: { $0.error.outcome == .unknown }) {
