@@ -41,18 +41,9 @@ struct Verify: AsyncParsableCommand {
                     $0.keyspace != .directory && directory.serves($0)
                         && !verified.contains(Participant(tablet: $0.id, generation: $0.generation))
                 }
+                let results = try await verify(rest, in: directory, client, after: tablets.count)
                 for descriptor in rest {
-                    Console.progress("tablet \(descriptor.id), \(tablets.count) verified")
-                    guard let tablet = try await verify(descriptor, in: directory, client) else {
-                        continue
-                    }
-                    // A difference proves nothing if the tablet has changed: the next round
-                    // verifies the tablet again.
-                    if !tablet.holds,
-                        tablet.isOutdated(in: try await client.describe(), since: descriptor)
-                    {
-                        continue
-                    }
+                    guard let tablet = results[descriptor.id] else { continue }
                     tablets.removeAll { $0.tablet == descriptor.id && $0.holds }
                     tablets.append(tablet)
                     verified.insert(
@@ -82,14 +73,36 @@ struct Verify: AsyncParsableCommand {
         }
     }
 
+    /// Verifies several tablets at a time. The result lacks the tablets that have changed.
+    private func verify(
+        _ tablets: [TabletDescriptor], in directory: Directory, _ client: TenonClient,
+        after earlier: Int
+    ) async throws -> [TabletID: TabletVerification] {
+        guard !tablets.isEmpty else { return [:] }
+        let pace = VerificationPace(asking: client)
+        let replicas = try await pace.status().nodes.flatMap { $0.status?.tablets ?? [] }
+        let bytes = Dictionary(replicas.map { ($0.tablet, $0.bytesOnDisk) }, uniquingKeysWith: max)
+        let patience = patience?.duration ?? .seconds(60)
+        var results: [TabletID: TabletVerification] = [:]
+        for group in VerificationPace.groups(of: tablets, bytes: bytes) {
+            Console.progress("tablet \(group[0].id), \(earlier + results.count) verified")
+            let verified = try await group.map(width: group.count) {
+                try await Verify.verify($0, in: directory, client, pace, patience: patience)
+            }
+            for case let tablet? in verified { results[tablet.tablet] = tablet }
+        }
+        return results
+    }
+
     /// Returns nil if the verification has failed because the tablet was split, merged or dropped.
-    private func verify(_ tablet: TabletDescriptor, in directory: Directory, _ client: TenonClient)
-        async throws -> TabletVerification?
-    {
+    private static func verify(
+        _ tablet: TabletDescriptor, in directory: Directory, _ client: TenonClient,
+        _ pace: VerificationPace, patience: Duration
+    ) async throws -> TabletVerification? {
+        let result: TabletVerification
         do {
-            return try await TabletVerification(
-                of: tablet, in: directory, asking: client,
-                patience: patience?.duration ?? .seconds(60))
+            result = try await TabletVerification(
+                of: tablet, in: directory, asking: client, patience: patience, pace: pace)
         } catch {
             let later = try await client.describe()
             let newest = later.tablets.first { $0.id == tablet.id }
@@ -98,6 +111,9 @@ struct Verify: AsyncParsableCommand {
             }
             return nil
         }
+        guard !result.holds else { return result }
+        // A difference proves nothing if the tablet has changed: the next round verifies it again.
+        return result.isOutdated(in: try await client.describe(), since: tablet) ? nil : result
     }
 
     private static func json(_ tablets: [TabletVerification]) -> JSON {
@@ -174,11 +190,12 @@ extension TabletVerification {
     /// - Throws: ``TenonError`` if no replica has a new digest after the wait.
     init(
         of descriptor: TabletDescriptor, in directory: Directory,
-        asking client: TenonClient, patience: Duration
+        asking client: TenonClient, patience: Duration, pace shared: VerificationPace? = nil
     ) async throws {
+        let pace = shared ?? VerificationPace(asking: client)
         let watch = Stopwatch()
         let limit = patience.inSeconds
-        var report = try await StatusReport(asking: client)
+        var report = try await pace.status()
         let before = report.newestDigest(of: descriptor.id)
         var term = report.newestTerm(of: descriptor.id)
         try await client.computeContentDigest(of: descriptor.id)
@@ -191,7 +208,7 @@ extension TabletVerification {
             // Nodes do not announce a complete digest, so the command polls their status.
             try await Task.sleep(
                 for: isSilent ? TabletVerification.silencePause : .milliseconds(50))
-            report = try await StatusReport(asking: client)
+            report = try await pace.status()
             if report.mayHaveLostOrder(of: descriptor.id, from: term, after: before) {
                 term = report.newestTerm(of: descriptor.id)
                 try await client.computeContentDigest(of: descriptor.id)
@@ -210,20 +227,30 @@ extension TabletVerification {
             .map { $0.replica(of: descriptor.id, at: version) }
         let keyspace = directory.keyspace(descriptor.keyspace)?.name ?? "default"
         (scanned, items, isSplit) = try await TabletVerification.scan(
-            descriptor, at: version, client.keyspace(keyspace))
+            descriptor, at: version, client.keyspace(keyspace), pace.window)
     }
 
     /// Scans the tablet as a client, and computes the digest by the same method as the replicas
     /// (Rule S5).
     private static func scan(
-        _ tablet: TabletDescriptor, at version: Version, _ keyspace: Keyspace
+        _ tablet: TabletDescriptor, at version: Version, _ keyspace: Keyspace,
+        _ window: ReadWindow
     ) async throws -> (digest: UInt64?, items: Int, isSplit: Bool) {
         var digest = Digest()
         var items = 0
         var isSplit = false
         let range = ScanRange(from: tablet.lower, to: tablet.upper)
+        var pages = keyspace.scan(range, at: version).pages.makeAsyncIterator()
+        func bytes(of page: ScanPage?) -> Int {
+            page?.items.reduce(0) { $0 + $1.key.count + $1.value.bytes.count } ?? 0
+        }
         do {
-            for try await page in keyspace.scan(range, at: version).pages {
+            var isAtEnd = false
+            while !isAtEnd,
+                let page = try await window.read(
+                    from: tablet, bytes: bytes, { try await pages.next() })
+            {
+                isAtEnd = page.next == nil
                 for item in page.items {
                     digest.combine(item.key)
                     digest.combine(item.value.bytes)

@@ -1,0 +1,56 @@
+import TenonClient
+import TenonCore
+import TenonOperations
+import TenonWire
+
+/// Lets the verifications of several tablets share the line and the status of the nodes.
+actor VerificationPace {
+    /// The largest number of tablets that are verified at the same time.
+    static let tabletsMax = 32
+    /// The size of the tablets that a node digests at the same time, in bytes. A larger tablet has
+    /// its nodes to itself, because its digest must be ready within the retention.
+    static let nodeBytesMax: UInt64 = 256 << 20
+
+    /// The window for the pages of all scans.
+    nonisolated let window = ReadWindow()
+    private let client: TenonClient
+    /// The newest question for the status, and whether it is still unsent.
+    private var question: (task: Task<StatusReport, any Error>, isUnsent: Bool)?
+
+    init(asking client: TenonClient) { self.client = client }
+
+    /// Returns a status that is newer than this call. Callers share a question, because each
+    /// answer lists all tablets.
+    func status() async throws -> StatusReport {
+        if let question, question.isUnsent { return try await question.task.value }
+        let task = Task { [earlier = question?.task] in
+            _ = await earlier?.result
+            question?.isUnsent = false
+            return try await StatusReport(asking: client)
+        }
+        question = (task, true)
+        return try await task.value
+    }
+
+    /// Divides tablets into groups that are verified one after the other.
+    ///
+    /// - Parameter bytes: the size of each tablet on disk.
+    static func groups(of tablets: [TabletDescriptor], bytes: [TabletID: UInt64])
+        -> [[TabletDescriptor]]
+    {
+        var groups: [(tablets: [TabletDescriptor], loads: [NodeID: UInt64])] = []
+        for tablet in tablets {
+            let size = min(bytes[tablet.id] ?? 0, nodeBytesMax)
+            let nodes = (tablet.voters + tablet.learners).withData.map(\.node)
+            let fitting = groups.indices.suffix(tabletsMax).first { place in
+                groups[place].tablets.count < tabletsMax
+                    && nodes.allSatisfy { groups[place].loads[$0] ?? 0 <= nodeBytesMax - size }
+            }
+            let place = fitting ?? groups.count
+            if fitting == nil { groups.append(([], [:])) }
+            groups[place].tablets.append(tablet)
+            for node in nodes { groups[place].loads[node, default: 0] += size }
+        }
+        return groups.map(\.tablets)
+    }
+}
