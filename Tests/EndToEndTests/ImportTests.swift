@@ -54,6 +54,23 @@ struct ImportTests {
         }
     }
 
+    @Test func `a scan says if its default limit hides keys`() async throws {
+        try await TestCluster.with { cluster in
+            let lines = (1_000..<2_000).map { Array("k\($0)\t1".utf8) }
+            #expect(try await run(lines, into: cluster).exitCode == 0)
+            for border in ["m", "t"] {
+                try await cluster.succeed("tablet", "split", "default", "--at", border)
+            }
+            let whole = try await cluster.tenon("scan")
+            #expect(whole.errors.isEmpty, "\(whole.errors)")
+            try await cluster.succeed("put", "z", "1")
+            let cut = try await cluster.tenon("scan")
+            #expect(cut.exitCode == 0 && cut.output == whole.output)
+            #expect(cut.errors.contains("more keys follow") && cut.errors.contains("--limit"))
+            #expect(try await cluster.tenon("scan", "--limit", "1000").errors.isEmpty)
+        }
+    }
+
     @Test func `an import that ends after writes counts them and exits with 3`() async throws {
         try await TestCluster.with { cluster in
             let longKey = [UInt8](repeating: 0x6B, count: (64 << 10) + 1)

@@ -137,9 +137,32 @@ struct ScanCommand: AsyncParsableCommand {
             let worst = ReadAge.oldest([page.age, oldest?.age ?? .newest])
             if oldest?.age != worst { oldest = (worst, page.at) }
             try await body(items)
-            if visited == keysMax { break }
+            guard visited == keysMax else { continue }
+            if limit == nil {
+                await noteFurtherKeys(after: page, taken: items.count, keyspace, range)
+            }
+            break
         }
         if let oldest { StaleOptions.note(oldest.age, at: oldest.at) }
         return visited
+    }
+
+    /// Tells the user if the default limit has hidden keys. An error does not change the result.
+    private func noteFurtherKeys(
+        after page: ScanPage, taken: Int, _ keyspace: Keyspace, _ range: ScanRange
+    ) async {
+        var (hasKeys, token) = (page.items.count > taken, page.next)
+        while !hasKeys, token != nil {
+            guard
+                let next = try? await keyspace.scanPage(
+                    range, limit: 1, at: at.map { Version($0) }, staleness: age.staleness,
+                    page: token)
+            else { break }
+            (hasKeys, token) = (!next.items.isEmpty, next.next)
+        }
+        guard hasKeys || token != nil else { return }
+        Console.note(
+            "note: more keys \(hasKeys ? "follow" : "may follow") these \(keysMax): give a larger "
+                + "--limit, or use `tenon export`")
     }
 }
