@@ -78,7 +78,7 @@ struct Export: AsyncParsableCommand {
         TenonError(
             error.kind, error.outcome,
             "the export is incomplete, because \(error.message): raise the nodes' "
-                + "--scan-retention or the keyspace's --retention, or export parts with --prefix")
+                + "--scan-retention, or export parts with --prefix")
     }
 
     private func write(
