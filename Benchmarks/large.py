@@ -1,6 +1,7 @@
 """The measurements of Benchmarks/large."""
 
 import argparse
+import contextlib
 import json
 import os
 import random
@@ -8,7 +9,10 @@ import resource
 import shlex
 import sys
 import tempfile
+import threading
 import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 from cluster import Cluster
@@ -30,9 +34,23 @@ def counter(cluster: Cluster, name: str) -> int:
     return sum(node["counters"][name] for node in cluster.status() if node.get("counters"))
 
 
-def peak_mebibytes(process: Path) -> int:
-    status = dict(line.split(":", 1) for line in (process / "status").read_text().splitlines())
-    return int(status["VmHWM"].split()[0]) >> 10
+@contextlib.contextmanager
+def sampling_memory(process: Path, mebibytes: list[int]) -> Iterator[None]:
+    """Samples the allocated memory. The kernel can drop the pages of the program's files."""
+    is_over = threading.Event()
+
+    def sample() -> None:
+        while not is_over.wait(0.02):
+            lines = (process / "status").read_text().splitlines()
+            mebibytes.extend(int(x.split()[1]) >> 10 for x in lines if x.startswith("RssAnon:"))
+
+    with ThreadPoolExecutor(1) as pool:
+        sampler = pool.submit(sample)
+        try:
+            yield
+        finally:
+            is_over.set()
+        sampler.result()
 
 
 def drop_from_page_cache(folder: Path) -> None:
@@ -56,22 +74,23 @@ def measure_gets(cluster: Cluster, records: int) -> str:
 
 def large_node(gigabytes: float, folder: Path) -> bool:
     resource.setrlimit(resource.RLIMIT_NOFILE, (DESCRIPTORS, DESCRIPTORS))
-    records, done, peaks = int(gigabytes * 1e9 / 100), 0, []
+    records, done = int(gigabytes * 1e9 / 100), 0
+    peaks: list[int] = []
     with Cluster("--nodes", 1, settings=[f"memory-bytes={MEMORY_MIB}MiB"], folder=folder) as node:
         for end in records // 10, records:
             begin = time.monotonic()
-            load(node, range(done, end), 100)
+            with sampling_memory(node.processes()[0], peaks):
+                load(node, range(done, end), 100)
             print(f"{end / 1e7:g} GB: {(end - done) / (time.monotonic() - begin):.0f} records/s")
             done = end
-            peaks.append(peak_mebibytes(node.processes()[0]))
             node.control("kill", "n1")
             drop_from_page_cache(folder)
             begin = time.monotonic()
             node.control("restart", "n1")
             node.tenon("put", "first-write", 1, "--timeout", "1m")
             print(f"  the first write after a crash takes {time.monotonic() - begin:.1f} s")
-            print(f"  {measure_gets(node, end)}")
-            peaks.append(peak_mebibytes(node.processes()[0]))
+            with sampling_memory(node.processes()[0], peaks):
+                print(f"  {measure_gets(node, end)}")
             tables, pinned = len(list(folder.rglob("*.table"))), counter(node, "replicaMemoryBytes")
             print(f"  {tables} tables, {pinned / 2**20:.1f} MiB for replicas, peak {max(peaks)} MiB")
     return max(peaks) <= MEMORY_MIB

@@ -92,7 +92,7 @@ struct SettingsTests {
             ("segments", "1025"), ("memtable-bytes", "0"), ("cache-bytes", "-1"),
             ("retained-log-bytes", "-1"), ("cache-bytes", "256MB"), ("cache-bytes", "0MiB"),
             ("memtable-bytes", "99999999999TiB"), ("listen", "7501"), ("cluster", "n1"),
-            ("memory-bytes", "200MiB"), ("memory-bytes", "-1"),
+            ("memory-bytes", "127MiB"), ("memory-bytes", "-1"),
         ] {
             let error = await problem(complete.merging([key: value]) { $1 })
             #expect(error?.setting == key, "\(key)=\(value): \(error.map { "\($0)" } ?? "taken")")
@@ -109,6 +109,11 @@ struct SettingsTests {
         ]
         #expect(shares.map { $0 >> 20 } == [64, 224, 56, 56, 56])
         #expect(try MemoryBudget(totalBytes: 2 << 30, cacheBytes: nil) == .standard)
+    }
+
+    @Test func `the smallest budget is that of the smallest container`() throws {
+        let given = try MemoryBudget(totalBytes: 128 << 20, cacheBytes: nil, limitBytes: 256 << 20)
+        #expect(try given == MemoryBudget(totalBytes: nil, cacheBytes: nil, limitBytes: 256 << 20))
     }
 
     @Test func `sizes are bytes, or have a unit`() async throws {

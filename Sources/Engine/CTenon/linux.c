@@ -3,6 +3,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <malloc.h>
 #include <signal.h>
 #include <sys/prctl.h>
 #include <sys/resource.h>
@@ -88,3 +89,8 @@ int ctenon_forbid_core_dumps(void) {
 }
 
 int ctenon_allows_core_dumps(void) { return prctl(PR_GET_DUMPABLE) != 0; }
+
+void ctenon_bound_free_memory(int bytes) {
+    mallopt(M_MMAP_THRESHOLD, bytes);
+    mallopt(M_TRIM_THRESHOLD, 2 * bytes);
+}

@@ -158,6 +158,7 @@ package struct TenonServer: Sendable {
     /// not serve yet.
     private func start(on loop: any EventLoop) async throws -> NodeDriver {
         let descriptors = ProcessResources.raiseDescriptorLimit()
+        ProcessResources.fitAllocator(to: settings.memory)
         let machine = Machine(settings, descriptors: descriptors)
         let (fileSystem, clock) = (machine.fileSystem, machine.clock)
         var generator = SystemRandomNumberGenerator()

@@ -47,6 +47,9 @@ int ctenon_forbid_core_dumps(void);
 /// Whether the kernel may dump the memory of this process: 1 or 0.
 int ctenon_allows_core_dumps(void);
 
+/// Lets malloc map blocks of `bytes` or more, and keep twice as many free bytes in a heap's end.
+void ctenon_bound_free_memory(int bytes);
+
 /// Starts the program at `path` in a session of its own, with standard input from /dev/null, both
 /// outputs appended to the file `log_path`, every other descriptor closed, and default signals.
 /// `arguments` begins with the program's name and ends with NULL.

@@ -41,6 +41,14 @@ enum ProcessResources {
         _ = setpriority(__priority_which_t(PRIO_PROCESS.rawValue), 0, niceness)
     }
 
+    /// Bounds the freed memory that the allocator keeps, if the budget is below the standard one.
+    ///
+    /// By itself, glibc keeps up to 64 MiB for each thread that has once freed a large buffer.
+    static func fitAllocator(to budget: MemoryBudget) {
+        guard budget.totalBytes < MemoryBudget.standard.totalBytes else { return }
+        ctenon_bound_free_memory(Int32(budget.totalBytes / 128))
+    }
+
     /// Keeps the memory of this process out of core dumps, because it contains keys and values.
     static func forbidCoreDumps() throws(ServerError) {
         let result = ctenon_forbid_core_dumps()

@@ -8,10 +8,7 @@
 ///
 /// Larger indexes and sessions take their memory from the cache and the memtables.
 struct MemoryBudget: Hashable, Sendable {
-    /// The smallest budget beside the cache, in bytes. Each part then holds two of the largest
-    /// frames.
-    private static let bytesBesideCacheMin = 256 << 20
-    /// The smallest part in a small container, in bytes. It holds the largest write.
+    /// The smallest part, in bytes. It holds the largest write.
     private static let partBytesMin = 14 << 20
 
     /// The budget of a node without settings for its memory: 2 GiB.
@@ -53,11 +50,11 @@ extension MemoryBudget {
             return
         }
         let cache = cacheBytes ?? totalBytes / 8
-        guard totalBytes - cache >= Self.bytesBesideCacheMin else {
+        guard totalBytes - cache >= 8 * Self.partBytesMin else {
             throw SettingError(
                 setting: "memory-bytes",
-                problem: "\(totalBytes) leaves less than 256MiB beside a cache of \(cache) bytes: "
-                    + "raise it, or lower --cache-bytes")
+                problem: "\(totalBytes) leaves less than \((8 * Self.partBytesMin) >> 20)MiB "
+                    + "beside a cache of \(cache) bytes: raise it, or lower --cache-bytes")
         }
         self.init(cacheBytes: cache, partBytes: (totalBytes - cache) / 8, limitBytes: limitBytes)
     }
