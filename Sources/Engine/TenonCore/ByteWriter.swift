@@ -76,7 +76,7 @@ package struct ByteWriter: Sendable {
             unsafe append(count: source.count) { unsafe $0.copyMemory(from: source) }
         }
     }
-    package mutating func raw(_ value: [UInt8]) { bytes.append(contentsOf: value) }
+    package mutating func raw(_ value: [UInt8]) { raw(Bytes(value)) }
 
     package mutating func zeros(_ count: Int) {
         bytes.append(contentsOf: repeatElement(0, count: count))

@@ -57,12 +57,9 @@ struct LogWriter: Sendable {
     /// Free bytes at the end of the active segment.
     var freeBytes: Int { segmentBytes - offset }
 
-    /// Returns the largest possible size of a batch with `records`, in bytes on disk. Compression
-    /// can make the batch smaller.
-    func boundBytes(_ records: [BatchRecord]) -> Int {
-        Block.roundedUp(
-            overheadBytes + records.reduce(0) { $0 + $1.encodedBytes })
-    }
+    /// Returns the largest possible size of a batch with records of `bytes`, in bytes on disk.
+    /// Compression can make the batch smaller.
+    func boundBytes(ofRecords bytes: Int) -> Int { Block.roundedUp(overheadBytes + bytes) }
 
     /// Bytes of the next batch's header.
     var headerBytes: Int { BatchHeader.fixedBytes + previousDirectory.count + trailerBytes }
@@ -96,7 +93,11 @@ struct LogWriter: Sendable {
 
     /// Returns the next batch with `records`. Without records, the batch is a seal. The caller
     /// makes sure that the batch fits into ``freeBytes``.
-    mutating func plan(_ records: [BatchRecord]) -> PlannedWrite {
+    ///
+    /// - Parameter summaries: those of the records, if the caller has them.
+    mutating func plan(_ records: [BatchRecord], _ summaries: [RecordSummary]? = nil)
+        -> PlannedWrite
+    {
         beginBatch()
         for record in records { record.encode(to: &buffer) }
         let bodyBytes = buffer.count - headerBytes
@@ -104,7 +105,7 @@ struct LogWriter: Sendable {
         let planned = finishBatch(
             algorithm: algorithm, bodyBytes: bodyBytes, recordCount: records.count)
         var directory = ByteWriter(capacity: records.count * RecordSummary.encodedBytes)
-        for record in records { record.summary.encode(to: &directory) }
+        for summary in summaries ?? records.map(\.summary) { summary.encode(to: &directory) }
         previousDirectory = Bytes(directory.take())
         return planned
     }

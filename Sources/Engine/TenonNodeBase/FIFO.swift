@@ -20,11 +20,11 @@
     /// The element at a distance from the first element.
     @inlinable package subscript(place: Int) -> Element {
         get { place < front.count ? front[front.count - 1 - place] : back[place - front.count] }
-        set {
+        _modify {
             if place < front.count {
-                front[front.count - 1 - place] = newValue
+                yield &front[front.count - 1 - place]
             } else {
-                back[place - front.count] = newValue
+                yield &back[place - front.count]
             }
         }
     }

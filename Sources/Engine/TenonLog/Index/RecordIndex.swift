@@ -18,6 +18,13 @@ struct RecordIndex: Sendable {
         var term = Term.zero
     }
 
+    /// The range of a replica's log.
+    struct Extent {
+        var replica: ReplicaID
+        var base: LogIndex
+        var last: LogIndex
+    }
+
     /// The live records of one replica that was not removed.
     struct Tablet: Hashable, Sendable {
         var replica: ReplicaID
@@ -30,6 +37,8 @@ struct RecordIndex: Sendable {
 
         var baseIndex: LogIndex { base?.value.index ?? .zero }
         var lastIndex: LogIndex { max(runs.lastIndex ?? .zero, baseIndex) }
+        /// The replica and the range of its log.
+        var extent: Extent { Extent(replica: replica, base: baseIndex, last: lastIndex) }
     }
 
     private(set) var tablets: [TabletID: Tablet] = [:]
@@ -62,13 +71,29 @@ struct RecordIndex: Sendable {
         case .lostMetadata: setMetadata(summary.metadataKey, nil, batch: batch)
         case .remove, .forwardedTombstone: remove(summary, batch)
         default:
-            guard isAllowed(summary) else { return }
-            var tablet = takeTablet(summary)
-            liveBytes -= tablet.liveBytes
-            tablet.apply(summary, batch: batch, isLost: isLost)
-            liveBytes += tablet.liveBytes
-            tablets[summary.tablet] = tablet
+            if let removed = tombstones[summary.tablet]?.value, summary.replica <= removed {
+                return
+            }
+            if !applyToLiving(summary, batch, isLost), addReplica(of: summary) {
+                _ = applyToLiving(summary, batch, isLost)
+            }
         }
+    }
+
+    /// Changes the state of the record's replica in place, because a copy would share its runs.
+    /// Returns false if the index has no state of this replica.
+    private mutating func applyToLiving(
+        _ summary: RecordSummary, _ batch: BatchNumber, _ isLost: Bool
+    ) -> Bool {
+        let change = tablets[summary.tablet, default: Tablet(replica: .none)]
+            .apply(summary, batch: batch, isLost: isLost)
+        liveBytes += change ?? 0
+        return change != nil
+    }
+
+    /// Returns a tablet's replica and the range of its log, without a copy of its runs.
+    func extent(of tablet: TabletID) -> Extent? {
+        tablets.index(forKey: tablet).map { tablets.values[$0].extent }
     }
 
     /// Sets the newest value of a metadata key. Nil means that the value is lost.
@@ -113,27 +138,19 @@ struct RecordIndex: Sendable {
         tablets[tablet] = state
     }
 
-    /// Whether the replica of the record may exist on this node: it is neither removed nor replaced
+    /// Gives the record's replica an empty state. Returns false if a newer replica has replaced it
     /// (Rule I3).
-    private func isAllowed(_ summary: RecordSummary) -> Bool {
-        if let removed = tombstones[summary.tablet]?.value, summary.replica <= removed {
-            return false
-        }
-        return summary.replica >= (tablets[summary.tablet]?.replica ?? .none)
-    }
-
-    /// Removes and returns the state of the record's tablet, so that a change needs no copy. A new
-    /// replica starts with an empty state.
-    private mutating func takeTablet(_ summary: RecordSummary) -> Tablet {
-        if let tablet = tablets.removeValue(forKey: summary.tablet) {
-            if tablet.replica == summary.replica { return tablet }
-            liveBytes -= tablet.liveBytes
+    private mutating func addReplica(of summary: RecordSummary) -> Bool {
+        if let other = tablets[summary.tablet] {
+            guard other.replica < summary.replica else { return false }
+            liveBytes -= other.liveBytes
         }
         var tablet = Tablet(replica: summary.replica)
         let isNewSinceLoss = removals[summary.tablet].map { $0 >= unknownLoss ?? .first }
         tablet.suspicion = isNewSinceLoss == true ? nil : unknownLoss
         liveBytes += tablet.liveBytes
-        return tablet
+        tablets[summary.tablet] = tablet
+        return true
     }
 
     private mutating func remove(_ summary: RecordSummary, _ batch: BatchNumber) {
@@ -183,9 +200,12 @@ extension RecordIndex.Tablet {
         return runs.bytes + states * RecordIndex.stateBytes
     }
 
+    /// Adds a record, and returns the change of ``liveBytes``; nil for another replica's record.
     fileprivate mutating func apply(
         _ summary: RecordSummary, batch: BatchNumber, isLost: Bool
-    ) {
+    ) -> Int? {
+        guard summary.replica == replica else { return nil }
+        let before = liveBytes
         switch summary.kind {
         case .entries:
             if let run = run(summary, batch, isLost) { runs.append(run) }
@@ -198,7 +218,7 @@ extension RecordIndex.Tablet {
                 term: summary.term, vote: summary.vote, commit: summary.last)
             hardState = RecordIndex.Placed(value: state, batch: batch)
         case .trim:
-            guard summary.last >= baseIndex else { return }
+            guard summary.last >= baseIndex else { break }
             runs.trim(through: summary.last)
             setBase(summary, batch)
         case .reset:
@@ -209,6 +229,7 @@ extension RecordIndex.Tablet {
         case .remove, .forwardedTombstone, .metadata, .lostMetadata:
             preconditionFailure("\(summary.kind) is no record of a replica")
         }
+        return liveBytes - before
     }
 
     private mutating func setBase(_ summary: RecordSummary, _ batch: BatchNumber) {

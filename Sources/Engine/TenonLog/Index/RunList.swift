@@ -24,18 +24,20 @@ struct RunList: Hashable, Sendable {
     private var head = 0
     /// Bytes of all runs.
     private(set) var bytes = 0
+    /// The index of the last entry, or nil if the list is empty. An append then reads no run, which
+    /// would miss the processor's cache on a node with many tablets.
+    private(set) var lastIndex: LogIndex?
 
     /// The runs, sorted by index.
     var runs: ArraySlice<Run> { storage[head...] }
     var isEmpty: Bool { head == storage.count }
-    /// The index of the last entry, or nil if the list is empty.
-    var lastIndex: LogIndex? { isEmpty ? nil : storage[storage.count - 1].last }
 
     /// Adds `run`, and removes all older entries from its first index on.
     mutating func append(_ run: Run) {
-        truncate(from: run.first)
+        if let lastIndex, lastIndex >= run.first { truncate(from: run.first) }
         storage.append(run)
         bytes += run.bytes
+        lastIndex = run.last
     }
 
     /// Removes all entries from `index` on.
@@ -48,6 +50,7 @@ struct RunList: Hashable, Sendable {
                 storage[storage.count - 1].last = index.previous
             }
         }
+        lastIndex = runs.last?.last
     }
 
     /// Removes all entries up to `index`.
@@ -60,6 +63,7 @@ struct RunList: Hashable, Sendable {
                 storage[head].first = index.next
             }
         }
+        if isEmpty { lastIndex = nil }
         if head > 64, head > storage.count / 2 {
             storage.removeFirst(head)
             head = 0
@@ -89,6 +93,7 @@ struct RunList: Hashable, Sendable {
         }
         for piece in pieces { bytes += piece.bytes }
         storage.replaceSubrange(start..<end, with: pieces)
+        lastIndex = runs.last?.last
     }
 
     /// Marks the run that contains `index` as damaged.
@@ -120,6 +125,7 @@ struct RunList: Hashable, Sendable {
             previous = run
         }
         precondition(sum == bytes, "runs of \(sum) B, counted \(bytes) B")
+        precondition(lastIndex == previous?.last, "the last run does not end at the last index")
     }
 }
 

@@ -28,13 +28,17 @@ extension Log {
 
     /// Writes one batch and makes it durable. Without records, the batch is a seal.
     func write(_ records: [BatchRecord], for purpose: WritePurpose) throws(LogError) {
-        try makeRoom(for: purpose) { $0.boundBytes(records) }
+        let summaries = records.map(\.summary)
+        let bytes = summaries.reduce(0) { $0 + $1.bytes }
+        try makeRoom(for: purpose) { $0.boundBytes(ofRecords: bytes) }
         let batch = writer.nextBatch
-        try writeBatch(atMost: writer.boundBytes(records)) { $0.plan(records) }
+        try writeBatch(atMost: writer.boundBytes(ofRecords: bytes)) { $0.plan(records, summaries) }
         if purpose != .entries || records.contains(where: \.mayFree) { oldestTablets = nil }
-        for record in records {
-            index.apply(record.summary, batch: batch)
-            if case .given(.metadata(let key, let value)) = record {
+        for place in records.indices {
+            index.apply(summaries[place], batch: batch)
+            if summaries[place].kind == .metadata,
+                case .given(.metadata(let key, let value)) = records[place]
+            {
                 index.setMetadata(key, value, batch: batch)
             }
         }

@@ -2,11 +2,7 @@ internal import TenonCore
 
 extension Log {
     /// The range of a replica's log after the records that were checked so far.
-    private struct Standing {
-        var replica: ReplicaID
-        var base: LogIndex
-        var last: LogIndex
-    }
+    private typealias Standing = RecordIndex.Extent
 
     /// Traps unless each record fits the log that the previous records leave. If a gap reached the
     /// disk, the next recovery would report damage, far from the cause.
@@ -68,12 +64,12 @@ extension Log {
             precondition(
                 replica >= removed, "replica \(replica) of tablet \(tablet), from \(removed) on")
         }
-        guard let state = index.tablets[tablet], state.replica >= replica else {
+        guard let state = index.extent(of: tablet), state.replica >= replica else {
             return Standing(replica: replica, base: .zero, last: .zero)
         }
         precondition(
             state.replica == replica,
             "replica \(replica) of tablet \(tablet), living is \(state.replica)")
-        return Standing(replica: replica, base: state.baseIndex, last: state.lastIndex)
+        return state
     }
 }

@@ -53,7 +53,7 @@ package struct RecordBatch {
     mutating func append(
         _ more: [LogRecord], completing done: [(tablet: TabletID, event: DurableEvent)] = []
     ) {
-        if records.isEmpty { records = more } else { records += more }
+        if records.isEmpty { records = more } else { for record in more { records.append(record) } }
         entryBytes += RecordBatch.entryBytes(of: more)
         for (tablet, event) in done {
             completions.append(Completion(tablet: tablet, event: event, recordCount: records.count))
